@@ -10,6 +10,7 @@ mod damaged;
 mod debug_log;
 mod explain;
 mod field;
+mod forecast;
 mod formats;
 mod harm;
 mod host_logs;

@@ -241,12 +241,11 @@ fn a_refused_unit_stands_in_the_way_of_a_reboot() {
         file: "/etc/a.conf".into(),
         line: 2,
     };
-    let (snapshot, diagnosis) = examine("worker-returned", |snapshot| {
+    let (snapshot, _) = examine("worker-returned", |snapshot| {
         engine(snapshot).unit_mistake = Some(mistake)
     });
-    let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
     let reboot = Change::Reboot(snapshot.hosts[0].own_id().unwrap());
-    let predictions = reboot.predictions(&found);
+    let predictions = reboot.predictions();
     let check = predictions
         .iter()
         .find(|check| check.meta().id == "change/node-stays-down")

@@ -10,11 +10,12 @@
 )]
 
 use serde_json::Value;
+use swarm_checks::forecast::ServiceUpdate;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
 use swarm_facts::bundle::Manifest;
 use swarm_facts::host::{Address, ModuleState};
-use swarm_facts::service::{RestartCondition, Service};
+use swarm_facts::service::Service;
 use swarm_facts::{Fact, FactGroup, Snapshot};
 use swarm_harness::sweep;
 use swarm_model::{Finding, ServiceChange, Severity, Step};
@@ -201,7 +202,7 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
             let spec = seen(&mut snapshot.services)?
                 .iter_mut()
                 .find(|it| it.name == *service)?;
-            changes.iter().for_each(|change| update(change, spec));
+            *spec = ServiceUpdate::with_changes(service, changes.clone()).applied_to(spec)?;
             // Its tasks are replaced, so the specification is all that is known of the application.
             if let Some(apps) = seen(&mut host.apps) {
                 apps.apps.retain(|app| app.service_name != *service);
@@ -220,40 +221,4 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
         _ => return None,
     }
     Some(())
-}
-
-fn update(change: &ServiceChange, service: &mut Service) {
-    match change {
-        ServiceChange::Hostname(name) => service.hostname = Some(name.clone()),
-        ServiceChange::Environment { name, value } => {
-            drop(service.env.insert(name.clone(), value.clone()))
-        }
-        ServiceChange::HostEntryGone { name, .. } => service
-            .hosts
-            .retain(|line| line.split(' ').all(|word| word != name)),
-        ServiceChange::Port { published, to, .. } => {
-            let ports = service.ports.iter_mut().chain(&mut service.wanted_ports);
-            ports
-                .filter(|port| port.published == *published)
-                .for_each(|port| port.target = *to);
-        }
-        ServiceChange::Constraint(new) => service.placement.constraints.push(new.clone()),
-        ServiceChange::ConstraintGone(old) => service.placement.constraints.retain(|it| it != old),
-        ServiceChange::Label(name, value) => {
-            drop(service.labels.insert(name.clone(), value.clone()))
-        }
-        ServiceChange::LabelGone(name) => drop(service.labels.remove(name)),
-        ServiceChange::Network(name) => service.networks.push(name.clone()),
-        ServiceChange::HostEntry(name, addr) => service.hosts.push(format!("{addr} {name}")),
-        ServiceChange::MemoryLimit(mib) => service.limits.memory_bytes = mib << 20,
-        ServiceChange::RestartAny => service.restart = RestartCondition::Any,
-        ServiceChange::AttemptsUnlimited => service.restart_attempts = 0,
-        ServiceChange::HealthCommand(line) => {
-            service.health_test = vec!["CMD-SHELL".into(), line.clone()]
-        }
-        ServiceChange::StopFirst => service.update_config.start_first = false,
-        ServiceChange::Unprinted { change, .. } => update(change, service),
-        ServiceChange::Force => {}
-        offered => unreachable!("no unattended fix has {offered:?}"),
-    }
 }

@@ -358,6 +358,7 @@ fn a_service_with_replicas_elsewhere_is_not_pinned() {
         swarm.services[0].mounts.push(volume(&[]));
         swarm.services[0].replicas = Some(2);
         swarm.tasks.push(Task {
+            id: "second".into(),
             slot: 2,
             node: Some(swarm.node2.clone()),
             ..swarm.tasks[0].clone()

@@ -259,7 +259,7 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     );
     let report = all_nodes(node1, &["--fix=safe", "--yes"]);
     assert!(
-        report.causes().is_empty() && report.stderr.contains("Fixed 2,"),
+        report.causes().is_empty() && report.stderr.contains("Fixed 2"),
         "{}",
         report.stderr
     );
@@ -326,7 +326,7 @@ fn consent_covers_only_what_was_shown() {
             .unwrap();
         terminal.types("y\n");
         terminal.sees(if is_applied {
-            "Fixed 1,"
+            "Fixed 1"
         } else {
             "Fixed 0, 1 failed"
         });
@@ -356,7 +356,7 @@ fn a_fix_follows_its_cause_to_another_node() {
         terminal.sees(question);
         terminal.types("y\n");
     }
-    terminal.sees("Fixed 1,");
+    terminal.sees("Fixed 1");
     assert_eq!(terminal.exit_code(), Some(0));
 }
 

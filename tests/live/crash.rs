@@ -42,7 +42,7 @@ fn killed(node: &Node, how: &[&str]) -> bool {
         .timeout(Duration::from_secs(120))
         .run()
         .unwrap();
-    !output.stdout.contains(" left for you.")
+    !output.stdout.lines().any(|line| line.starts_with("Fixed "))
 }
 
 /// For each kill: injects the fault, kills the fix, verifies the state, and verifies it again after a second fix.

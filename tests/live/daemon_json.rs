@@ -48,6 +48,6 @@ fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     assert_eq!(file, twice_wrong);
 
     let (said, file) = fix(node, r#"{"log-level": "warn", "nosuch-option": 1}"#);
-    assert!(said.contains("Fixed."), "{said}");
+    assert!(said.contains("Fixed: "), "{said}");
     assert_eq!(file, r#"{"log-level": "warn"}"#);
 }

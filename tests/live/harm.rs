@@ -182,7 +182,7 @@ fn a_repaired_service_stays_with_its_volume() {
 
     let said = fix(manager, "disruptive", "");
     assert!(
-        said.contains("db keeps its volume data on node1") && said.contains("Fixed."),
+        said.contains("db keeps its volume data on node1") && said.contains("Fixed: "),
         "{said}"
     );
     let url = format!("http://{}:8000/row", manager.address());

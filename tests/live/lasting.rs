@@ -46,7 +46,7 @@ fn a_second_address_outlasts_a_reboot() {
     lab.wait("the stale address", LIMIT, is_found).unwrap();
     let said = fix(manager, "disruptive", "");
     assert!(
-        said.contains("Fixed.") && !said.contains("only for now"),
+        said.contains("Fixed: ") && !said.contains("only for now"),
         "{said}"
     );
 
@@ -82,7 +82,7 @@ fn a_disabled_engine_is_started_and_enabled() {
             .unwrap();
         let said = fix(node, "disruptive", "");
         assert!(
-            said.contains("Fixed.") && node.shell("systemctl is-enabled docker", &[]).is_ok(),
+            said.contains("Fixed: ") && node.shell("systemctl is-enabled docker", &[]).is_ok(),
             "{said}"
         );
     }

@@ -16,6 +16,7 @@ mod backup;
 mod blind;
 mod bundles;
 mod container;
+mod costs;
 mod crash;
 mod daemon_json;
 mod deployment;

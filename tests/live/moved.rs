@@ -86,7 +86,7 @@ fn carries_traffic(nodes: &[Node]) -> bool {
 }
 
 /// Restarts all engines, with these addresses in the order of the nodes.
-fn restart_with(lab: &Lab, addrs: &[&str]) {
+pub(super) fn restart_with(lab: &Lab, addrs: &[&str]) {
     lab.nodes()
         .iter()
         .rev()

@@ -50,7 +50,7 @@ fn a_mistyped_password_is_asked_for_again() {
             &[NEEDS_PASSWORD],
         )
         .unwrap();
-    for (password, verdict) in [("tulip-sevn", "Failed: "), ("tulip-seven", "Fixed.")] {
+    for (password, verdict) in [("tulip-sevn", "Failed: "), ("tulip-seven", "Fixed: ")] {
         wait_for_report(&lab, manager, "DB_PASSWORD");
         let mut session =
             Session::running(worker, "swarm-doctor run --all-nodes --fix --timeout 10s");

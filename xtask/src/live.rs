@@ -14,9 +14,10 @@ use std::{env, fs, thread};
 const PROGRAMS: [(&str, &str); 2] = [("live", ""), ("lifecycle", "live::")];
 
 /// The tests that take minutes. They start first, so that none of them runs alone at the end.
-const LONGEST: [&str; 8] = [
+const LONGEST: [&str; 9] = [
     "faults::",
     "crash::",
+    "costs::",
     "backup::",
     "blind::",
     "force_new_cluster::",

@@ -1,5 +1,6 @@
 use super::firewall::forward_remedy::{Obstacle, publish_again};
 use super::firewall::forwarding::{Forwarding, on_bridge};
+use super::firewall::policy::is_egress_policy;
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::rule_owner::{RuleOwner, render};
 use std::collections::BTreeSet;
@@ -7,7 +8,9 @@ use swarm_facts::firewall::{Direction, Flow, Outcome, Ruleset, evaluate, evaluat
 use swarm_facts::{Host, Sourced};
 use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::phrase::joined;
+use swarm_model::remedy::StatedLoss;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
+use swarm_model::{Effect, Remedy};
 
 check! {
     /// The firewall of this node does not forward outgoing traffic of containers on overlay networks, or the replies.
@@ -22,7 +25,8 @@ check! {
     /// published port only after asking you. Where the rules admit only some sources, it offers that only for 80 and 443.
     ///
     /// ## When it is wrong
-    /// When containers must not reach anything outside. A port of the routing mesh, or one that some clients reach,
+    /// When containers must not reach anything outside. Rules that allow some destinations, or only replies, are taken for such a
+    /// policy, which is a warning until a container fails to connect. A port of the routing mesh, or one that some clients reach,
     /// may be closed on purpose, so that is a warning. The check evaluates one outgoing connection, to port 443 of an address
     /// behind the default route, and connections from there and from the networks of the node to each published port.
     /// Rules for other addresses or ports are not detected. A rule that blocks single tasks is a warning, unless fail2ban or CrowdSec added it.
@@ -108,7 +112,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     Some(_) => inward(host, ctx, &forwarding, firewall, out),
                     None => Ok(()),
                 };
-                out.report(host, summary, shown).remedy(remedy);
+                let finding = out.report(host, summary, shown);
+                if packet.flow == Flow::New
+                    && is_egress_policy(firewall, &forwarding, &location)
+                    && !has_failed_outside_connection(host)
+                {
+                    finding
+                        .severity(Severity::Warning)
+                        .remedy(ending_a_policy(remedy, host));
+                } else {
+                    finding.remedy(remedy);
+                }
                 return ports;
             }
             Outcome::Redirected { location, how } => {
@@ -130,6 +144,42 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let tasks = single_tasks(host, &forwarding, firewall, out);
     inward(host, ctx, &forwarding, firewall, out).and(tasks)
+}
+
+/// The remedy as a choice for a person. While nothing fails, `--fix` has nothing to repair.
+fn ending_a_policy(mut remedy: Remedy, host: &Host) -> Remedy {
+    remedy.steps = remedy
+        .steps
+        .into_iter()
+        .map(|step| step.with_effect(Effect::GrantsAccess))
+        .collect();
+    remedy
+        .warn("These rules look like a policy, and no container is seen to fail because of them.");
+    remedy.losses.push(StatedLoss {
+        object: host.name.to_string(),
+        summary: format!(
+            "containers on {} could then connect to any outside host",
+            host.name
+        ),
+        commands: Vec::new(),
+        in_alternative: false,
+    });
+    remedy
+}
+
+/// Whether a container has failed to connect to a server that is no service.
+fn has_failed_outside_connection(host: &Host) -> bool {
+    let mut dependencies = host
+        .clients
+        .peek()
+        .into_iter()
+        .flatten()
+        .flat_map(|client| &client.dependencies);
+    dependencies.any(|server| {
+        server.failure.is_some()
+            && !server.is_loopback()
+            && server.host.trim_start_matches("tasks.").contains('.')
+    })
 }
 
 /// Rules that block the address of a task on the bridge. Only a certain drop counts.

@@ -3,11 +3,9 @@
 use super::{Change, Hazard, Prediction, meta};
 use crate::built_in;
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_facts::swarm::Node;
+
+use crate::forecast::{LossKind, Votes};
 use swarm_facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
-use swarm_model::Condition::{
-    Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit,
-};
 use swarm_model::phrase::join_names;
 use swarm_model::{
     Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject,
@@ -62,45 +60,46 @@ fn quorum(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let answers = |node: &&Node| {
-        node.manager
-            .as_ref()
-            .is_some_and(|manager| manager.leader || manager.reachable)
-    };
-    let managers = || nodes.iter().filter(|node| node.manager.is_some());
-    let (all, up) = (managers().count(), managers().filter(answers).count());
-    let needed = all / 2 + 1;
-    let Some(node) = prediction.change.nodes(ctx)?.into_iter().find(answers) else {
+    let Some(node) = prediction
+        .change
+        .nodes(ctx)?
+        .into_iter()
+        .find(|node| Votes::counts(node))
+    else {
         return Ok(());
     };
-    if up > needed {
-        return Ok(());
-    }
-    let down: Vec<_> = managers()
-        .filter(|node| !answers(node))
+    let Votes { all, reachable } = Votes::among(&nodes.value);
+    let down: Vec<_> = nodes
+        .iter()
+        .filter(|node| node.manager.is_some() && !Votes::counts(node))
         .map(|node| &node.name)
         .collect();
-    let (summary, text) = match (all, down.as_slice()) {
-        (1, _) => (
+
+    let gap = prediction
+        .change
+        .losses(node, ctx)
+        .into_iter()
+        .find(|loss| loss.kind == LossKind::QuorumGap);
+    let (summary, text) = match gap {
+        Some(loss) if down.is_empty() => (
+            loss.summary,
+            "promote a further manager, and save the swarm state".to_owned(),
+        ),
+        Some(loss) => (
+            loss.summary,
+            format!("bring back {}, and save the swarm state", join_names(&down)),
+        ),
+        None if all == 1 => (
             format!(
                 "{} is the only manager: while it is down, tasks keep running and none is replaced",
                 node.name
             ),
             "save the swarm state".to_owned(),
         ),
-        (_, down) => (
-            format!(
-                "without {}, {} of {all} managers would be left, and {needed} are needed",
-                node.name,
-                up - 1
-            ),
-            match down {
-                [] => "promote a further manager, and save the swarm state".to_owned(),
-                down => format!("bring back {}, and save the swarm state", join_names(down)),
-            },
-        ),
+        None => return Ok(()),
     };
-    let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
+
+    let shown = Evidence::value(nodes, format!("{all} managers, {reachable} reachable"));
     let step = Step::manual(
         &node.name,
         Effect::Reads,
@@ -122,25 +121,15 @@ fn stays_down(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let is_boot = matches!(prediction.change, Change::Reboot(_));
-    // What an engine reads when it starts.
-    let stops_it = |finding: &&Finding| {
-        finding.role.broken().any(|it| {
-            matches!(
-                it,
-                Unit | ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address
-            )
-        }) || is_boot && finding.check == "engine/not-enabled"
-    };
     let (nodes, cluster) = (ctx.snapshot.nodes.get()?, ctx.snapshot.cluster.get()?);
     for node in prediction.change.nodes(ctx)? {
         let subject = Subject::Node(node.name.clone());
-        if ctx
+        let host = ctx
             .snapshot
             .hosts
             .iter()
-            .all(|host| host.own_id().as_ref() != Some(&node.id))
-        {
+            .find(|host| host.own_id().as_ref() == Some(&node.id));
+        if host.is_none() {
             let what = format!(
                 "{} was not examined: save `collect --all-nodes`, and pass it with --bundle",
                 node.name
@@ -153,29 +142,44 @@ fn stays_down(
                 },
             );
         }
-        for finding in prediction
-            .now
-            .iter()
-            .filter(stops_it)
-            .filter(|it| it.subject == subject)
-        {
-            if let Some(again) = repeat(finding, &format!("{} would not come back", node.name), out)
-            {
-                again.severity(Severity::Error);
+
+        for loss in prediction.change.losses(node, ctx) {
+            match (loss.kind, &loss.finding) {
+                (_, Some(finding)) => {
+                    if let Some(again) =
+                        repeat(finding, &format!("{} would not come back", node.name), out)
+                    {
+                        again.severity(Severity::Error);
+                    }
+                }
+                (LossKind::Locked, None) => {
+                    out.report(
+                        subject.clone(),
+                        loss.summary,
+                        Evidence::value(cluster, "AutoLockManagers: true"),
+                    )
+                    .severity(Severity::Warning)
+                    .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
+                }
+                (LossKind::PendingSetting, None) => {
+                    if let Some(host) = host
+                        && let Ok(engine) = host.engine.get()
+                        && host.daemon_json.get().is_ok()
+                    {
+                        out.report(
+                            subject.clone(),
+                            loss.summary,
+                            Evidence::value(
+                                engine,
+                                "the settings are newer than the running dockerd",
+                            ),
+                        )
+                        .severity(Severity::Warning)
+                        .remedy(remedy!("what-if/review-settings", host));
+                    }
+                }
+                _ => {}
             }
-        }
-        if cluster.autolock && node.manager.is_some() {
-            let summary = format!(
-                "{} would start locked, and wait for the unlock key",
-                node.name
-            );
-            out.report(
-                subject,
-                summary,
-                Evidence::value(cluster, "AutoLockManagers: true"),
-            )
-            .severity(Severity::Warning)
-            .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
         }
     }
     Ok(())

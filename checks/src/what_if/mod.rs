@@ -1,19 +1,16 @@
-//! What a planned change would break: draining a node, rebooting it, upgrading the engines.
+//! Presents the [forecast](crate::forecast) of a drain, a reboot or an upgrade as findings with remedies.
 
 mod engine;
-mod images;
-mod local_data;
 mod order;
-mod restarts;
-mod schedule;
 mod services;
 
+use crate::forecast::{Forecast, Impact, Loss, Site};
 use std::borrow::Cow;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
 use swarm_facts::{FactGroup, Gap, GapReason, NodeId};
 use swarm_model::{
-    Check, CheckContext, CheckResult, Finding, Findings, Meta, Role, Severity, Step, Subject,
+    Check, CheckContext, CheckResult, Findings, Meta, Role, Severity, Step, Subject,
 };
 
 /// A change that is planned.
@@ -40,8 +37,8 @@ impl Change {
         Some(Self::Upgrade(format!("{major}.{minor}.{patch}")))
     }
 
-    /// The checks of what it would break. `now` are the findings of a run before it.
-    pub fn predictions<'a>(&'a self, now: &'a [Finding]) -> Vec<Prediction<'a>> {
+    /// The checks of what it would break.
+    pub fn predictions(&self) -> Vec<Prediction<'_>> {
         let kinds: &[&'static Hazard] = match self {
             Self::Drain(_) => &[
                 &services::NO_NODE,
@@ -52,6 +49,7 @@ impl Change {
             Self::Reboot(_) => &[
                 &engine::QUORUM,
                 &engine::STAYS_DOWN,
+                &services::CONTAINER,
                 &services::NO_NODE,
                 &services::DATA,
                 &services::IMAGE,
@@ -61,17 +59,35 @@ impl Change {
         };
         kinds
             .iter()
-            .map(|kind| Prediction {
-                kind,
-                change: self,
-                now,
-            })
+            .map(|kind| Prediction { kind, change: self })
             .collect()
     }
 
     /// The steps that carry it out, in the safe order.
     pub fn steps(&self, ctx: &CheckContext<'_>) -> Vec<Step> {
         order::steps(self, ctx).unwrap_or_default()
+    }
+
+    /// What it does to one of its nodes. A reboot begins with a drain.
+    fn plan<'a>(&self, node: &'a Node, ctx: &CheckContext<'a>) -> Vec<(Site<'a>, Impact)> {
+        let drain = Impact::SetAvailability {
+            node: node.id.clone(),
+            to: "drain".into(),
+        };
+        let impacts = match self {
+            Self::Drain(_) => vec![drain],
+            Self::Reboot(_) => vec![drain, Impact::RestartEngine, Impact::Boot],
+            Self::Upgrade(_) => vec![Impact::RestartEngine],
+        };
+        impacts
+            .into_iter()
+            .map(|impact| (Site::of_node(node, ctx), impact))
+            .collect()
+    }
+
+    /// What the forecast says that it costs on one of its nodes.
+    fn losses(&self, node: &Node, ctx: &CheckContext<'_>) -> Vec<Loss> {
+        Forecast::new(&self.plan(node, ctx), ctx).losses
     }
 
     /// The nodes that it takes away for a while.
@@ -125,6 +141,7 @@ pub fn metas() -> impl Iterator<Item = &'static Meta> {
         &services::DATA,
         &services::IMAGE,
         &services::GAP,
+        &services::CONTAINER,
         &engine::QUORUM,
         &engine::STAYS_DOWN,
         &engine::BREAKS,
@@ -137,7 +154,6 @@ pub fn metas() -> impl Iterator<Item = &'static Meta> {
 pub struct Prediction<'a> {
     kind: &'static Hazard,
     change: &'a Change,
-    now: &'a [Finding],
 }
 
 impl Check for Prediction<'_> {

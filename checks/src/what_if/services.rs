@@ -1,10 +1,10 @@
 //! What the services lose with a node.
 
-use super::local_data::{LocalData, local_data};
-use super::schedule::{Fate, Obstacle, without};
 use super::{Hazard, Prediction, meta};
+use crate::forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
 use swarm_facts::swarm::Node;
-use swarm_model::phrase::join_names;
+use swarm_model::tasks::local_data::LocalData;
+
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
     shell_quote,
@@ -23,7 +23,7 @@ pub(super) static NO_NODE: Hazard = Hazard {
              task, even when the node is back.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, no_node),
+    run: |prediction, ctx, out| each(prediction, ctx, out, Some(LossKind::Task), no_node),
 };
 
 pub(super) static DATA: Hazard = Hazard {
@@ -37,7 +37,10 @@ pub(super) static DATA: Hazard = Hazard {
              or an old one, and starts as if nothing had happened.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, data),
+    run: |prediction, ctx, out| {
+        each(prediction, ctx, out, Some(LossKind::LocalData), data)?;
+        report_inventory(prediction, ctx, out, LossKind::AnonymousVolume, name_volume)
+    },
 };
 
 pub(super) static IMAGE: Hazard = Hazard {
@@ -52,7 +55,7 @@ pub(super) static IMAGE: Hazard = Hazard {
              to pull it. An image that was copied there and has not been used yet is not seen.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, image),
+    run: |prediction, ctx, out| each(prediction, ctx, out, Some(LossKind::Image), image),
 };
 
 pub(super) static GAP: Hazard = Hazard {
@@ -66,30 +69,99 @@ pub(super) static GAP: Hazard = Hazard {
              task on another node does not answer meanwhile.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, gap),
+    run: |prediction, ctx, out| each(prediction, ctx, out, None, gap),
 };
 
+pub(super) static CONTAINER: Hazard = Hazard {
+    meta: meta(
+        "change/container-stays-down",
+        Severity::Warning,
+        [
+            "a plain container would not come back",
+            "no plain container is known to stay down",
+            "Swarm replaces only tasks. After a reboot, dockerd starts another container only if its restart policy is \
+             always or unless-stopped. A container that was started with --rm is deleted.",
+        ],
+    ),
+    run: |prediction, ctx, out| {
+        report_inventory(prediction, ctx, out, LossKind::Container, keep_container)
+    },
+};
+
+/// Reports the losses that the containers of an examined node show.
+fn report_inventory(
+    prediction: &Prediction<'_>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+    kind: LossKind,
+    remedy: fn(&Loss, &Node) -> Remedy,
+) -> CheckResult {
+    for node in prediction.change.nodes(ctx)? {
+        let host = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .find(|host| host.own_id().as_ref() == Some(&node.id));
+        let Some(Ok(inventory)) = host.map(|host| host.inventory.get()) else {
+            continue;
+        };
+
+        for loss in prediction
+            .change
+            .losses(node, ctx)
+            .iter()
+            .filter(|loss| loss.kind == kind)
+        {
+            let shown =
+                Evidence::value(inventory, format!("{} runs on {}", loss.object, node.name));
+            out.report(Subject::workload(&loss.object), loss.summary.clone(), shown)
+                .remedy(remedy(loss, node));
+        }
+    }
+    Ok(())
+}
+
+fn keep_container(loss: &Loss, node: &Node) -> Remedy {
+    remedy!("what-if/keep-container", &node.name, name = loss.object)
+}
+
+fn name_volume(loss: &Loss, node: &Node) -> Remedy {
+    remedy!("what-if/name-volume", &node.name, name = loss.object).running(loss.commands.clone())
+}
+
 /// What happens to one service, and what prevents it.
-struct Loss {
+struct Advice {
     summary: String,
     is_certain: bool,
     remedy: Remedy,
 }
 
+/// Reports each service whose tasks stop. With a `kind`, only those for which the forecast has such a loss.
 fn each(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
-    loss: fn(&Fate<'_>, &Node) -> Option<Loss>,
+    kind: Option<LossKind>,
+    advise: fn(&Fate<'_>, &Node) -> Option<Advice>,
 ) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.services.get()?;
     for node in prediction.change.nodes(ctx)? {
-        for fate in without(node, ctx)? {
-            let Some(Loss {
+        let plan = prediction.change.plan(node, ctx);
+        let losses = prediction.change.losses(node, ctx);
+        for fate in fates(&Outlook::new(&plan, ctx)) {
+            if kind.is_some()
+                && !losses
+                    .iter()
+                    .any(|loss| Some(loss.kind) == kind && loss.object == fate.service.name)
+            {
+                continue;
+            }
+            let Some(Advice {
                 summary,
                 is_certain,
                 remedy,
-            }) = loss(&fate, node)
+            }) = advise(&fate, node)
             else {
                 continue;
             };
@@ -116,91 +188,54 @@ fn update(fate: &Fate<'_>, text: &str, options: Option<String>) -> Step {
     Step::update_by_hand(&fate.service.name, text, options)
 }
 
-fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
+fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
-    let most = service.placement.max_replicas;
-    let (reason, text, options) = match fate.stranded.first()? {
-        Obstacle::NoOtherNode => (
-            "no other node accepts tasks".into(),
-            "add a node, or set one active",
-            None,
-        ),
-        Obstacle::Constraints => (
-            format!(
-                "no other node satisfies {}",
-                join_names(&service.placement.constraints)
-            ),
-            "give another node what the constraints require, and the data of the service",
-            None,
-        ),
-        Obstacle::Platform => (
-            "its image is not built for the other nodes".into(),
-            "build the image for their platform",
-            None,
-        ),
-        Obstacle::MaxReplicas => (
-            format!("the other nodes already run their maximum of {most}"),
-            "allow more tasks on one node",
-            Some(format!(
-                "--replicas-max-per-node {}",
-                most.saturating_add(fate.stranded.len() as u64)
-            )),
-        ),
-        Obstacle::HostPort(port) => (
-            format!("host port {port} is taken on the other nodes"),
-            "add a node",
-            None,
-        ),
-        Obstacle::Reservations => (
-            "no other node has room for its reservations".into(),
-            "reserve less, or add a node",
-            None,
-        ),
-        Obstacle::NotRestarted => {
-            let remedy = allow_restart(fate, node, "--restart-condition any");
-            return Some(fewer_tasks(
-                fate,
-                node,
-                "its restart condition is none",
-                remedy,
-            ));
-        }
-        Obstacle::AttemptsUsedUp => {
-            let remedy = allow_restart(fate, node, "--restart-max-attempts 0");
-            return Some(fewer_tasks(
-                fate,
-                node,
-                "its restart attempts are used up",
-                remedy,
-            ));
-        }
-        Obstacle::Global => (
-            "it is global and runs on no other node".into(),
-            "let it run on a second node",
-            None,
-        ),
-    };
-    Some(fewer_tasks(
-        fate,
-        node,
-        &reason,
+    let obstacle = fate.stranded.first()?;
+    let make_room = |text, options| {
         remedy!(
             "what-if/make-room",
             Target::AnyManager,
             service = service.name
         )
-        .then([update(fate, text, options)]),
-    ))
+        .then([update(fate, text, options)])
+    };
+
+    let remedy = match obstacle {
+        Obstacle::NoOtherNode => make_room("add a node, or set one active", None),
+        Obstacle::Constraints => make_room(
+            "give another node what the constraints require, and the data of the service",
+            None,
+        ),
+        Obstacle::Platform => make_room("build the image for their platform", None),
+        Obstacle::MaxReplicas => {
+            let most = service
+                .placement
+                .max_replicas
+                .saturating_add(fate.stranded.len() as u64);
+            make_room(
+                "allow more tasks on one node",
+                Some(format!("--replicas-max-per-node {most}")),
+            )
+        }
+        Obstacle::HostPort(_) => make_room("add a node", None),
+        Obstacle::Reservations => make_room("reserve less, or add a node", None),
+        Obstacle::NotRestarted | Obstacle::CleanExit => {
+            allow_restart(fate, node, "--restart-condition any")
+        }
+        Obstacle::AttemptsUsedUp => allow_restart(fate, node, "--restart-max-attempts 0"),
+        Obstacle::Global => make_room("let it run on a second node", None),
+    };
+    Some(fewer_tasks(fate, node, &obstacle.reason(service), remedy))
 }
 
-fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Loss {
+fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Advice {
     let (name, left) = (&fate.service.name, fate.elsewhere + fate.moved.len());
     let all = left + fate.stranded.len();
     let summary = format!(
         "without {}, {name} would run {left} of {all} tasks because {reason}",
         node.name
     );
-    Loss {
+    Advice {
         summary,
         is_certain: left == 0,
         remedy,
@@ -209,7 +244,7 @@ fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Lo
 
 /// Changes the restart policy by this option. That replaces the tasks, which must not lose their data by it.
 fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
-    let (text, options) = match (local_data(fate.service), pin(fate, node)) {
+    let (text, options) = match (LocalData::used_by(fate.service), pin(fate, node)) {
         (None, _) => (
             "change the restart policy before the drain",
             Some(option.to_owned()),
@@ -239,9 +274,9 @@ fn pin(fate: &Fate<'_>, node: &Node) -> Option<String> {
     (fate.service.replicas == Some(here)).then(|| format!("--constraint-add {constraint}"))
 }
 
-fn data(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
+fn data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let (name, from, to) = (&fate.service.name, &node.name, &fate.moved.first()?.name);
-    let data = local_data(fate.service)?;
+    let data = LocalData::used_by(fate.service)?;
     let summary = match data {
         LocalData::Volume(volume) => {
             format!("{name} would move to {to}, and its local volume {volume} would stay on {from}")
@@ -262,7 +297,7 @@ fn data(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
                 .into(),
         ),
     };
-    Some(Loss {
+    Some(Advice {
         summary,
         // A path may be shared storage, and replicas copy their data from each other.
         is_certain: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
@@ -270,10 +305,10 @@ fn data(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     })
 }
 
-fn image(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
+fn image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let (service, to) = (fate.service, &fate.may_lack_image?.name);
     let image = service.image.split('@').next().unwrap_or_default();
-    Some(Loss {
+    Some(Advice {
         summary: format!(
             "{} would move to {to}, which may be unable to get its image {image}",
             service.name
@@ -289,10 +324,10 @@ fn image(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     })
 }
 
-fn gap(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
+fn gap(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let (name, from, to) = (&fate.service.name, &node.name, &fate.moved.first()?.name);
     // A second task of a database would not share the data of the first.
-    if fate.elsewhere > 0 || local_data(fate.service).is_some() {
+    if fate.elsewhere > 0 || LocalData::used_by(fate.service).is_some() {
         return None;
     }
     let not_here = shell_quote(&format!("node.id!={}", node.id));
@@ -303,7 +338,7 @@ fn gap(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
             "--update-order start-first --constraint-add {not_here}"
         )),
     );
-    Some(Loss {
+    Some(Advice {
         summary: format!(
             "{name} would be down until its task has started on {to}, because it runs only on {from}"
         ),

@@ -13,6 +13,7 @@ pub mod programs;
 pub mod quote;
 mod row;
 mod severity;
+pub mod swarm_change;
 mod verify;
 
 pub use command::{Command, Examined};

@@ -5,7 +5,7 @@ use crate::judge::{Diagnosis, judge};
 use crate::policy::Policy;
 use swarm_checks::what_if::Change;
 use swarm_facts::{NodeId, Snapshot};
-use swarm_model::{Check, CheckContext, Finding, Severity};
+use swarm_model::{Check, CheckContext, Severity};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::spelling::hint;
 
@@ -34,8 +34,17 @@ pub fn predict(
             ))
         })?,
     };
-    let found: Vec<Finding> = now.all_findings().cloned().collect();
-    let predictions = change.predictions(&found);
+    // The forecast reads facts of single hosts, which the merged snapshot no longer has.
+    let hosts = seen
+        .nodes()
+        .iter()
+        .flat_map(|node| node.hosts.clone())
+        .collect();
+    let snapshot = &Snapshot {
+        hosts,
+        ..snapshot.clone()
+    };
+    let predictions = change.predictions();
     let mut diagnosis = judge(
         predictions.iter().map(|it| it as &dyn Check),
         snapshot,

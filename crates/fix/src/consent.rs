@@ -1,5 +1,6 @@
 //! Whether a plan may be applied: by what the command line allows, and by the answer at the terminal.
 
+use crate::FixContext;
 use crate::Interrupts;
 use crate::error::{FixError, Result};
 use swarm_facts::NodeName;
@@ -8,13 +9,13 @@ use swarm_terminal::Console;
 
 /// What the command line says about consent.
 #[derive(Clone, Copy)]
-pub(super) struct Permission<'a> {
+pub struct Permission<'a> {
     /// `--yes`.
-    pub(super) yes: bool,
+    pub yes: bool,
     /// The level that was named.
-    pub(super) level: Option<Level>,
+    pub level: Option<Level>,
     /// `--confirm`.
-    pub(super) confirm: &'a [String],
+    pub confirm: &'a [String],
 }
 
 /// What becomes of a plan.
@@ -73,6 +74,22 @@ impl Permission<'_> {
                 "it is destructive; confirm with --confirm {what}={here}"
             ))
         }
+    }
+}
+
+/// Fails unless a person agrees. `hint` says how a script agrees instead.
+pub(crate) async fn ask_at_terminal(
+    what: &str,
+    name: Option<&str>,
+    hint: &str,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Result<()> {
+    crate::ensure_answerable(false, hint)?;
+    if confirmed(console, &context.interrupts, what, &context.here, name).await? {
+        Ok(())
+    } else {
+        Err(FixError::Declined)
     }
 }
 

@@ -57,6 +57,12 @@ pub enum FixError {
     /// It would be wrong or dangerous here.
     #[error("{0}")]
     Refused(String),
+    /// The command line allows only milder changes.
+    #[error("{0}")]
+    AboveLevel(String),
+    /// The user has said no.
+    #[error("it was not confirmed")]
+    Declined,
     /// An operation ended without the state that it is for.
     #[error("{0}")]
     Failed(String),

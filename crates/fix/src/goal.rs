@@ -1,11 +1,13 @@
 //! What a fix has to achieve: its problem is gone, the vitals that it had broken hold, and no other has broken.
 
+use crate::comparison::Comparison;
 use crate::error::{FixError, Result};
 use crate::journal::Outcome;
 use crate::problem::Problem;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
+use swarm_facts::Snapshot;
 use swarm_model::conditions::State;
 use swarm_model::vitals::{Health, Part, Vital};
 use swarm_model::{Severity, Subject};
@@ -22,8 +24,10 @@ const RECOVERY_GRACE: Duration = Duration::from_secs(45);
 pub enum Verification {
     /// The problem is gone, and what it had broken works.
     Fixed,
-    /// The problem is still there, or the fix has broken something.
+    /// The problem is still there.
     Failed(String),
+    /// The fix has cost something that its forecast did not name.
+    Harmed(String),
     /// The problem is gone, but what it had broken still fails.
     NotEnough(String),
     /// The effect could not be seen.
@@ -38,6 +42,7 @@ impl Verification {
     pub fn outcome(&self) -> Result<Outcome> {
         match self {
             Self::Fixed => Ok(Outcome::Fixed),
+            Self::Harmed(_) => Ok(Outcome::NotFixed),
             Self::NotEnough(_) => Ok(Outcome::DoneHere),
             Self::Unknown(_) => Ok(Outcome::Unverified),
             Self::Failed(why) => Err(FixError::Failed(why.clone())),
@@ -56,8 +61,10 @@ pub(crate) struct Goal {
     others: BTreeSet<Problem>,
     /// The problems of earlier fixes, which have to stay away.
     pub(crate) resolved: BTreeSet<Problem>,
-    /// Whether all tasks of a node restart. A rollback would not bring those back that stay down.
-    pub(crate) cycles_engine: bool,
+    /// What the fix can reach, and what was there before it.
+    pub(crate) comparison: Comparison,
+    /// What the comparison has found to be gone, as a clause.
+    pub(crate) vanished: Option<String>,
 }
 
 impl Goal {
@@ -71,7 +78,8 @@ impl Goal {
             held,
             others,
             resolved,
-            cycles_engine: false,
+            comparison: Comparison::default(),
+            vanished: None,
         }
     }
 
@@ -85,7 +93,10 @@ impl Goal {
         for vital in before.vitals.iter() {
             match vital.state() {
                 State::Holds => drop(goal.held.insert(vital.part.clone())),
-                State::Broken if explains(cause, vital) => {
+                State::Broken
+                    if explains(cause, vital)
+                        && !leads_to_other_down_node(vital, cause, before) =>
+                {
                     goal.restores.insert(vital.part.clone());
                 }
                 _ => {}
@@ -106,14 +117,37 @@ impl Goal {
         goal
     }
 
+    /// Takes an examination from just before the fix, so that nothing that broke earlier is held against it.
+    pub(crate) fn start_from(&mut self, now: &Diagnosis) {
+        let holding = now
+            .vitals
+            .iter()
+            .filter(|vital| vital.state() == State::Holds);
+        self.held = holding
+            .map(|vital| vital.part.clone())
+            .filter(|part| !self.restores.contains(part))
+            .collect();
+        self.others
+            .extend(now.findings.iter().map(|cause| Problem::of(&cause.finding)));
+        self.others.remove(&self.problem);
+    }
+
     /// The verdict, with the time beyond that of the operations in which it may still improve. `None` if waiting will not help.
-    pub(crate) fn judge(&self, after: &Diagnosis) -> (Verification, Option<Duration>) {
+    pub(crate) fn judge(
+        &self,
+        after: &Diagnosis,
+        facts: &Snapshot,
+    ) -> (Verification, Option<Duration>) {
+        if let Some(what) = &self.vanished {
+            return (Verification::Harmed(format!("since the fix, {what}")), None);
+        }
         if let Some(why) = self.failure(after) {
             return (Verification::Failed(why), Some(Duration::ZERO));
         }
         let concerned = after.vitals.iter().filter(|vital| {
             self.aims_at(vital)
                 || self.held.contains(&vital.part)
+                    && self.comparison.is_in_reach(vital, after, facts)
                 || vital.health == Health::Starting && self.is_peer(vital, after)
         });
         let (foreign, own): (Vec<&Vital>, _) = concerned
@@ -123,12 +157,9 @@ impl Goal {
         let not_enough = |vital: &Vital| {
             Verification::NotEnough(format!("its cause is gone, but {}", vital.part.failure()))
         };
-        if let Some(vital) = own
-            .iter()
-            .find(|vital| self.held.contains(&vital.part) && !self.cycles_engine)
-        {
+        if let Some(vital) = own.iter().find(|vital| self.held.contains(&vital.part)) {
             return (
-                Verification::Failed(format!("since the fix, {}", vital.part.failure())),
+                Verification::Harmed(format!("since the fix, {}", vital.part.failure())),
                 Some(RECOVERY_GRACE),
             );
         }
@@ -255,6 +286,23 @@ impl Goal {
     }
 }
 
+/// Whether the vital is a link to a node that is down for another reason.
+fn leads_to_other_down_node(vital: &Vital, cause: &Cause, before: &Diagnosis) -> bool {
+    let Part::Link { to, .. } = &vital.part else {
+        return false;
+    };
+    let Some(node) = before.vitals.get(&Part::Node(to.clone())) else {
+        return false;
+    };
+    let mut others = before
+        .findings
+        .iter()
+        .filter(|other| Problem::of(&other.finding) != Problem::of(&cause.finding));
+    node.state() == State::Broken
+        && cause.finding.subject != node.part.subject()
+        && others.any(|other| explains(other, node))
+}
+
 fn explains(cause: &Cause, vital: &Vital) -> bool {
     cause
         .findings()
@@ -287,10 +335,15 @@ mod tests {
     fn a_finding_that_goes_away_is_no_fix_while_its_vital_is_broken() {
         let mut diagnosis = broken_nifi();
         let goal = Goal::new(&diagnosis.findings[0], [], &diagnosis);
-        assert!(matches!(goal.judge(&diagnosis).0, Verification::Failed(_)));
+        assert!(matches!(
+            goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
+                .0,
+            Verification::Failed(_)
+        ));
         diagnosis.findings.clear();
         assert!(matches!(
-            goal.judge(&diagnosis).0,
+            goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
+                .0,
             Verification::NotEnough(_)
         ));
     }
@@ -302,6 +355,10 @@ mod tests {
             diagnosis.findings[0].finding.of_object("first"),
         ));
         diagnosis.findings[0].finding.of_object("second");
-        assert_eq!(goal.judge(&diagnosis).0, Verification::Fixed);
+        assert_eq!(
+            goal.judge(&diagnosis, &Snapshot::empty(diagnosis.header.taken))
+                .0,
+            Verification::Fixed
+        );
     }
 }

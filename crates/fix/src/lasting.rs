@@ -1,7 +1,8 @@
 //! How long a fix lasts, and what would make it last.
 
 use crate::ops::{items, text};
-use crate::settings::{Form, ServiceDiff};
+use crate::spec::ServiceSpec;
+use crate::spec::diff::{Form, ServiceDiff};
 use crate::stack_file;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -46,33 +47,26 @@ pub enum Owner {
 
 impl Owner {
     /// The owner of a specification, by the engine's lists of services and networks.
-    pub(crate) fn find(spec: &Value, services: &Value, networks: &Value) -> Self {
+    pub(crate) fn find(spec: &ServiceSpec, services: &Value, networks: &Value) -> Self {
         let is_on = |name: &str| {
             let network = items(networks).find(|network| network["Name"] == name);
-            network.is_some_and(|network| {
-                items(&spec["TaskTemplate"]["Networks"]).any(|own| own["Target"] == network["Id"])
-            })
+            network.is_some_and(|network| spec.is_on_network(text(&network["Id"])))
         };
-        let mut images = items(services).map(|other| {
-            base_name(text(
-                &other["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"],
-            ))
-        });
-        match spec["Labels"]["com.docker.stack.namespace"].as_str() {
+        let others: Vec<ServiceSpec> = items(services).map(ServiceSpec::current).collect();
+        let mut images = others.iter().map(|other| base_name(other.image()));
+        match spec.label("com.docker.stack.namespace") {
             _ if is_on("dokploy-network") => Self::Dokploy,
             Some(name) => Self::Stack {
                 name: name.to_owned(),
                 has_portainer: images.any(|image| image.starts_with("portainer")),
             },
             None if is_on("captain-overlay-network")
-                || spec["Labels"]["com.caprover.managed"] == "true" =>
+                || spec.label("com.caprover.managed") == Some("true") =>
             {
                 Self::CapRover
             }
             // An application that has lost the network is still Dokploy's.
-            None if items(services).any(|other| other["Spec"]["Name"] == "dokploy") => {
-                Self::Dokploy
-            }
+            None if others.iter().any(|other| other.name() == "dokploy") => Self::Dokploy,
             None => Self::Nobody,
         }
     }

@@ -1,30 +1,35 @@
 //! Fixing: remedies are applied one after the other, the root cause first.
 //!
+//! Each plan is forecast, and only a [`decision`] on that forecast lets it be applied.
 //! Nothing is done that was not shown, allowed and recorded before. A problem counts as fixed only where a new examination
 //! does not find it, and sees the vitals hold that it had broken.
 
 pub mod backup;
+mod comeback;
+mod comparison;
 mod consent;
 mod conversation;
+pub mod decision;
 pub mod error;
 mod goal;
 mod interrupted;
+mod job;
 mod journal;
 pub mod lasting;
 mod lock;
-mod next_start;
 mod ops;
 mod order;
 mod plan;
+mod preview;
 mod problem;
 mod raft;
 mod run;
 mod script;
 pub mod sequence;
 mod session;
-pub mod settings;
 pub mod show;
 mod signals;
+pub mod spec;
 pub mod stack_file;
 pub mod system;
 mod temporary;
@@ -41,7 +46,7 @@ pub use signals::{Interrupts, Signal};
 pub use swarm_options::Level;
 pub use temporary::temporary_fixes;
 
-use consent::{Consent, Permission};
+use consent::Permission;
 use error::{FixError, Result};
 use futures_util::future::LocalBoxFuture;
 use hyper::Method;
@@ -76,6 +81,8 @@ pub struct FixContext<'a> {
     pub key: Option<Secret>,
     /// The token with which the node joins a swarm.
     pub token: Option<Secret>,
+    /// The unlock key for a restart of this manager, once it is known to be right.
+    restart_key: OnceCell<Secret>,
     manager: Option<String>,
     lost: Vec<String>,
     compare: Vec<PathBuf>,
@@ -97,6 +104,7 @@ impl<'a> FixContext<'a> {
             interrupts,
             key: None,
             token: None,
+            restart_key: OnceCell::new(),
             manager: None,
             lost: Vec::new(),
             compare: Vec::new(),
@@ -220,6 +228,7 @@ pub fn fix<'a>(
             if run.fleet.all_nodes
                 && allowed == Some(Level::Destructive)
                 && fixing.advertise_addr.is_none()
+                && fixing.confirm.is_empty()
             {
                 let why = "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive";
                 return Err(ExpectedError::usage(why));
@@ -245,6 +254,7 @@ pub fn fix<'a>(
                 run: run.clone(),
                 may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
                 state: OnceCell::new(),
+                unlock_key: OnceCell::new(),
                 fixing,
                 permission,
                 only,
@@ -304,14 +314,14 @@ fn ensure_here(bundle: bool, system: &RealSystem) -> std::result::Result<(), Exp
 }
 
 /// Refuses where a confirmation is needed and there is no terminal.
-fn ensure_answerable(yes: bool, hint: &str) -> std::result::Result<(), ExpectedError> {
+fn ensure_answerable(yes: bool, hint: &str) -> Result<()> {
     if yes || std::io::stdin().is_terminal() {
         return Ok(());
     }
     let why = format!(
         "standard input is not a terminal, so nothing can be confirmed. Nothing was changed; {hint}"
     );
-    Err(ExpectedError::refused(why))
+    Err(FixError::Refused(why))
 }
 
 /// Undoes one fix. Where none is named, it offers the last one at a terminal, and otherwise lists the receipts.
@@ -389,6 +399,8 @@ pub async fn undo_receipt(
             notes,
         } => (record, level, lines, notes),
     };
+    let assessment = undo::assess(receipts, &record, context).await?;
+
     let begun = &record.begun;
     console.say(
         MessageKind::Plain,
@@ -397,43 +409,19 @@ pub async fn undo_receipt(
             begun.check, begun.subject, begun.title
         ),
     );
-    console.say(
-        MessageKind::Plain,
-        &format!("Undoing it is {}:", level.as_str()),
-    );
+    console.say(MessageKind::Plain, "Undoing it brings that problem back:");
     console.lines(&lines);
     notes
         .iter()
         .for_each(|note| console.say(MessageKind::Plain, note));
-    let permission = Permission {
-        yes: confirmation.yes,
-        level: confirmation.level,
-        confirm: &confirmation.confirm,
+    show::forecast(console, assessment.forecast());
+
+    let Some(cleared) =
+        undo::decide(assessment, *record, level, confirmation, context, console).await?
+    else {
+        return Ok(ended("Nothing was changed.".into(), ExitCode::Refused));
     };
-    match undo::consent(&record, level, permission, context) {
-        Consent::Given => {}
-        Consent::Withheld(why) => return Err(ExpectedError::refused(format!("not undone: {why}"))),
-        // A script that names the receipt has confirmed a safe undo.
-        Consent::Asked { .. } if level == Level::Safe && !std::io::stdin().is_terminal() => {}
-        Consent::Asked { name } => {
-            ensure_answerable(
-                false,
-                &format!("--yes --level {} confirms it", level.as_str()),
-            )?;
-            if !consent::confirmed(
-                console,
-                &context.interrupts,
-                "Undo this",
-                &context.here,
-                name.as_deref(),
-            )
-            .await?
-            {
-                return Ok(ended("Nothing was changed.".into(), ExitCode::Refused));
-            }
-        }
-    }
-    let outcome = undo::apply(receipts, &record, context, console).await?;
+    let outcome = undo::apply(receipts, &cleared, context, console).await?;
     if outcome != Outcome::RolledBack {
         return Ok(ended(
             format!("{id} is only partly undone."),

@@ -1,12 +1,13 @@
 //! What the node that talks to the user asks of another one, over ssh.
 
+use crate::decision::{Assessment, Clearance, Permission, Preview, Terms};
 use crate::error::{FixError, Result};
 use crate::journal::{self, Outcome};
 use crate::lock::State;
 use crate::ops::Planned;
 use crate::sequence::Heading;
 use crate::system::real::RealSystem;
-use crate::work::{HostSteps, Preview, Work, Worker};
+use crate::work::{HostSteps, Work, Worker};
 use crate::{FixContext, Interrupts, Level, Plan, ensure_here};
 use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
@@ -37,6 +38,8 @@ pub(crate) enum Order {
     Apply {
         work: Work,
         digest: String,
+        /// The decision on its forecast. Releases before 1.2 send none.
+        clearance: Option<Clearance>,
         #[serde(flatten)]
         heading: Heading,
     },
@@ -45,6 +48,8 @@ pub(crate) enum Order {
         receipt: String,
         is_fixed: bool,
         outcome: Option<Outcome>,
+        #[serde(default)]
+        is_interrupted: bool,
     },
     /// The answer is what the newest receipt has shown. Only 1.0.0 asks for it.
     Recall,
@@ -74,30 +79,47 @@ impl Order {
 
     async fn carry_out(self, worker: &Worker<'_>, run: &Run) -> Result<Value> {
         match self {
-            Self::Preview(work) => Ok(json!(Preview::of(&plan(work, worker, run).await?))),
+            Self::Preview(work) => {
+                let planned = plan(work, worker, run).await?;
+                Ok(json!(Preview::new(&planned, worker.context).await?))
+            }
             Self::Apply {
                 work,
                 digest,
+                clearance,
                 heading,
             } => {
                 let planned = plan(work, worker, run).await?;
-                if Preview::of(&planned).digest != digest {
+                if planned.digest() != digest {
                     return Err(FixError::Changed {
                         what: "the object of this fix".into(),
                     });
                 }
-                Ok(worker.apply(planned, heading).await?.into())
+                let clearance = match clearance {
+                    Some(clearance) => clearance,
+                    None => decide_alone(&planned, &heading.check, worker.context).await?,
+                };
+                Ok(worker
+                    .apply(&clearance.admit(planned)?, heading)
+                    .await?
+                    .into())
             }
             Self::Close {
                 receipt,
                 is_fixed,
                 outcome,
+                is_interrupted,
             } => {
+                let why = if is_interrupted {
+                    FixError::Declined
+                } else {
+                    failed("it did not help")
+                };
                 let outcome = outcome.or(is_fixed.then_some(Outcome::Fixed));
                 Ok(json!(
                     worker
                         .sequence()
-                        .close(&receipt, outcome.ok_or_else(|| failed("it did not help")))
+                        .close(&receipt, outcome.ok_or(why))
                         .await?
                 ))
             }
@@ -130,7 +152,7 @@ impl Order {
             let console = &Console::new(Terminal::PLAIN, Stream::Discard);
             let worker = Worker {
                 context: &context,
-                source: &run.source,
+
                 receipts: &state.receipts,
                 console,
             };
@@ -142,6 +164,34 @@ impl Order {
             .map_err(|error| ExpectedError::usage(error.to_string()))?;
         Ok(json!(answer.map_err(|error| error.to_string())).to_string())
     }
+}
+
+/// Decides on an order that came without a forecast. Nobody can be asked here, so any loss is a refusal.
+async fn decide_alone(
+    planned: &Planned,
+    check: &str,
+    context: &FixContext<'_>,
+) -> Result<Clearance> {
+    let assessment =
+        Assessment::of_this_host(&Preview::new(planned, context).await?, context).await?;
+    if let Some(loss) = assessment.forecast().losses.first() {
+        return Err(FixError::Refused(format!(
+            "{}. Run `swarm-doctor run --fix` on {}",
+            loss.summary, context.here
+        )));
+    }
+
+    let permission = Permission {
+        yes: true,
+        level: None,
+        confirm: &[],
+    };
+    assessment
+        .decide(
+            &Terms::new(permission, Level::Safe, check, context),
+            async |_| Err(FixError::Declined),
+        )
+        .await
 }
 
 fn failed(why: impl ToString) -> FixError {

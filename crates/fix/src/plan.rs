@@ -150,7 +150,7 @@ impl Plan {
             .filter(|step| !step.is_manual() && !step.target().is(here));
         match (&self.too_weak, elsewhere, manual) {
             _ if !self.here.is_empty() => {
-                "its fix was declined, refused or not enough; see above".to_owned()
+                "its fix was declined, or needs a higher level; see above".to_owned()
             }
             (Some(why), ..) => why.to_string(),
             (_, Some(step), _) => format!("run the fix on {}, or add --all-nodes", step.target()),

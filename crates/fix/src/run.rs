@@ -4,6 +4,9 @@ use super::error::{FixError, Result};
 use super::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
 use super::ops::{Operation, Reversal, settle_new_cluster, start_engine};
 use super::{FixContext, Level, workload};
+use crate::comeback;
+use crate::decision::Cleared;
+use crate::ops::Planned;
 use std::path::Path;
 use swarm_terminal::{Console, MessageKind};
 
@@ -12,12 +15,12 @@ use swarm_terminal::{Console, MessageKind};
 /// # Errors
 /// At the first that fails, or after a signal; the caller rolls back.
 pub(super) async fn apply_all(
-    operations: &mut [Operation],
+    planned: &Cleared<Planned>,
     receipt: &mut Receipt<'_>,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<()> {
-    for (index, operation) in operations.iter_mut().enumerate() {
+    for (index, mut operation) in planned.operations.iter().cloned().enumerate() {
         context.ensure_not_interrupted().await?;
         operation.save(receipt, context)?;
         receipt.note(&Event::Applying {
@@ -37,6 +40,8 @@ pub(super) async fn apply_all(
         }
         receipt.note(&Event::Applied)?;
     }
+
+    comeback::bring_back(&receipt.record()?.begun.containers, context, console).await;
     Ok(())
 }
 
@@ -44,6 +49,17 @@ pub(super) async fn apply_all(
 /// operation cannot be reverted, and leaves dockerd running.
 pub(super) async fn roll_back(
     receipt: &mut Receipt<'_>,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Result<Outcome> {
+    let containers = receipt.record()?.begun.containers;
+    revert_all(receipt, &containers, context, console).await
+}
+
+/// Reverts the operations of a receipt, and starts these plain containers again if that has stopped them.
+pub(super) async fn revert_all(
+    receipt: &mut Receipt<'_>,
+    containers: &[String],
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Outcome> {
@@ -82,6 +98,7 @@ pub(super) async fn roll_back(
             }
         }
     }
+    comeback::bring_back(containers, context, console).await;
     if let Err(error) = journal.and(receipt.close(outcome).await) {
         console.say(
             MessageKind::Bad,
@@ -217,6 +234,7 @@ pub(super) async fn recover(
         if was_forcing && let Err(error) = settle_new_cluster(context).await {
             console.say(MessageKind::Bad, &error.to_string());
         }
+        comeback::bring_back(&record.begun.containers, context, console).await;
         return Ok(Interrupted::ToVerify);
     }
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;

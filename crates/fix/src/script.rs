@@ -95,6 +95,12 @@ fn lines(plan: &Plan, steps: &[&Step], allowed: Level, functions: &mut Functions
         "# {}",
         one_line(&format!("{check} on {subject}: {}", plan.finding.summary))
     )];
+    let remedy = plan.finding.remedy.as_ref();
+    for loss in remedy.iter().flat_map(|remedy| &remedy.losses) {
+        lines.push(format!("# {}", one_line(&loss.to_string())));
+        lines.extend(loss.commands.iter().map(|command| comment(command)));
+    }
+
     let level = steps
         .iter()
         .filter(|step| !step.is_manual())
@@ -112,6 +118,8 @@ fn lines(plan: &Plan, steps: &[&Step], allowed: Level, functions: &mut Functions
             level.as_str(),
             level.as_str()
         ))
+    } else if remedy.is_some_and(|remedy| remedy.losses_of_main_way().next().is_some()) {
+        Some("the loss above needs your decision".to_owned())
     } else if plan.too_weak.is_some() {
         plan.too_weak.map(str::to_owned)
     } else if level == Level::Destructive && has_gap {

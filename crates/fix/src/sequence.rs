@@ -1,7 +1,9 @@
 //! The sequence of one fix: record it, apply it, verify it, and roll it back if it did not help.
 //!
-//! The caller has the user's consent, and supplies the verification.
+//! The caller has a cleared plan, and supplies the verification.
 
+use crate::comeback;
+use crate::decision::Cleared;
 use crate::error::{FixError, Result};
 use crate::journal::{self, Event, Receipt, ReceiptHeader};
 use crate::lasting::Expiry;
@@ -83,7 +85,7 @@ impl<'a> Sequence<'a> {
     pub async fn begin(
         &mut self,
         heading: Heading,
-        planned: &mut Planned,
+        planned: &Cleared<Planned>,
     ) -> Result<ControlFlow<Attempt, String>> {
         let Self {
             context, console, ..
@@ -107,12 +109,15 @@ impl<'a> Sequence<'a> {
         );
         let mut receipt = Receipt::begin(
             self.receipts,
-            ReceiptHeader { shown, ..header },
+            ReceiptHeader {
+                shown,
+                digest: planned.digest(),
+                containers: comeback::plain_containers(&planned.operations, context).await,
+                ..header
+            },
             context.system,
         )?;
-        if let Err(error) =
-            run::apply_all(&mut planned.operations, &mut receipt, context, console).await
-        {
+        if let Err(error) = run::apply_all(planned, &mut receipt, context, console).await {
             return self.fail(receipt, error).await.map(ControlFlow::Break);
         }
         if planned.operations.iter().any(Operation::cycles_engine) {
@@ -131,6 +136,9 @@ impl<'a> Sequence<'a> {
         match verified {
             _ if record.outcome.is_some() => Ok(record.outcome),
             Ok(outcome) => {
+                if outcome == Outcome::NotFixed {
+                    receipt.mark_as_failed();
+                }
                 receipt.close(outcome).await?;
                 show_aftermath(&record, self.receipts, self.context, self.console).await;
                 Ok(Some(outcome))
@@ -141,6 +149,15 @@ impl<'a> Sequence<'a> {
 
     async fn fail(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {
         let record = receipt.record()?;
+        if !matches!(
+            error,
+            FixError::Interrupted(_)
+                | FixError::Declined
+                | FixError::Refused(_)
+                | FixError::Changed { .. }
+        ) {
+            receipt.mark_as_failed();
+        }
         if record.irreversible(self.context).await.is_some() {
             show_aftermath(&record, self.receipts, self.context, self.console).await;
             if matches!(error, FixError::Interrupted(_)) {

@@ -2,11 +2,12 @@
 
 mod moved;
 mod recheck;
+mod rejoin;
+mod safeguards;
 mod secrets;
 mod swarm;
 mod tally;
 
-use crate::backup::relocate;
 use crate::consent::{Consent, Permission};
 use crate::conversation::{Conversation, Turn};
 use crate::error::{FixError, Result};
@@ -56,6 +57,8 @@ pub(super) struct Session<'a> {
     pub(super) stack_file: Option<StackFile>,
     /// The lock on the receipts. A host that is no node needs it only for a stack file.
     pub(super) state: OnceCell<State>,
+    /// The answer to the question for the unlock key.
+    pub(super) unlock_key: OnceCell<Option<swarm_collect::Secret>>,
 }
 
 /// The file of `--stack`.
@@ -83,17 +86,7 @@ impl Session<'_> {
         }
         let mut context = self.context(&system, &swarm).await;
         if let Some((check, relocation)) = self.requested_move(&swarm.diagnosis, &context.here) {
-            let consent = self.consent(Level::Destructive, check, &context);
-            Box::pin(relocate(
-                relocation,
-                check,
-                consent,
-                &self.run.source,
-                self.fixing,
-                &context,
-                self.console,
-            ))
-            .await?;
+            let comparison = Box::pin(self.move_swarm(relocation, check, &swarm, &context)).await?;
             if plans_only {
                 return Ok(Ended {
                     diagnosis: Some(swarm.diagnosis),
@@ -101,7 +94,7 @@ impl Session<'_> {
                 });
             }
             context.renew(&swarm.diagnosis).await;
-            return Box::pin(self.finish_move(check, &context)).await;
+            return Box::pin(self.finish_move(check, comparison, &context)).await;
         }
         if plans_only {
             self.show(&swarm.diagnosis, &context).await?;
@@ -114,6 +107,9 @@ impl Session<'_> {
         let mut tally = Tally::default();
         if swarm.here().is_some() && self.recover(&context, &mut tally).await? {
             swarm = self.examine().await?;
+        }
+        if let Some(check) = self.unfinished_move(&swarm, &context).await? {
+            return Box::pin(self.finish_move(check, Default::default(), &context)).await;
         }
         let has_work = |cause: &Cause| {
             self.wanted(&cause.finding)
@@ -257,10 +253,29 @@ impl Session<'_> {
         };
         Ok(Worker {
             context,
-            source: &self.run.source,
+
             receipts: &state.receipts,
             console: self.console,
         })
+    }
+
+    /// Plans work for this host. A dry run takes no lock, because that would create the state directory.
+    pub(crate) async fn plan_here(
+        &self,
+        work: &crate::work::Work,
+        context: &FixContext<'_>,
+    ) -> Result<Planned> {
+        if !self.fixing.dry_run {
+            return self.worker(context)?.plan(work).await;
+        }
+        let receipts = &self.fixing.receipts.state_dir.join("receipts");
+        Worker {
+            context,
+            receipts,
+            console: self.console,
+        }
+        .plan(work)
+        .await
     }
 
     /// The move of the swarm that `--advertise-addr` asks for, with the check that offers it.
@@ -283,48 +298,55 @@ impl Session<'_> {
 
     /// The closing lines, and the exit code where a fix failed.
     fn ended(&self, mut swarm: Swarm, out_of_sight: &OutOfSight, mut tally: Tally) -> Ended {
-        tally.judge_again(&swarm.diagnosis);
+        tally.judge_again(&swarm);
         let mut lines = tally.verdicts(&swarm.diagnosis);
-        let has_verdict = !lines.is_empty();
-        let problems = swarm
-            .diagnosis
-            .findings
-            .iter()
-            .filter(|cause| cause.severity() > Severity::Info);
+        let has_verdict = !tally.applied.is_empty() || !tally.failures.is_empty();
+
         let mut left = Vec::from_iter(
             tally
                 .cut_off
                 .iter()
                 .map(|expiry| format!("Left: {}.", expiry.advice)),
         );
-        for finding in problems
-            .map(|cause| &cause.finding)
-            .filter(|finding| self.wanted(finding))
+        for cause in swarm
+            .diagnosis
+            .findings
+            .iter()
+            .filter(|cause| cause.severity() > Severity::Info)
         {
-            let why = if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
-                "it is a former manager; see above".to_owned()
-            } else {
-                swarm
-                    .plan(finding, Level::Destructive)
-                    .why_left(&swarm.diagnosis.header.host, self.permission.yes)
-            };
-            left.push(format!(
-                "Left: {} ({}): {why}.",
-                finding.subject, finding.check
-            ));
+            let finding = &cause.finding;
+            if self.wanted(finding) && !tally.has_verdict_on(&Problem::of(finding)) {
+                left.push(format!(
+                    "Left: {} ({}): {}.",
+                    finding.subject,
+                    finding.check,
+                    self.why_left(finding, &swarm, &tally)
+                ));
+            }
         }
         left.extend(out_of_sight.note(&tally.earlier, &mut swarm.diagnosis));
+
         let plans = Vec::from_iter(tally.applied.iter().map(|fix| fix.plan.clone()));
-        let count = tally.count(left.len() + note_open_steps(&plans, &mut swarm.diagnosis));
+        let count = tally.count(left.len(), note_open_steps(&plans, &mut swarm.diagnosis));
         lines.extend(left.into_iter().chain([count]));
-        // A fix that failed must not look like a finding that was left alone.
-        let exit = (tally.failed() > 0).then_some(ExitCode::Refused);
+
+        // A fix that failed or was refused must not look like a finding that was left alone.
+        let exit = (tally.failed() > 0 || !tally.refused.is_empty()).then_some(ExitCode::Refused);
         Ended {
             diagnosis: Some(swarm.diagnosis),
             summary: lines.join("\n"),
             exit,
             has_verdict,
         }
+    }
+
+    fn why_left(&self, finding: &Finding, swarm: &Swarm, tally: &Tally) -> String {
+        if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
+            return "it is a former manager; see above".to_owned();
+        }
+        swarm
+            .plan(finding, Level::Destructive)
+            .why_left(&swarm.diagnosis.header.host, self.permission.yes)
     }
 
     /// Prints all plans, or writes them as a script. Nothing else is touched.

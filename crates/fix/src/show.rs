@@ -19,6 +19,7 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]
     };
     title(console, plan, remedy);
     console.write(|writer| {
+        swarm_terminal::losses(writer, 2, remedy)?;
         if !plan.here.is_empty() {
             let level = plan.level();
             let style = match level {
@@ -207,4 +208,17 @@ pub(crate) fn to_make_it_last(console: &Console, expiries: &[Expiry]) {
         );
         console.lines(lines);
     }
+}
+
+/// Writes what a change will cost.
+pub(crate) fn forecast(console: &Console, forecast: &swarm_checks::forecast::Forecast) {
+    console.write(|writer| {
+        for loss in &forecast.losses {
+            swarm_terminal::loss(writer, 2, &loss.to_string(), &loss.commands)?;
+        }
+        for note in &forecast.notes {
+            writer.flow(Indent(2, 4), &[Span::plain(note.as_str())])?;
+        }
+        Ok(())
+    });
 }

@@ -15,6 +15,8 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_checks::forecast::StrandedData;
+use swarm_facts::Snapshot;
 use swarm_facts::Timestamp;
 use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
@@ -191,6 +193,15 @@ pub trait System {
     /// # Errors
     /// Where the log cannot be read or decrypted.
     fn forced_rotations(&self, state: &Path) -> Result<u64>;
+
+    /// What running tasks keep on the other managers, according to the raft log below a swarm state.
+    ///
+    /// # Errors
+    /// Where the log cannot be read or decrypted.
+    fn data_on_other_managers(&self, state: &Path) -> Result<Vec<StrandedData>>;
+
+    /// The facts that a forecast needs, whichever checks the user has selected.
+    fn survey(&self) -> Pending<'_, Snapshot>;
 
     /// The log of the engine, as far as it can be read.
     fn engine_log(&self) -> Pending<'_, Option<Log>>;

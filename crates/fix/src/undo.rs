@@ -1,12 +1,18 @@
 //! Undoing a fix: with the same levels, the same confirmation and the same refusals as the fix.
 
-use super::consent::{Consent, Permission};
+use super::consent::Permission;
 use super::error::{FixError, Result};
 use super::journal::{self, Event, Outcome, Receipt, Record, StepState};
 use super::ops::{Reversal, check_undo, undo_notes};
 use super::run;
 use super::{FixContext, Level};
+use crate::comeback;
+use crate::consent::ask_at_terminal;
+use crate::decision::{Assessment, Cleared, Terms};
+use crate::preview::Preview;
+use std::io::IsTerminal as _;
 use std::path::Path;
+use swarm_options::Confirmation;
 use swarm_terminal::Console;
 
 /// What was decided about an undo.
@@ -91,20 +97,52 @@ fn find(receipts: &Path, id: &str, context: &FixContext<'_>) -> Result<Record> {
     })
 }
 
-/// Whether the undo may be applied.
-pub(super) fn consent(
+/// Forecasts the undo of a receipt.
+pub(super) async fn assess(
+    receipts: &Path,
     record: &Record,
-    level: Level,
-    permission: Permission<'_>,
     context: &FixContext<'_>,
-) -> Consent {
-    permission.consent(
-        level,
-        &record.id,
-        &context.here,
-        context.cluster.as_deref(),
-        "--level ",
-    )
+) -> Result<Assessment> {
+    let preview = Preview::of_undo(record, receipts, context).await?;
+    Ok(Assessment::of_this_host(&preview, context)
+        .await?
+        .expecting_the_old_problem())
+}
+
+/// Gets the consent to an undo. `None` if the user declines.
+pub(super) async fn decide(
+    assessment: Assessment,
+    record: Record,
+    level: Level,
+    confirmation: &Confirmation,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Result<Option<Cleared<Record>>> {
+    let has_terminal = std::io::stdin().is_terminal();
+    // A script that names the receipt has confirmed an undo that restarts nothing.
+    let yes = confirmation.yes || level == Level::Safe && !has_terminal;
+    let permission = Permission {
+        yes,
+        level: confirmation.level,
+        confirm: &confirmation.confirm,
+    };
+    let terms = Terms {
+        level_option: "--level ",
+        ..Terms::new(permission, level, &record.id, context)
+    };
+
+    let hint = format!("--yes --level {} confirms it", level.as_str());
+    let ask = async |name: Option<&str>| {
+        ask_at_terminal("Undo this", name, &hint, context, console).await
+    };
+    match assessment.decide(&terms, ask).await {
+        Ok(clearance) => clearance.admit_undo(record).map(Some),
+        Err(FixError::Declined) => Ok(None),
+        Err(FixError::Refused(why) | FixError::AboveLevel(why)) => {
+            Err(FixError::Refused(format!("not undone: {why}")))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Undoes it.
@@ -113,12 +151,14 @@ pub(super) fn consent(
 /// Where the journal cannot be read.
 pub(super) async fn apply(
     receipts: &Path,
-    record: &Record,
+    record: &Cleared<Record>,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Outcome> {
+    let containers =
+        comeback::plain_containers(record.steps.iter().map(|step| &step.operation), context).await;
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
     // Neither a full disk nor an unversioned journal, which has no such record, prevents an undo.
     drop(receipt.note(&Event::Undoing));
-    run::roll_back(&mut receipt, context, console).await
+    run::revert_all(&mut receipt, &containers, context, console).await
 }

@@ -1,26 +1,32 @@
-//! One node's part in a fix, and what a person reads before agreeing to it.
+//! One node's part in a fix.
 
+use crate::FixContext;
+use crate::comeback;
+use crate::decision::Cleared;
 use crate::error::{FixError, Result};
+use crate::journal::failures;
 use crate::journal::{self, Outcome};
-use crate::lasting::Expiry;
-use crate::ops::{Operation, Planned, Reversal};
-use crate::sequence::{Heading, Sequence, prepare};
-use crate::settings::ServiceDiff;
-use crate::{FixContext, Level, next_start};
+use crate::ops::Planned;
+use crate::sequence::{Heading, Sequence};
+use crate::spec::diff::ServiceDiff;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use swarm_checks::forecast::{Impact, Pin};
 use swarm_model::{Repair, Step};
-use swarm_options::Source;
 use swarm_terminal::Console;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Work {
-    /// The services to pin to their data, before an engine restarts.
-    pub(crate) pins: Vec<String>,
+    /// Whether it only prevents losses of the work that follows.
+    pub(crate) is_safeguard: bool,
+    /// The pins that the forecast has asked for.
+    pub(crate) pins: Vec<Pin>,
+    /// The key that unlocks this manager after its restart.
+    pub(crate) unlock_key: Option<String>,
+    /// What the caller does around these operations, and the forecast has to include.
+    pub(crate) further_impacts: Vec<Impact>,
     pub(crate) host: Option<HostSteps>,
     pub(crate) rejoin: Option<Rejoin>,
     pub(crate) repairs: Vec<Repair>,
@@ -47,64 +53,10 @@ pub(crate) struct Rejoin {
     pub(crate) token: String,
 }
 
-/// What some work would change. A person may read it on another node, and the digest binds their consent to it.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Preview {
-    pub(crate) changes: Vec<String>,
-    pub(crate) diff: Vec<String>,
-    pub(crate) notes: Vec<String>,
-    /// The risks that only a person can accept.
-    pub(crate) decisions: Vec<String>,
-    pub(crate) services: Vec<ServiceDiff>,
-    pub(crate) expiries: Vec<Expiry>,
-    pub(crate) is_disruptive: bool,
-    pub(crate) cycles_engine: bool,
-    pub(crate) undo: Undo,
-    pub(crate) settles_within: Duration,
-    /// It covers the state before and after each operation.
-    pub(crate) digest: String,
-}
-
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Undo {
-    Unneeded,
-    #[default]
-    Possible,
-    Impossible,
-}
-
-impl Preview {
-    pub(crate) fn of(planned: &Planned) -> Self {
-        let operations = || planned.operations.iter();
-        let undo = operations().map(|operation| match operation.reversal() {
-            Reversal::Unneeded | Reversal::RevertLast => Undo::Unneeded,
-            Reversal::Revert => Undo::Possible,
-            Reversal::Impossible(_) => Undo::Impossible,
-        });
-        Self {
-            changes: planned.changes(),
-            diff: planned.diff(0),
-            notes: planned.notes.clone(),
-            decisions: planned.decisions.clone(),
-            services: planned.services.clone(),
-            expiries: planned.expiries.clone(),
-            is_disruptive: operations().any(|operation| operation.level() > Level::Safe),
-            cycles_engine: operations().any(Operation::cycles_engine),
-            undo: undo.max().unwrap_or(Undo::Unneeded),
-            settles_within: operations()
-                .map(Operation::settles_within)
-                .max()
-                .unwrap_or_default(),
-            digest: swarm_os::sha256::of(json!(planned.operations).to_string()),
-        }
-    }
-}
-
 /// Does work on this host, whichever node has asked for it. The caller holds the lock on the receipts.
 pub(crate) struct Worker<'a> {
     pub(crate) context: &'a FixContext<'a>,
-    pub(crate) source: &'a Source,
+
     pub(crate) receipts: &'a Path,
     pub(crate) console: &'a Console,
 }
@@ -122,31 +74,19 @@ impl Worker<'_> {
                 return Err(FixError::Refused(why));
             }
         }
-        let mut planned = Planned::default();
-        if let Some(HostSteps { check, steps, .. }) = &work.host {
-            planned = prepare(steps, self.receipts, context).await?;
-            // A fix that edits the engine's configuration has dockerd validate it.
-            if planned.operations.iter().any(Operation::cycles_engine)
-                && planned.files().next().is_none()
-            {
-                Box::pin(next_start::ensure_possible(
-                    Some(check),
-                    self.source,
-                    context,
-                ))
-                .await?;
-            }
+        if let Some(key) = &work.unlock_key {
+            comeback::keep_unlock_key(key, context).await?;
+        }
+
+        let mut planned = Planned::with_pins(work.pins.clone());
+        planned.further_impacts.clone_from(&work.further_impacts);
+        for step in work.host.iter().flat_map(|host| &host.steps) {
+            planned.step(step, context).await?;
         }
         if let Some(rejoin) = &work.rejoin {
             planned
                 .rejoin(&rejoin.id, &rejoin.availability, context)
                 .await?;
-        }
-        if work.repairs.contains(&Repair::RestartEngine) {
-            Box::pin(next_start::ensure_possible(None, self.source, context)).await?;
-        }
-        for service in &work.pins {
-            planned.pin(service, context).await?;
         }
         for repair in &work.repairs {
             planned.repair(repair, context).await?;
@@ -154,12 +94,22 @@ impl Worker<'_> {
         for (path, diff) in &work.stack_edits {
             planned.write_stack_file(path, diff, context)?;
         }
+        planned.put_other_pins_first(context).await?;
+
+        planned.ensure_room(self.receipts, context)?;
+        if let Some(receipt) = failures::recent_failure_of(&planned, self.receipts, context)? {
+            planned.further_impacts.push(Impact::Repeat { receipt });
+        }
         Ok(planned)
     }
 
     /// Returns the id of a receipt that is still open.
-    pub(crate) async fn apply(&self, mut planned: Planned, heading: Heading) -> Result<String> {
-        match self.sequence().begin(heading, &mut planned).await? {
+    pub(crate) async fn apply(
+        &self,
+        planned: &Cleared<Planned>,
+        heading: Heading,
+    ) -> Result<String> {
+        match self.sequence().begin(heading, planned).await? {
             ControlFlow::Continue(id) => Ok(id),
             ControlFlow::Break(failed) => Err(FixError::Failed(format!(
                 "{}. {}",

@@ -15,12 +15,38 @@ pub struct Remedy {
     pub risk: Risk,
     /// What it breaks or exposes, in a sentence or two.
     pub impact: Str,
+    /// What following the steps would lose on this swarm.
+    pub losses: Vec<StatedLoss>,
     /// In order.
     pub steps: Vec<Step>,
     /// The values of an alternative that moves the swarm. `--fix` applies it on request.
     pub relocation: Option<Relocation>,
     /// Another way that reports leave out, because it begins with a question. `--fix` offers it at a terminal.
     pub asked_way: Option<Box<Step>>,
+}
+
+/// A loss that stands above the commands of a remedy.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct StatedLoss {
+    /// The service, container or node that it happens to.
+    pub object: String,
+    /// A sentence without its full stop.
+    pub summary: String,
+    /// Commands that avoid it, to run before the steps.
+    pub commands: Vec<String>,
+    /// Whether only an alternative of the remedy has it.
+    pub in_alternative: bool,
+}
+
+impl std::fmt::Display for StatedLoss {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let way = if self.in_alternative {
+            " with the alternative"
+        } else {
+            ""
+        };
+        write!(f, "Loss{way}: {}.", self.summary)
+    }
 }
 
 impl Remedy {
@@ -31,6 +57,7 @@ impl Remedy {
             risk: Risk::Safe,
             impact: impact.into(),
             steps: Vec::new(),
+            losses: Vec::new(),
             relocation: None,
             asked_way: None,
         }
@@ -45,6 +72,11 @@ impl Remedy {
             .map(Step::effect)
             .max()
             .unwrap_or_default()
+    }
+
+    /// The losses of its steps, without those that only an alternative has.
+    pub fn losses_of_main_way(&self) -> impl Iterator<Item = &StatedLoss> {
+        self.losses.iter().filter(|loss| !loss.in_alternative)
     }
 
     /// The risk of following its steps.
@@ -78,7 +110,12 @@ impl Remedy {
     /// Adds a sentence to its impact, unless it has that sentence.
     pub fn warn(&mut self, sentence: &str) {
         if !self.impact.contains(sentence) {
-            self.impact = format!("{} {sentence}", self.impact)
+            let stop = if self.impact.is_empty() || self.impact.ends_with('.') {
+                ""
+            } else {
+                "."
+            };
+            self.impact = format!("{}{stop} {sentence}", self.impact)
                 .trim_start()
                 .to_owned()
                 .into();

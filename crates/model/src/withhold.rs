@@ -30,6 +30,9 @@ impl Finding {
         };
         remedy.title = withheld.mask(&remedy.title).into();
         remedy.impact = withheld.mask(&remedy.impact).into();
+        for loss in &mut remedy.losses {
+            loss.summary = withheld.mask(&loss.summary);
+        }
         for step in &mut remedy.steps {
             withhold_in_step(step, withheld, snapshot);
         }

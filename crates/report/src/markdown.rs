@@ -96,6 +96,9 @@ fn one(number: usize, cause: &Cause, taken: Timestamp, out: &mut dyn Write) -> i
     if let Some(remedy) = &found.remedy {
         writeln!(out, "Remedy: **{}**\n", text(&remedy.title))?;
         writeln!(out, "{}\n", text(&risk_line(remedy)))?;
+        for loss in &remedy.losses {
+            writeln!(out, "**{}**\n", text(&loss.to_string()))?;
+        }
         for (at, step) in remedy.steps.iter().enumerate() {
             act(at + 1, step, out)?;
         }

@@ -28,6 +28,7 @@ pub(super) fn write(
         Span::plain(sentence(&remedy.impact)),
     ];
     writer.flow(Indent(indent + 2, indent + 2), &risk)?;
+    swarm_terminal::losses(writer, indent + 2, remedy)?;
     steps(writer, indent, &remedy.steps)
 }
 

@@ -70,7 +70,12 @@ fn first_step(finding: &Finding) -> Option<(String, String)> {
     let number = super::remedy::first_of(remedy)
         .map(|number| format!("{number}, "))
         .unwrap_or_default();
-    let place = format!(" | {number}on {}: ", step.target());
+    let loss = remedy
+        .losses_of_main_way()
+        .next()
+        .map(|loss| format!(" | {loss}"))
+        .unwrap_or_default();
+    let place = format!("{loss} | {number}on {}: ", step.target());
     Some(match step.commands().as_slice() {
         [command] => (place, command.clone()),
         _ => (format!("{place}{}", step.text()), String::new()),

@@ -175,6 +175,9 @@ pub(super) fn next(
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])?;
         return writer.line(2, Style::Cyan, &fix_command(diagnosis));
     }
+    for loss in remedy.losses_of_main_way() {
+        swarm_terminal::loss(writer, 0, &loss.to_string(), &loss.commands)?;
+    }
     let mut notes = Vec::from_iter(super::remedy::first_of(remedy));
     if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {
         notes.push(format!("{} remedy", remedy.risk().as_str()));

@@ -14,7 +14,7 @@ use std::env;
 use std::io::{self, IsTerminal};
 
 pub use console::{Console, MessageKind, Stream};
-pub use steps::{risk_label, risk_line, steps};
+pub use steps::{loss, losses, risk_label, risk_line, steps};
 pub use text::Printable;
 
 /// When to use colour.

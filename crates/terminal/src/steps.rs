@@ -64,6 +64,42 @@ pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io
     Ok(())
 }
 
+/// Writes the losses of a remedy.
+///
+/// # Errors
+/// If the output cannot be written.
+pub fn losses(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remedy) -> io::Result<()> {
+    for stated in &remedy.losses {
+        loss(writer, indent, &stated.to_string(), &stated.commands)?;
+    }
+    Ok(())
+}
+
+/// Writes one loss, with the commands that avoid it.
+///
+/// # Errors
+/// If the output cannot be written.
+pub fn loss(
+    writer: &mut ReportWriter<'_>,
+    indent: usize,
+    text: &str,
+    commands: &[String],
+) -> io::Result<()> {
+    let lead = if commands.is_empty() {
+        ""
+    } else {
+        " To avoid that, first run:"
+    };
+    writer.flow(
+        Indent(indent, indent + 2),
+        &[Span::new(Style::Red, text), Span::plain(lead)],
+    )?;
+    for command in commands {
+        writer.line(indent + 4, Style::Cyan, command)?;
+    }
+    Ok(())
+}
+
 /// The text of a step, with a label in place of the "or" of an alternative.
 fn labelled(step: &Step) -> String {
     let text = step.text();

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use swarm_fix::lasting::Owner;
-use swarm_fix::settings::{Form, ServiceDiff, Setting};
+use swarm_fix::spec::diff::{Form, ServiceDiff, Setting};
 
 /// A change of one setting of the service `web` in the stack `s`.
 pub fn service_diff(key: &str, old: Value, new: Value) -> ServiceDiff {

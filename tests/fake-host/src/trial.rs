@@ -5,11 +5,12 @@ use super::RECEIPTS;
 use std::ops::ControlFlow;
 use std::path::Path;
 use swarm_collect::Secret;
+use swarm_fix::decision::{Assessment, Permission, Preview, Terms};
 use swarm_fix::error::Result;
 use swarm_fix::sequence::{
     Heading, Outcome, Planned, Record, Sequence, Shown, Verification, prepare,
 };
-use swarm_fix::settings::ServiceDiff;
+use swarm_fix::spec::diff::ServiceDiff;
 use swarm_fix::system::System as _;
 use swarm_fix::{FixContext, Interrupts, Level};
 use swarm_model::Step;
@@ -73,10 +74,23 @@ impl<'a> Trial<'a> {
 
     async fn carry_out(
         &self,
-        mut planned: Planned,
+        planned: Planned,
         verify: impl AsyncFnOnce(&Planned, &FixContext<'_>) -> Result<Verification>,
         context: &FixContext<'_>,
     ) -> Result<Option<Outcome>> {
+        let permission = Permission {
+            yes: false,
+            level: None,
+            confirm: &[],
+        };
+        let terms = Terms::new(permission, Level::Destructive, "a/b", context);
+        let assessment =
+            Assessment::of_this_host(&Preview::new(&planned, context).await?, context).await?;
+        let planned = assessment
+            .decide(&terms, async |_| Result::Ok(()))
+            .await?
+            .admit(planned)?;
+
         let mut sequence = Sequence::new(context, Path::new(RECEIPTS), &self.console);
         let heading = Heading {
             check: "a/b".into(),
@@ -85,7 +99,7 @@ impl<'a> Trial<'a> {
             is_shared: false,
             shown: Shown::default(),
         };
-        match sequence.begin(heading, &mut planned).await? {
+        match sequence.begin(heading, &planned).await? {
             ControlFlow::Break(failed) => Ok(failed.outcome),
             ControlFlow::Continue(id) => {
                 sequence

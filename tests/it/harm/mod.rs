@@ -30,7 +30,7 @@ fn snapshot(path: &str) -> Snapshot {
     swarm_support::Scenario::named(path).snapshot().clone()
 }
 
-fn seen<T>(fact: &mut Fact<T>) -> &mut T {
+pub(crate) fn seen<T>(fact: &mut Fact<T>) -> &mut T {
     let Fact::Seen(seen) = fact else {
         unreachable!("the fixture lacks this fact")
     };

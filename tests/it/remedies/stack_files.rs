@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use swarm_fake_host::service_diff;
 use swarm_fix::lasting::Owner;
-use swarm_fix::settings::ServiceDiff;
+use swarm_fix::spec::diff::ServiceDiff;
 use swarm_fix::stack_file::{Obstacle, Origin, edited};
 
 #[test]
@@ -41,8 +41,8 @@ fn a_change_is_shown_as_before_and_after_without_its_secrets() {
         }})
     };
     let diff = ServiceDiff::new(
-        &spec(32, "made-up"),
-        &spec(256, "invented"),
+        &spec(32, "made-up").into(),
+        &spec(256, "invented").into(),
         Owner::Nobody,
         &Value::Null,
     );

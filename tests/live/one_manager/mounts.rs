@@ -33,5 +33,5 @@ fn a_fix_is_refused_where_a_mount_hides_the_files_of_the_engine() {
     }
     // A namespace alone, as a systemd unit with PrivateTmp has it, hides nothing.
     let output = fix("true");
-    assert!(output.stdout.contains("Fixed 1,"), "{output:?}");
+    assert!(output.stdout.contains("Fixed 1"), "{output:?}");
 }

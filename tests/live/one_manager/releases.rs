@@ -66,7 +66,7 @@ fn receipts_block_no_fix_and_are_undone() {
             node,
         );
         let (_, output) = doctor(&["fix", FAULTS[0].check, "--yes"]);
-        assert!(output.contains("Fixed 1,"), "{}: {output}", set.display());
+        assert!(output.contains("Fixed 1"), "{}: {output}", set.display());
         node.shell(
             "iptables -F INPUT; iptables -F OUTPUT; rm -r /var/lib/swarm-doctor",
             &[],

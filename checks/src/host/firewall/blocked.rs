@@ -1,16 +1,19 @@
 //! Reports required flows that the firewall of a node blocks or redirects.
 
+use super::policy::admits_single_hosts;
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
+use swarm_facts::host::Address;
 use swarm_facts::host::{NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
 use swarm_model::links::overlay_echo::{OverlayEcho, by_node};
 use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::links::senders::Sender;
 use swarm_model::phrase::{counted, joined};
 use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::remedy::shell_quote;
@@ -40,6 +43,18 @@ struct Blocked<'a> {
     rejects: bool,
     /// What was lost, where the rules block a part or may block all.
     lost: Vec<Evidence>,
+}
+
+/// Where the rules list single hosts, the remedy adds the missing node and not its subnet.
+fn sender_to_admit(flow: &RequiredFlow, ruleset: &Ruleset) -> Sender {
+    match flow.sender {
+        Sender::Subnet(addr, prefix)
+            if admits_single_hosts(ruleset, &flow.packet, Address { addr, prefix }) =>
+        {
+            Sender::Node(flow.peer.addr)
+        }
+        sender => sender,
+    }
 }
 
 /// Evaluates the firewall for each flow, and reports the rules that block or redirect one.
@@ -100,7 +115,8 @@ pub(in crate::host) fn report_blocked(
             .entry((flow.kind, flow.port))
             .or_default()
             .insert(&flow.peer);
-        let inbound = (flow.kind == FlowKind::InboundRequest).then_some((flow.port, flow.sender));
+        let inbound = (flow.kind == FlowKind::InboundRequest)
+            .then(|| (flow.port, sender_to_admit(flow, firewall)));
         let same = |one: &&mut BlockingRule<'_>| {
             one.location.chain == location.chain && one.location.rule == location.rule
         };

@@ -10,7 +10,7 @@ use swarm_model::networks::gateway_bridge::GATEWAY;
 const HTTPS: u16 = 443;
 
 /// Both ends of the forwarded flows.
-pub(in crate::host) struct Forwarding {
+pub(crate) struct Forwarding {
     bridge: Link,
     container: IpAddr,
     link: Link,
@@ -19,7 +19,7 @@ pub(in crate::host) struct Forwarding {
 
 impl Forwarding {
     /// None where the bridge or a route to the outside does not exist.
-    pub(in crate::host) fn of(host: &Host) -> Result<Option<Self>, Gap> {
+    pub(crate) fn of(host: &Host) -> Result<Option<Self>, Gap> {
         let interfaces = &host.interfaces.get()?.value;
         let named = |name: &str| interfaces.iter().find(|one| one.name == name && one.up);
         let v4 = |addr: IpAddr| match addr {
@@ -61,7 +61,7 @@ impl Forwarding {
     }
 
     /// The same flows for the container with this address.
-    pub(in crate::host) fn with_container(&self, container: IpAddr) -> Self {
+    pub(crate) fn with_container(&self, container: IpAddr) -> Self {
         Self {
             bridge: self.bridge.clone(),
             container,
@@ -71,7 +71,7 @@ impl Forwarding {
     }
 
     /// Whether a rule may treat single tasks differently: it has a set, or an address of the subnet after the first one.
-    pub(in crate::host) fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
+    pub(crate) fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
         let of_task = |addr: IpAddr| addr > self.container && subnet.covers(addr);
         let rules = ruleset
             .tables
@@ -97,7 +97,7 @@ impl Forwarding {
     }
 
     /// A connection from a container to the outside, packet by packet.
-    pub(in crate::host) fn outward(&self) -> [Packet; 3] {
+    pub(crate) fn outward(&self) -> [Packet; 3] {
         let out = |flow| Packet {
             flow,
             link: Some(self.bridge.clone()),
@@ -121,7 +121,7 @@ impl Forwarding {
     }
 
     /// The first packet to a published port, on its way to the ingress sandbox.
-    pub(in crate::host) fn inward(&self, protocol: Protocol, port: u16) -> Packet {
+    pub(crate) fn inward(&self, protocol: Protocol, port: u16) -> Packet {
         Packet {
             link: Some(self.link.clone()),
             onward: Some(self.bridge.clone()),
@@ -137,7 +137,7 @@ impl Forwarding {
     }
 
     /// A packet of [`Self::inward`] before DNAT, as it arrives at a published port. `None` if its interface has no IPv4 address.
-    pub(in crate::host) fn arrival(
+    pub(crate) fn arrival(
         forwarded: &Packet,
         port: u16,
         interfaces: &[Interface],
@@ -159,7 +159,7 @@ impl Forwarding {
 }
 
 /// The address that a container has in the subnet of the bridge.
-pub(in crate::host) fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
+pub(crate) fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
     let mut addresses = interfaces
         .iter()
         .flat_map(|one| &one.addresses)

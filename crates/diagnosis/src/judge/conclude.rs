@@ -61,6 +61,7 @@ pub(super) fn conclude(
         swarm_checks::service::inquiry::inquire(finding, &vitals, ctx);
     }
     swarm_model::fit_remedies(&mut found, snapshot);
+    swarm_checks::forecast::printed::review_remedies(&mut found, ctx);
     for finding in &mut found {
         finding.withhold(&withheld, snapshot);
     }

@@ -10,14 +10,16 @@ pub(crate) use relocate::relocate;
 pub use restore::restore;
 pub use save::save;
 
-use super::consent::Consent;
-use super::consent::confirmed;
 use super::error::Result;
 use super::journal::{self, Outcome, Receipt, ReceiptHeader};
 use super::lock::State;
 use super::ops::{Operation, Planned, show_aftermath};
 use super::system::real::RealSystem;
-use super::{FixContext, Interrupts, ensure_answerable, run};
+use super::{FixContext, Interrupts, run};
+use crate::comeback;
+use crate::consent::ask_at_terminal;
+use crate::decision::{Assessment, Clearance, Cleared, Preview, Terms};
+use crate::error::FixError;
 use serde_json::{Value, json};
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -83,8 +85,16 @@ fn is_unwritable(error: &io::Error) -> bool {
     )
 }
 
-fn show(title: &str, planned: &Planned, console: &Console) {
+/// Forecasts a plan, and shows both.
+async fn show(
+    title: &str,
+    planned: &Planned,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Result<Assessment> {
+    let assessment = assess(planned, context).await?;
     console.say(MessageKind::Plain, &format!("{title}:"));
+    crate::show::forecast(console, assessment.forecast());
     console.lines(
         &planned
             .operations
@@ -96,37 +106,30 @@ fn show(title: &str, planned: &Planned, console: &Console) {
         .notes
         .iter()
         .for_each(|note| console.say(MessageKind::Plain, note));
+    Ok(assessment)
+}
+
+async fn assess(planned: &Planned, context: &FixContext<'_>) -> Result<Assessment> {
+    Assessment::of_this_host(&Preview::new(planned, context).await?, context).await
 }
 
 /// Fails unless the command line or the person at the terminal agrees.
-async fn agree(
-    consent: Consent,
+pub(crate) async fn agree(
+    assessment: Assessment,
+    terms: &Terms<'_>,
     hint: &str,
     context: &FixContext<'_>,
     console: &Console,
-) -> Expected<()> {
-    let why = match consent {
-        Consent::Given => return Ok(()),
-        Consent::Withheld(why) => why,
-        Consent::Asked { name } => {
-            ensure_answerable(false, hint)?;
-            if confirmed(
-                console,
-                &context.interrupts,
-                "Do this",
-                &context.here,
-                name.as_deref(),
-            )
-            .await?
-            {
-                return Ok(());
-            }
-            "it was not confirmed".to_owned()
-        }
-    };
-    Err(ExpectedError::refused(format!(
-        "nothing was changed: {why}"
-    )))
+) -> Result<Clearance> {
+    let ask =
+        async |name: Option<&str>| ask_at_terminal("Do this", name, hint, context, console).await;
+    assessment
+        .decide(terms, ask)
+        .await
+        .map_err(|error| match error {
+            FixError::Interrupted(_) => error,
+            why => FixError::Refused(format!("nothing was changed: {why}")),
+        })
 }
 
 /// Brings each fix that was interrupted into its old or its new state.
@@ -150,10 +153,11 @@ async fn recover(state: &State, context: &FixContext<'_>, console: &Console) -> 
     Ok(())
 }
 
-/// Applies operations through the journal, and rolls them back where one fails.
+/// Applies operations through the journal, and rolls them back where one fails. `containers` are those that the caller has stopped.
 async fn apply<'a>(
     (command, title): (&str, &str),
-    mut planned: Planned,
+    planned: &Cleared<Planned>,
+    mut containers: Vec<String>,
     state: &State,
     context: &FixContext<'a>,
     console: &Console,
@@ -168,8 +172,16 @@ async fn apply<'a>(
         identity,
         context,
     );
-    let mut receipt = Receipt::begin(&state.receipts, begun, context.system)?;
-    let applied = run::apply_all(&mut planned.operations, &mut receipt, context, console).await;
+    containers.extend(comeback::plain_containers(&planned.operations, context).await);
+    let mut receipt = Receipt::begin(
+        &state.receipts,
+        ReceiptHeader {
+            containers,
+            ..begun
+        },
+        context.system,
+    )?;
+    let applied = run::apply_all(planned, &mut receipt, context, console).await;
     if let Err(error) = applied.and(context.ensure_not_interrupted().await) {
         console.say(MessageKind::Bad, &format!("Failed: {error}. Rolling back."));
         let outcome = run::roll_back(&mut receipt, context, console).await?;

@@ -3,6 +3,7 @@
 use super::archive::Unpacked;
 use super::{Expected, agree, apply, info, is_unwritable, on_this_host, recover, show};
 use crate::consent::Permission;
+use crate::decision::Terms;
 use crate::lock::State;
 use crate::ops::{Revival, show_aftermath, start_engine, swarm_state};
 use crate::raft::{SavedManager, node_key};
@@ -31,10 +32,25 @@ pub fn restore<'a>(
     restore: &'a Restore,
     console: &'a Console,
 ) -> LocalBoxFuture<'a, Expected<ExitCode>> {
+    restore_for(None, restore, console)
+}
+
+/// What a move hands to the restore that is its last step.
+pub(super) struct Move {
+    pub(super) key: Option<Secret>,
+    /// The plain containers that ran before the move stopped dockerd.
+    pub(super) containers: Vec<String>,
+}
+
+pub(super) fn restore_for<'a>(
+    moved: Option<Move>,
+    restore: &'a Restore,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, Expected<ExitCode>> {
     Box::pin(async move {
         on_this_host(&restore.source, async |mut context| {
             (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
-            let scratch = &restore.receipts.state_dir;
+            context.key = moved.as_ref().and_then(|moved| moved.key.clone()); let scratch = &restore.receipts.state_dir;
             let state = State::lock(scratch)?;
             let unreadable = |error: io::Error| {
                 if is_unwritable(&error) {
@@ -84,23 +100,23 @@ pub fn restore<'a>(
                 origin.host,
                 origin.taken.strftime("%Y-%m-%d %H:%M UTC")
             );
-            show(&title, &planned, console);
+            let assessment = show(&title, &planned, &context, console).await?;
             if restore.dry_run {
                 console.say(MessageKind::Plain, "Nothing was changed.");
                 return Ok(ExitCode::Healthy);
             }
             let level = Level::Destructive;
             let permission = Permission { yes: restore.yes, level: Some(level), confirm: &restore.confirm };
-            let consent = permission.consent(level, COMMAND, &context.here, None, "");
+            let terms = Terms { cluster: None, ..Terms::new(permission, level, COMMAND, &context) };
             let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
-            agree(consent, &hint, &context, console).await?;
+            let mut clearance = agree(assessment, &terms, &hint, &context, console).await?;
             if asks_engine {
                 start_engine(&context).await?;
-                (planned, _) = plan().await?;
+                (planned, _) = plan().await?; clearance = clearance.renew(super::assess(&planned, &context).await?)?;
             }
 
             revival.prepare(&key_file)?;
-            let receipt = apply((COMMAND, &title), planned, &state, &context, console).await?;
+            let stopped = moved.map(|moved| moved.containers).unwrap_or_default(); let receipt = apply((COMMAND, &title), &clearance.admit(planned)?, stopped, &state, &context, console).await?;
             console.say(MessageKind::Good, &format!("Restored. {verified}"));
             console.say(
                 MessageKind::Plain,
@@ -132,7 +148,9 @@ async fn unlock(
             "a backup with autolock from a swarm in FIPS mode cannot be restored",
         ));
     }
-    let key = if restore.key_stdin {
+    let key = if let Some(Secret(key)) = context.key.take() {
+        Some(key)
+    } else if restore.key_stdin {
         io::stdin().lines().next().and_then(Result::ok)
     } else if io::stdin().is_terminal() {
         context

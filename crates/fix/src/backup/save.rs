@@ -2,7 +2,8 @@
 
 use super::archive::{self, Origin, Unpacked};
 use super::{Expected, agree, apply, freshness, info, is_unwritable, on_this_host, recover, show};
-use crate::consent::Consent;
+use crate::Level;
+use crate::decision::{Cleared, Permission, Terms};
 use crate::error::{FixError, Result};
 use crate::lock::State;
 use crate::ops::{COPY, Planned, swarm_state};
@@ -13,6 +14,7 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_checks::forecast::LossKind;
 use swarm_facts::swarm::RaftLog;
 use swarm_options::Backup;
 use swarm_os::sha256;
@@ -98,22 +100,7 @@ async fn save_to(
         .is_some_and(|key| node_key::is_locked(&key));
     let mut stop = None;
     if backup.stop && context.system.engine_pid().is_some() {
-        let mut planned = context
-            .interrupts
-            .unless_caught(Planned::state_copy(&info, context))
-            .await??;
-        planned.notes.extend(
-            is_locked.then(|| "Afterwards this manager needs `docker swarm unlock`.".to_owned()),
-        );
-        planned.ensure_room(&state.receipts, context)?;
-        show(STOP_TITLE, &planned, console);
-        let consent = if backup.yes {
-            Consent::Given
-        } else {
-            Consent::Asked { name: None }
-        };
-        agree(consent, "--yes confirms it", context, console).await?;
-        stop = Some(planned);
+        stop = Some(clear_stop(backup, &info, state, context, console).await?);
     }
     let doubt = context
         .interrupts
@@ -135,10 +122,17 @@ async fn save_to(
         None
     };
     let from = match stop {
-        Some(planned) => apply((COMMAND, STOP_TITLE), planned, state, context, console)
-            .await?
-            .directory
-            .join(COPY),
+        Some(planned) => apply(
+            (COMMAND, STOP_TITLE),
+            &planned,
+            Vec::new(),
+            state,
+            context,
+            console,
+        )
+        .await?
+        .directory
+        .join(COPY),
         None => live.clone(),
     };
     let origin = Origin {
@@ -191,6 +185,44 @@ async fn save_to(
         &format!("The backup holds the keys and secrets of the swarm. {advice}"),
     );
     Ok(exit)
+}
+
+/// Plans the stop that `--stop` asks for, and gets the consent to it.
+async fn clear_stop(
+    backup: &Backup,
+    info: &serde_json::Value,
+    state: &State,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Result<Cleared<Planned>> {
+    let planned = Planned::state_copy(info, context)?;
+    planned.ensure_room(&state.receipts, context)?;
+    let assessment = show(STOP_TITLE, &planned, context, console).await?;
+
+    // A backup is never worth the quorum, since it also works without a stop.
+    if let Some(gap) = assessment
+        .forecast()
+        .losses
+        .iter()
+        .find(|loss| loss.kind == LossKind::QuorumGap && !loss.is_unknown)
+    {
+        return Err(FixError::Refused(format!(
+            "the swarm would lose its quorum: {}",
+            gap.summary
+        )));
+    }
+
+    // The user has chosen this stop, and not the doctor. So `--yes` accepts its cost, as `--confirm` does elsewhere.
+    let confirm = &[format!("{COMMAND}={}", context.here)];
+    let permission = Permission {
+        yes: backup.yes,
+        level: Some(Level::Destructive),
+        confirm,
+    };
+    let terms = Terms::new(permission, Level::Disruptive, COMMAND, context);
+    agree(assessment, &terms, "--yes confirms it", context, console)
+        .await?
+        .admit(planned)
 }
 
 /// The present unlock key, to prove that it opens the backup. In FIPS mode it would not, because of the cipher.

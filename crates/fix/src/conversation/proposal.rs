@@ -1,20 +1,22 @@
 //! Works out what each node would do, and shows it.
 
-use super::job::Job;
 use super::{Conversation, Reply};
+use crate::job::Job;
 use crate::lasting::Expiry;
 use crate::session::Place;
 use crate::work::{HostSteps, Work};
 use crate::{Level, Plan, show};
-use swarm_facts::NodeName;
-use swarm_model::remedies::local_data::{LocalData, Safeguard};
+use swarm_checks::forecast::Forecast;
+use swarm_facts::Snapshot;
 use swarm_model::remedies::trade_offs::trade_offs;
-use swarm_model::{CheckContext, Effect, Remedy, Repair, Risk, Step, Subject, Target};
+use swarm_model::{CheckContext, Effect, Remedy, Risk, Step, Target};
 use swarm_terminal::text::sentence;
 
 /// What is done about one cause, in order.
 pub(super) struct Proposal {
-    pub(super) parts: Vec<Part>,
+    pub(super) jobs: Vec<Job>,
+    /// What the user does after the last job.
+    pub(super) steps_after: Vec<Step>,
     pub(super) level: Level,
     pub(super) expiries: Vec<Expiry>,
     /// Those that the edit of the stack file prevents.
@@ -23,32 +25,25 @@ pub(super) struct Proposal {
     pub(super) notes: Vec<String>,
 }
 
-pub(super) enum Part {
-    ByHand(Vec<Step>),
-    Job(Box<Job>),
-}
-
 impl Proposal {
-    pub(super) fn jobs(&self) -> impl DoubleEndedIterator<Item = &Job> {
-        self.parts.iter().filter_map(|part| {
-            if let Part::Job(job) = part {
-                Some(&**job)
-            } else {
-                None
-            }
-        })
+    pub(super) fn cycles_engine(&self) -> bool {
+        self.jobs.iter().any(|job| job.preview.cycles_engine)
     }
 
     /// Adds repairs and edits to the last job, if that is on the same node.
     pub(super) fn add(&mut self, place: &Place, work: Work) {
-        match self.parts.last_mut() {
-            Some(Part::Job(last)) if last.is_at(place) && work.host.is_none() => {
+        match self.jobs.last_mut() {
+            Some(last)
+                if last.is_at(place) && work.host.is_none() && self.steps_after.is_empty() =>
+            {
                 last.work.repairs.extend(work.repairs);
                 last.work.stack_edits.extend(work.stack_edits);
             }
-            _ => self
-                .parts
-                .push(Part::Job(Box::new(Job::new(place.clone(), work)))),
+            _ => {
+                let mut job = Job::new(place.clone(), work);
+                job.steps_before = std::mem::take(&mut self.steps_after);
+                self.jobs.push(job);
+            }
         }
     }
 }
@@ -91,9 +86,10 @@ impl Conversation<'_> {
     }
 
     pub(super) async fn propose(&self, plan: &Plan) -> Reply<Proposal> {
-        let (parts, expiries, averted, notes) = Default::default();
+        let (jobs, steps_after, expiries, averted, notes) = Default::default();
         let mut proposal = Proposal {
-            parts,
+            jobs,
+            steps_after,
             level: Level::Safe,
             expiries,
             averted,
@@ -103,27 +99,30 @@ impl Conversation<'_> {
             Some(place) => self.add_host_steps(&mut proposal, plan, place),
             None => self.add_repairs(&mut proposal, &plan.here).await?,
         }
-        self.prepare(&mut proposal, |_| true).await?;
-        self.make_lasting(&mut proposal).await?;
-        self.prepare(&mut proposal, |work| !work.stack_edits.is_empty())
-            .await?;
-        if proposal
-            .jobs()
-            .any(|job| job.work.host.is_none() && job.preview.is_disruptive)
-        {
-            proposal.level = proposal.level.max(Level::Disruptive);
-        }
         Ok(proposal)
     }
 
-    fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &Place) {
-        if plan
-            .here
-            .iter()
-            .any(|step| step.effect() == Effect::RestartsEngine)
-        {
-            self.add_pins(proposal, &place.0);
+    /// Plans the jobs, with their safeguards and the edits of the stack file. Returns the facts for the forecast.
+    pub(super) async fn prepare(&self, proposal: &mut Proposal) -> Reply<Snapshot> {
+        let facts = self
+            .session
+            .prepare_safely(&mut proposal.jobs, self.swarm, self.context)
+            .await?;
+        self.make_lasting(proposal).await?;
+
+        for job in &mut proposal.jobs {
+            if !job.work.stack_edits.is_empty() {
+                job.prepare(self.session, self.context).await?;
+            }
+            self.withhold(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
+            if job.work.host.is_none() && job.preview.is_disruptive {
+                proposal.level = proposal.level.max(Level::Disruptive);
+            }
         }
+        Ok(facts)
+    }
+
+    fn add_host_steps(&self, proposal: &mut Proposal, plan: &Plan, place: &Place) {
         proposal.level = plan.level();
         let host = HostSteps {
             check: plan.finding.check.to_string(),
@@ -140,92 +139,29 @@ impl Conversation<'_> {
         );
     }
 
-    /// Pins the services that have their data on a node whose tasks will all restart.
-    fn add_pins(&self, proposal: &mut Proposal, node: &NodeName) {
-        let ctx = CheckContext::new(&self.swarm.snapshot);
-        let (Some(services), Some(manager)) = (
-            ctx.snapshot.services.peek(),
-            self.swarm.find(&Target::AnyManager),
-        ) else {
-            let warning = "A task that is not pinned may restart on another node, without its local data. With --all-nodes, the fix pins it.";
-            return proposal.notes.push(warning.to_owned());
-        };
-        let at_risk = services.iter().filter(|service| {
-            LocalData::find(service, &ctx).is_some_and(|data| {
-                data.is_on(node)
-                    && data.safeguard(&service.placement.constraints, &ctx) != Safeguard::NotNeeded
-            })
-        });
-        let pins = Vec::from_iter(at_risk.map(|service| service.name.clone()));
-        if !pins.is_empty() {
+    async fn add_repairs(&self, proposal: &mut Proposal, steps: &[Step]) -> Reply {
+        for step in steps {
+            let Some(place) = self.place_of(step) else {
+                // The verification takes the place of a look afterwards.
+                let follows_job = !proposal.jobs.is_empty() && proposal.steps_after.is_empty();
+                if !follows_job || step.effect() != Effect::Reads {
+                    proposal.steps_after.push(step.clone());
+                }
+                continue;
+            };
+
+            let mut repairs = Vec::new();
+            for repair in step.repairs() {
+                repairs.push(self.answered(repair).await?);
+            }
             proposal.add(
-                manager,
+                place,
                 Work {
-                    pins,
+                    repairs,
                     ..Work::default()
                 },
             );
-        }
-    }
-
-    async fn add_repairs(&self, proposal: &mut Proposal, steps: &[Step]) -> Reply {
-        for step in steps {
-            let place = self.place_of(step);
-            let mut repairs = Vec::new();
-            if place.is_some() {
-                for repair in step.repairs().into_iter() {
-                    repairs.push(self.answered(repair).await?);
-                }
-            }
-            match (place, proposal.parts.last_mut()) {
-                (Some(place), _) => {
-                    if step.effect() == Effect::RestartsEngine {
-                        self.add_pins(proposal, &place.0);
-                    }
-                    proposal.notes.extend(
-                        repairs
-                            .iter()
-                            .filter_map(|repair| self.data_left_behind(repair)),
-                    );
-                    proposal.add(
-                        place,
-                        Work {
-                            repairs,
-                            ..Work::default()
-                        },
-                    );
-                    proposal.level = proposal.level.max(Level::of(step));
-                }
-                (None, Some(Part::ByHand(earlier))) => earlier.push(step.clone()),
-                // The verification takes the place of a look afterwards.
-                (None, Some(Part::Job(_))) if step.effect() == Effect::Reads => {}
-                (None, _) => proposal.parts.push(Part::ByHand(vec![step.clone()])),
-            }
-        }
-        Ok(())
-    }
-
-    /// A warning where a label leads the service to a node without its data.
-    fn data_left_behind(&self, repair: &Repair) -> Option<String> {
-        let (Repair::LabelNode { node, .. }, Subject::Service(name)) =
-            (repair, &self.cause.finding.subject)
-        else {
-            return None;
-        };
-        let ctx = CheckContext::new(&self.swarm.snapshot);
-        let data = LocalData::find(ctx.service_meant(name)?, &ctx)?;
-        (!data.is_on(&node.as_str().into()))
-            .then(|| format!("{data}, and will start on {node} without that data."))
-    }
-
-    async fn prepare(&self, proposal: &mut Proposal, is_due: fn(&Work) -> bool) -> Reply {
-        for part in &mut proposal.parts {
-            if let Part::Job(job) = part
-                && is_due(&job.work)
-            {
-                job.prepare(self).await?;
-                self.withhold(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
-            }
+            proposal.level = proposal.level.max(Level::of(step));
         }
         Ok(())
     }
@@ -235,19 +171,24 @@ impl Conversation<'_> {
         lines.for_each(|line| *line = withheld.mask(line));
     }
 
-    pub(super) fn show(&self, proposal: &Proposal, remedy: &Remedy, plan: &Plan) {
+    pub(super) fn show(
+        &self,
+        proposal: &Proposal,
+        forecast: &Forecast,
+        remedy: &Remedy,
+        plan: &Plan,
+    ) {
         let console = self.session.console;
-        for part in &proposal.parts {
-            match part {
-                Part::ByHand(steps) => steps
-                    .iter()
-                    .for_each(|step| self.indented(&format!("By hand: {}", step.text()))),
-                Part::Job(job) => {
-                    show::changes(console, &job.node, &job.preview.changes, &job.preview.diff)
-                }
-            }
+        show::forecast(console, forecast);
+
+        let by_hand = |step: &Step| self.indented(&format!("By hand: {}", step.text()));
+        for job in &proposal.jobs {
+            job.steps_before.iter().for_each(by_hand);
+            show::changes(console, &job.node, &job.preview.changes, &job.preview.diff);
         }
-        let services = proposal.jobs().flat_map(|job| &job.preview.services);
+        proposal.steps_after.iter().for_each(by_hand);
+
+        let services = proposal.jobs.iter().flat_map(|job| &job.preview.services);
         let restarting: Vec<&str> = services
             .filter(|diff| diff.restarts)
             .map(|diff| diff.service.as_str())
@@ -258,6 +199,15 @@ impl Conversation<'_> {
                 restarting.join(", ")
             ));
         }
+        let has_loss = forecast
+            .losses
+            .iter()
+            .any(|loss| !loss.matters_only_unattended());
+        let level = if has_loss {
+            Level::Destructive
+        } else {
+            proposal.level
+        };
         let undo = if plan.is_final() {
             " It cannot be undone."
         } else {
@@ -266,14 +216,12 @@ impl Conversation<'_> {
         self.indented(
             format!(
                 "Risk: {}. {}{undo}",
-                proposal.level.as_str(),
+                level.as_str(),
                 self.impact(remedy, plan)
             )
             .trim_end(),
         );
-        let of_nodes = proposal
-            .jobs()
-            .flat_map(|job| job.preview.decisions.iter().chain(&job.preview.notes));
+        let of_nodes = proposal.jobs.iter().flat_map(|job| &job.preview.notes);
         of_nodes
             .chain(&proposal.notes)
             .for_each(|note| self.indented(note));

@@ -5,7 +5,7 @@ use super::{Conversation, Reply};
 use crate::lasting::{Expiry, Owner};
 use crate::ops::Planned;
 use crate::session::StackFile;
-use crate::settings::ServiceDiff;
+use crate::spec::diff::ServiceDiff;
 use crate::stack_file::Origin;
 use crate::work::Work;
 use swarm_examine::fleet::Reach;
@@ -14,10 +14,16 @@ impl Conversation<'_> {
     /// Adds the edits of the stack file, and notes what stays temporary.
     pub(super) async fn make_lasting(&self, proposal: &mut Proposal) -> Reply {
         proposal.expiries = proposal
-            .jobs()
+            .jobs
+            .iter()
             .flat_map(|job| job.preview.expiries.clone())
             .collect();
-        for diff in Vec::from_iter(proposal.jobs().flat_map(|job| job.preview.services.clone())) {
+        for diff in Vec::from_iter(
+            proposal
+                .jobs
+                .iter()
+                .flat_map(|job| job.preview.services.clone()),
+        ) {
             let Some(mut expiry) = Expiry::of_service(&diff) else {
                 continue;
             };

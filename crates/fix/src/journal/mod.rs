@@ -1,6 +1,7 @@
 //! The journal of a fix: a line for each event, on disk before the event. Each line begins with a checksum over itself
 //! and all lines before it, so that a damaged or missing record is an error and never an empty history.
 
+pub(crate) mod failures;
 mod unversioned;
 
 use super::FixContext;
@@ -78,6 +79,12 @@ pub(super) struct ReceiptHeader {
     /// What the user was told; empty in receipts that do not record it.
     #[serde(default)]
     pub(super) shown: Shown,
+    /// The digest of the plan; empty in receipts that do not record it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) digest: String,
+    /// The IDs of the plain containers that ran before dockerd was stopped.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) containers: Vec<String>,
 }
 
 /// What a fix said that it would do.
@@ -413,6 +420,8 @@ impl ReceiptHeader {
             shared,
             identity: Some(identity),
             shown: Shown::default(),
+            digest: String::new(),
+            containers: Vec::new(),
         }
     }
 }

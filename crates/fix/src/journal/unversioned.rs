@@ -101,6 +101,8 @@ impl From<Line> for Event {
                 shared: false,
                 identity: None,
                 shown: super::Shown::default(),
+                digest: String::new(),
+                containers: Vec::new(),
             })),
             Line::Acting(operation) => Self::Applying {
                 operation: Box::new(Operation::Unversioned(operation)),

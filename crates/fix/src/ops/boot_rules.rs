@@ -105,7 +105,7 @@ pub(super) fn plan(planned: &mut Planned, change: &FirewallChange, context: &Fix
         }
         _ => return,
     };
-    const ADVICE: &str = "make the same change in the file or script that loads the firewall rules at boot, if there is one";
+    const ADVICE: &str = "make the same change in the file or script that loads the firewall rules at boot, or in the tool that manages it";
     match planned
         .expiries
         .last_mut()
@@ -124,6 +124,9 @@ fn write(
     context: &FixContext<'_>,
 ) -> bool {
     let edit = |text: &str| {
+        if file::is_managed(text) {
+            return Err(FixError::Refused("a tool manages this file".into()));
+        }
         let lines: Vec<&str> = text.split_inclusive('\n').collect();
         let (place, line) = find(&lines)
             .ok_or_else(|| FixError::Refused("the rule is not from this file".into()))?;

@@ -2,9 +2,10 @@
 
 use super::saved::Saved;
 use super::service::{self, rolled_out};
-use super::{Change, Operation, Planned, file, items, path_segment, text};
+use super::{Change, Operation, Planned, file, path_segment, text};
 use crate::error::{FixError, Result};
 use crate::lasting::{Expiry, Until};
+use crate::spec::ServiceSpec;
 use crate::{FixContext, Level};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hyper::Method;
@@ -13,8 +14,6 @@ use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
 use swarm_model::LineEdit;
-
-const REFERENCES: &str = "/TaskTemplate/ContainerSpec/Configs";
 
 /// A new config in place of another. Its id is not known in advance, so the references go by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -83,13 +82,7 @@ async fn find(name: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
 impl ConfigSwap {
     /// The service, if it has this config.
     async fn user_of(&self, config: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
-        let has_it = |service: &Value| {
-            service["Spec"]
-                .pointer(REFERENCES)
-                .into_iter()
-                .flat_map(items)
-                .any(|reference| reference["ConfigName"] == config)
-        };
+        let has_it = |service: &Value| ServiceSpec::current(service).has_config(config);
         Ok(service::find(&self.service, context).await?.filter(has_it))
     }
 }
@@ -98,15 +91,7 @@ async fn swap(service: &Value, from: &str, to: &str, context: &FixContext<'_>) -
     let config = find(to, context)
         .await?
         .ok_or_else(|| FixError::Failed(format!("the config {to} is gone")))?;
-    let mut spec = service["Spec"].clone();
-    let references = spec
-        .pointer_mut(REFERENCES)
-        .and_then(Value::as_array_mut)
-        .into_iter()
-        .flatten();
-    for reference in references.filter(|reference| reference["ConfigName"] == from) {
-        (reference["ConfigName"], reference["ConfigID"]) = (to.into(), config["ID"].clone());
-    }
+    let spec = ServiceSpec::current(service).with_config_replaced(from, to, text(&config["ID"]));
     service::update(service, &spec, context).await
 }
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 /// A container that has stopped.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ContainerStart {
-    id: String,
-    name: String,
+    pub(super) id: String,
+    pub(super) name: String,
 }
 
 pub(super) async fn plan(

@@ -30,9 +30,9 @@ pub(crate) enum Action {
 /// An action with the command that carries it out on this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EngineAction {
-    action: Action,
+    pub(super) action: Action,
     /// The program and its arguments; empty where no program is run.
-    argv: Vec<String>,
+    pub(super) argv: Vec<String>,
 }
 
 impl EngineAction {

@@ -8,6 +8,7 @@ use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_checks::forecast::RuleEdit;
 use swarm_model::FirewallChange;
 
 /// The time limit of one program; firewalld writes and loads its rules before it answers.
@@ -22,6 +23,9 @@ pub(crate) struct FirewallEdit {
     pub(super) inverse: Inverse,
     /// The files in which a firewall program stores its rules.
     pub(super) store: Option<RuleStore>,
+    /// The change as the forecast evaluates it. Only a plan needs it, so no receipt has it.
+    #[serde(skip)]
+    pub(super) rule_edit: Option<RuleEdit>,
 }
 
 /// A command that shows whether a change is in effect.
@@ -258,6 +262,7 @@ impl FirewallEdit {
             }
         };
         Ok(Self {
+            rule_edit: RuleEdit::new(change),
             argv,
             applied,
             inverse,

@@ -61,7 +61,7 @@ pub(crate) struct Leave {
 /// This node joins a swarm; the request without the token.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Join {
-    request: Value,
+    pub(super) request: Value,
 }
 
 /// A swarm is created here.
@@ -149,7 +149,6 @@ pub(super) async fn plan_leave(
     context: &FixContext<'_>,
 ) -> Result<()> {
     let info = context.get("/info").await?;
-    ensure_may_leave(&info, context).await?;
     let state = swarm_state(&info);
     if context.system.is_directory(&state.join("raft")) {
         plan_backup(planned, &info, None, context)?;
@@ -164,26 +163,6 @@ pub(super) async fn plan_leave(
     ));
     planned.push(Operation::Leave(Leave { force, state }));
     Ok(())
-}
-
-/// Refuses where this node is one of several managers.
-async fn ensure_may_leave(info: &Value, context: &FixContext<'_>) -> Result<()> {
-    if info["Swarm"]["ControlAvailable"] != true {
-        return Ok(());
-    }
-    // Without a leader no manager lists the others, and what the check found stands.
-    let Ok(nodes) = context.get("/nodes").await else {
-        return Ok(());
-    };
-    let managers = items(&nodes)
-        .filter(|node| node["ManagerStatus"].is_object())
-        .count();
-    if managers <= 1 {
-        return Ok(());
-    }
-    let why =
-        format!("this node is one of {managers} managers: demote it on another manager first");
-    Err(FixError::Refused(why))
 }
 
 pub(super) async fn plan_join(

@@ -2,9 +2,10 @@
 //!
 //! Only these ports are compared and written, so they return to a service that a deployment has changed in between.
 
-use super::service::{find, is_job, rolled_out, side_effects, update};
-use super::{Change, items, text};
+use super::service::{find, rolled_out, side_effects, update};
+use super::{Change, text};
 use crate::error::{FixError, Result};
+use crate::spec::ServiceSpec;
 use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -30,11 +31,12 @@ pub(crate) struct MeshPorts {
 impl MeshPorts {
     /// The removal of the ports of a service that has some.
     pub(super) fn removal(service: &Value) -> Option<Self> {
-        let ports = ports(service);
+        let spec = ServiceSpec::current(service);
+        let ports = spec.ports();
         ports.iter().any(is_in_mesh).then(|| Self {
             id: text(&service["ID"]).to_owned(),
-            name: text(&service["Spec"]["Name"]).to_owned(),
-            job: is_job(service),
+            name: spec.name().to_owned(),
+            job: spec.is_job(),
             ports,
             publish: false,
         })
@@ -118,7 +120,13 @@ impl MeshPorts {
                 break;
             }
             attempts += 1;
-            match update(&service, &with_ports(&service, wanted), context).await {
+            match update(
+                &service,
+                &ServiceSpec::current(&service).with_ports(wanted),
+                context,
+            )
+            .await
+            {
                 Ok(()) => return Ok(true),
                 // The manager refuses an update if the service changed after it was read.
                 Err(error) if error.refused_by_engine() && attempts < ATTEMPTS => {
@@ -207,9 +215,7 @@ impl Change for MeshPorts {
 }
 
 fn ports(service: &Value) -> Vec<Value> {
-    items(&service["Spec"]["EndpointSpec"]["Ports"])
-        .cloned()
-        .collect()
+    ServiceSpec::current(service).ports()
 }
 
 fn is_in_mesh(port: &Value) -> bool {
@@ -221,16 +227,6 @@ fn replaces(newer: &Value, recorded: &Value) -> bool {
     let same = |key: &str| newer[key] == recorded[key];
     newer == recorded
         || recorded["PublishedPort"].is_number() && same("PublishedPort") && same("Protocol")
-}
-
-/// The specification of a service with these ports. The engine leaves an empty list out.
-fn with_ports(service: &Value, ports: Vec<Value>) -> Value {
-    let mut spec = service["Spec"].clone();
-    match spec["EndpointSpec"].as_object_mut() {
-        Some(endpoint) if ports.is_empty() => drop(endpoint.remove("Ports")),
-        _ => spec["EndpointSpec"]["Ports"] = ports.into(),
-    }
-    spec
 }
 
 /// `8001:80`, or `53/udp` where swarm chooses the published port.

@@ -14,6 +14,7 @@ mod file;
 mod firewall;
 mod folder;
 mod gossip;
+mod impacts;
 mod ingress;
 mod json;
 mod lost_managers;
@@ -24,7 +25,6 @@ mod new_cluster;
 mod node_label;
 mod nodes;
 mod opening;
-mod pin;
 mod raft_compare;
 mod repairs;
 mod restore;
@@ -32,7 +32,6 @@ mod restored_swarm;
 mod revival;
 mod saved;
 mod service;
-mod service_spec;
 mod sysctl;
 mod unit;
 mod unversioned;
@@ -48,12 +47,13 @@ pub(super) use unversioned::Unversioned;
 use super::error::{FixError, Result};
 use super::journal::Receipt;
 use super::lasting::Expiry;
-use super::settings::ServiceDiff;
 use super::{FixContext, Level};
+use crate::spec::diff::ServiceDiff;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_checks::forecast::{Impact, Pin};
 use swarm_model::Step;
 
 /// How an operation is rolled back.
@@ -189,6 +189,16 @@ operations! {
 }
 
 impl Operation {
+    /// Whether applying or reverting it may stop dockerd, and plain containers with it.
+    pub(super) fn may_stop_engine(&self) -> bool {
+        self.cycles_engine() || matches!(self, Self::Leave(_) | Self::Unversioned(_))
+    }
+
+    /// Whether it has given the manager an address that its workers do not know.
+    pub(super) fn is_move(&self) -> bool {
+        matches!(self, Self::Revive(revive) if revive.moved)
+    }
+
     /// Whether it stops or starts dockerd or its swarm component, so that the tasks of this node have to start again.
     pub(super) fn cycles_engine(&self) -> bool {
         match self {
@@ -205,8 +215,10 @@ pub struct Planned {
     pub(super) operations: Vec<Operation>,
     /// What a person has to know before they are allowed.
     pub(super) notes: Vec<String>,
-    /// What they put at risk, so that only a person can allow them.
-    pub(super) decisions: Vec<String>,
+    /// The pins that no operation has made yet.
+    pins: Vec<Pin>,
+    /// What the forecast has to know beyond the operations.
+    pub(super) further_impacts: Vec<Impact>,
     /// What they change in services.
     pub(super) services: Vec<ServiceDiff>,
     /// Why they do not last, apart from those changes.
@@ -223,6 +235,29 @@ impl Planned {
             planned.step(step, context).await?;
         }
         Ok(planned)
+    }
+
+    /// An empty plan. An edit of one of these services takes its pin along.
+    pub(super) fn with_pins(pins: Vec<Pin>) -> Self {
+        Self {
+            pins,
+            ..Self::default()
+        }
+    }
+
+    /// Pins the services that no edit has pinned, before any other operation stops their tasks.
+    pub(super) async fn put_other_pins_first(&mut self, context: &FixContext<'_>) -> Result<()> {
+        let later = std::mem::take(&mut self.operations);
+        for pin in self.pins.clone() {
+            service::plan(self, &pin.service, &[], context).await?;
+        }
+        self.operations.extend(later);
+        Ok(())
+    }
+
+    /// Identifies the operations, with the state before and after each.
+    pub(super) fn digest(&self) -> String {
+        swarm_os::sha256::of(serde_json::json!(self.operations).to_string())
     }
 
     /// Whether the host is already as the steps want it.
@@ -342,7 +377,7 @@ impl Planned {
             Step::RecreateIngress { subnet, .. } => ingress::plan(self, subnet, context).await,
             Step::ActivateNode { id, .. } => nodes::plan_activate(self, id, context).await,
             Step::RemoveNode { id, manager, .. } => nodes::plan_remove(self, id, *manager),
-            Step::DemoteManager { id: Some(id), .. } => nodes::plan_demote(self, id, context).await,
+            Step::DemoteManager { id: Some(id), .. } => nodes::plan_demote(self, id),
             Step::Unlock { .. } => membership::plan_unlock(self, context),
             Step::Leave { force, .. } => membership::plan_leave(self, *force, context).await,
             Step::Join {

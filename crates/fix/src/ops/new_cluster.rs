@@ -46,6 +46,7 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
     if is_autolocked(&info, context) {
         return Err(FixError::Refused(LOCKED.into()));
     }
+    planned.notes.push(format!("If {} is the one that is cut off, the others still work. First try `docker node ls` on one of them.", context.here));
     planned
         .notes
         .push(raft_compare::ensure_newest(&info, context).await?);

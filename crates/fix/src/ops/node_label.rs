@@ -12,11 +12,11 @@ use std::time::Duration;
 /// A new value of a label.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NodeLabel {
-    id: String,
-    name: String,
-    label: String,
-    before: Option<String>,
-    after: String,
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) label: String,
+    pub(super) before: Option<String>,
+    pub(super) after: String,
 }
 
 pub(super) async fn plan(
@@ -28,11 +28,6 @@ pub(super) async fn plan(
 ) -> Result<()> {
     let node = node(name, context).await?;
     let before = node["Spec"]["Labels"][label].as_str().map(str::to_owned);
-    if let Some(old) = &before {
-        planned
-            .notes
-            .push(format!("Tasks that need {label}={old} will leave {name}."));
-    }
     planned.push(Operation::NodeLabel(NodeLabel {
         id: text(&node["ID"]).to_owned(),
         name: name.to_owned(),

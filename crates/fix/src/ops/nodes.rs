@@ -16,22 +16,22 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 /// A new availability of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Availability {
-    id: String,
-    before: String,
-    after: String,
+    pub(super) id: String,
+    pub(super) before: String,
+    pub(super) after: String,
 }
 
 /// An entry is removed from the node list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NodeRemove {
-    id: String,
-    manager: bool,
+    pub(super) id: String,
+    pub(super) manager: bool,
 }
 
 /// A manager becomes a worker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Demote {
-    id: String,
+    pub(super) id: String,
 }
 
 pub(super) async fn plan_activate(
@@ -56,35 +56,11 @@ pub(super) fn plan_remove(planned: &mut Planned, id: &str, manager: bool) -> Res
     Ok(())
 }
 
-pub(super) async fn plan_demote(
-    planned: &mut Planned,
-    id: &str,
-    context: &FixContext<'_>,
-) -> Result<()> {
-    ensure_quorum_without(id, context).await?;
-    planned.push(Operation::Demote(Demote { id: id.into() }));
+pub(super) fn plan_demote(planned: &mut Planned, id: &str) -> Result<()> {
+    planned.push(Operation::Demote(Demote {
+        id: path_segment(id)?.into(),
+    }));
     Ok(())
-}
-
-/// Refuses to demote a manager where the remaining ones would have no quorum.
-async fn ensure_quorum_without(id: &str, context: &FixContext<'_>) -> Result<()> {
-    let nodes = context.get("/nodes").await?;
-    let others: Vec<&Value> = items(&nodes)
-        .filter(|node| node["ManagerStatus"].is_object() && node["ID"] != id)
-        .collect();
-    let reachable = others
-        .iter()
-        .filter(|node| node["ManagerStatus"]["Reachability"] == "reachable")
-        .count();
-    let needed = others.len() / 2 + 1;
-    if reachable >= needed {
-        return Ok(());
-    }
-    Err(FixError::Refused(format!(
-        "without this manager {reachable} of {} managers are reachable and {needed} are needed: the swarm would lose \
-         its quorum",
-        others.len()
-    )))
 }
 
 pub(super) async fn node(id: &str, context: &FixContext<'_>) -> Result<Value> {
@@ -184,7 +160,6 @@ impl Change for Demote {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        ensure_quorum_without(&self.id, context).await?;
         set(&self.id, "Role", "manager", "worker", context).await
     }
 
@@ -244,7 +219,6 @@ impl Change for NodeRemove {
             )));
         }
         if self.manager && node["Spec"]["Role"] == "manager" {
-            ensure_quorum_without(&self.id, context).await?;
             set(&self.id, "Role", "manager", "worker", context).await?;
         }
         let path = format!("/nodes/{}", path_segment(&self.id)?);

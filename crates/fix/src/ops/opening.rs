@@ -32,7 +32,7 @@ pub(super) async fn plan(
         "any other published port that leads to {inside}/{protocol}, now or later"
     ));
     planned
-        .decisions
+        .notes
         .push(format!("This can open {}.", join_names(&opened)));
     firewall::plan(planned, &[change], context)
 }

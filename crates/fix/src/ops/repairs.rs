@@ -6,7 +6,7 @@ use super::{
 };
 use crate::error::{FixError, Result};
 use crate::lasting::Owner;
-use crate::settings::ServiceDiff;
+use crate::spec::diff::ServiceDiff;
 use crate::{FixContext, stack_file};
 use std::path::Path;
 use swarm_model::paths::Platform;
@@ -28,10 +28,7 @@ impl Planned {
                 config,
                 copy,
                 edit,
-            } => {
-                self.pin(service, context).await?;
-                config::plan(self, service, config, copy, edit, context).await
-            }
+            } => config::plan(self, service, config, copy, edit, context).await,
             Repair::CreateFolder { path } => {
                 folder::plan(self, Path::new(path), context);
                 Ok(())

@@ -2,8 +2,8 @@
 
 use super::membership::{COPY, plan_backup};
 use super::restored_swarm::RestoredSwarm;
-use super::{Change, Planned, Reversal, engine, items, new_cluster, text};
-use crate::error::{FixError, Result};
+use super::{Change, Planned, Reversal, engine, new_cluster, text};
+use crate::error::Result;
 use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
@@ -31,27 +31,8 @@ pub(crate) struct Revive {
 }
 
 impl Planned {
-    /// Copies the state of this manager while dockerd is stopped, unless the others would lose their quorum.
-    pub(crate) async fn state_copy(info: &Value, context: &FixContext<'_>) -> Result<Self> {
-        // Without a leader there is no quorum to lose.
-        let nodes = context.get("/nodes").await.unwrap_or_default();
-        let managers: Vec<&Value> = items(&nodes)
-            .map(|node| &node["ManagerStatus"])
-            .filter(|status| status.is_object())
-            .collect();
-        let (all, up) = (
-            managers.len(),
-            managers
-                .iter()
-                .filter(|status| status["Reachability"] == "reachable")
-                .count(),
-        );
-        if all > 1 && up <= all / 2 + 1 {
-            let why = format!(
-                "only {up} of {all} managers are reachable: without this one the swarm would lose its quorum"
-            );
-            return Err(FixError::Refused(why));
-        }
+    /// Copies the state of this manager while dockerd is stopped.
+    pub(crate) fn state_copy(info: &Value, context: &FixContext<'_>) -> Result<Self> {
         let mut planned = Self {
             notes: vec!["All tasks on this node restart.".into()],
             ..Self::default()

@@ -163,7 +163,7 @@ impl Revival {
             );
         }
         planned.notes.push(
-            "All containers on this host restart. Changes to the swarm since the backup are lost."
+            "All tasks on this host restart. Changes to the swarm since the backup are lost."
                 .into(),
         );
         Ok(planned)

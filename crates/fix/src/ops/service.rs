@@ -1,21 +1,21 @@
 //! Changing the specification of a service, and nothing besides.
 
 use super::saved::Saved;
-use super::service_spec::make;
 use super::{Change, Operation, Planned, items, path_segment, text};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::lasting::Owner;
-use crate::settings::{ServiceDiff, restarts_tasks};
+use crate::spec::ServiceSpec;
+use crate::spec::diff::ServiceDiff;
 use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use swarm_checks::forecast::Pin;
 use swarm_facts::GapReason;
 use swarm_model::ServiceChange;
-use swarm_redaction::{Secrets, is_secret, redact};
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
 const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -36,6 +36,9 @@ pub(crate) struct ServiceEdit {
     /// The new specification is the previous one, perhaps with a pin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_rollback: bool,
+    /// It only adds a pin, so no rollout is awaited: the pinned node may still be down. Only applying needs it.
+    #[serde(skip)]
+    is_only_pin: bool,
     /// The published ports change.
     ports: bool,
     /// It is a job; false in receipts that do not record it.
@@ -52,7 +55,7 @@ pub(super) async fn plan(
     let service = context
         .get(&format!("/services/{}", path_segment(name)?))
         .await?;
-    let mut after = service["Spec"].clone();
+    let mut after = ServiceSpec::current(&service);
     for change in changes {
         match change {
             // The managers store the id, and the result is compared with what they store.
@@ -60,12 +63,9 @@ pub(super) async fn plan(
                 let network = context
                     .get(&format!("/networks/{}", path_segment(name)?))
                     .await?;
-                make(
-                    &ServiceChange::Network(text(&network["Id"]).to_owned()),
-                    &mut after,
-                )?;
+                after.apply(&ServiceChange::Network(text(&network["Id"]).to_owned()))?;
             }
-            _ => make(change, &mut after)?,
+            _ => after.apply(change)?,
         }
     }
     plan_spec(planned, &service, after, context).await
@@ -80,81 +80,136 @@ pub(super) async fn plan_rollback(
     let service = context
         .get(&format!("/services/{}", path_segment(name)?))
         .await?;
-    if !service["PreviousSpec"].is_object() {
+    let Some(previous) = ServiceSpec::previous(&service) else {
         return Err(FixError::Refused(format!(
             "{name} has no previous specification"
         )));
-    }
-    plan_spec(planned, &service, service["PreviousSpec"].clone(), context).await
+    };
+    plan_spec(planned, &service, previous, context).await
 }
 
 async fn plan_spec(
     planned: &mut Planned,
     service: &Value,
-    mut after: Value,
+    mut after: ServiceSpec,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let (mut pinned, is_rollback) = (None, after == service["PreviousSpec"]);
-    if restarts_tasks(&service["Spec"], &after)
-        && let Some(pin) = planned.pin_for(service, &after, context).await?
+    let before = ServiceSpec::current(service);
+    let previous = ServiceSpec::previous(service);
+    let is_only_pin =
+        after == before && planned.pins.iter().any(|pin| pin.service == before.name());
+    let is_rollback = !is_only_pin && previous.as_ref() == Some(&after);
+
+    let mut pinned = None;
+    if let Some(index) = planned
+        .pins
+        .iter()
+        .position(|pin| pin.service == before.name())
     {
-        let mut before = service["Spec"].clone();
-        // Swarm keeps a task whose template differs only in a constraint that its node meets, even if its ports change.
-        if before["TaskTemplate"] == after["TaskTemplate"] {
-            make(&ServiceChange::Force, &mut after)?;
-        }
-        make(&pin, &mut before)?;
-        make(&pin, &mut after)?;
-        pinned = Some(Saved::new(Some(before.to_string().into_bytes())));
+        let Pin {
+            constraint, reason, ..
+        } = planned.pins.remove(index);
+        planned
+            .notes
+            .push(format!("{reason}, so the fix pins it there."));
+        pinned = add_pin(constraint, &before, &mut after)?;
     }
-    let (services, networks) = (
-        context.get("/services").await?,
-        context.get("/networks").await?,
-    );
+
+    let services = context.get("/services").await?;
+    let networks = context.get("/networks").await?;
     let diff = ServiceDiff::new(
-        &service["Spec"],
+        &before,
         &after,
-        Owner::find(&service["Spec"], &services, &networks),
+        Owner::find(&before, &services, &networks),
         &networks,
     );
-    if is_job(service) || service["PreviousSpec"].is_object() && service["PreviousSpec"] != after {
+    if before.is_job() || previous.is_some_and(|previous| previous != after) {
         planned.notes.push(side_effects(
             &diff.service,
-            is_job(service),
+            before.is_job(),
             "revert this fix",
         ));
     }
+
     planned.services.push(diff);
     planned.push(Operation::Service(ServiceEdit {
         pinned,
         is_rollback,
-        ..ServiceEdit::new(service, after)
+        is_only_pin,
+        ..ServiceEdit::new(text(&service["ID"]), &before, &after)
     }));
     Ok(())
 }
 
+/// Pins the new specification. Returns the old one with the pin, unless the pin is the only change.
+fn add_pin(
+    constraint: String,
+    before: &ServiceSpec,
+    after: &mut ServiceSpec,
+) -> Result<Option<Saved>> {
+    // Swarm keeps a task whose template differs only in a constraint that its node meets, even if its ports change.
+    if after.has_template_of(before) && !after.has_endpoint_of(before) {
+        after.apply(&ServiceChange::Force)?;
+    }
+
+    let pin = ServiceChange::Constraint(constraint);
+    let mut way_back = before.clone();
+    way_back.apply(&pin)?;
+    after.apply(&pin)?;
+    Ok((way_back != *after).then(|| Saved::new(Some(way_back.to_bytes()))))
+}
+
 impl ServiceEdit {
-    pub(super) fn new(service: &Value, after: Value) -> Self {
-        let before = &service["Spec"];
+    pub(super) fn new(id: &str, before: &ServiceSpec, after: &ServiceSpec) -> Self {
         Self {
-            id: text(&service["ID"]).to_owned(),
-            name: text(&before["Name"]).to_owned(),
-            job: is_job(service),
+            id: id.to_owned(),
+            name: before.name().to_owned(),
+            job: before.is_job(),
             pinned: None,
             is_rollback: false,
-            ports: before["EndpointSpec"] != after["EndpointSpec"],
-            before: Saved::new(Some(before.to_string().into_bytes())),
-            after: Saved::new(Some(after.to_string().into_bytes())),
+            is_only_pin: false,
+            ports: !after.has_endpoint_of(before),
+            before: Saved::new(Some(before.to_bytes())),
+            after: Saved::new(Some(after.to_bytes())),
         }
+    }
+
+    /// Whether this planned edit leads to the same specification as a recorded one.
+    pub(crate) fn has_result_of(&self, recorded: &Self) -> bool {
+        recorded.after.is(self.after.planned())
+    }
+
+    /// The specification from which new tasks start when the edit is applied.
+    pub(super) fn new_spec(&self) -> Result<ServiceSpec> {
+        ServiceSpec::from_bytes(self.after.planned().unwrap_or_default())
+    }
+
+    /// The specification from which new tasks start when the edit is reverted.
+    pub(super) fn old_spec(&self, saved: &Path, context: &FixContext<'_>) -> Result<ServiceSpec> {
+        let old = self.pinned.as_ref().unwrap_or(&self.before);
+        ServiceSpec::from_bytes(&old.load(saved, context)?.unwrap_or_default())
+    }
+
+    /// Whether the engine itself has cancelled the newest failed task, which says nothing about the change.
+    async fn was_task_cancelled(&self, context: &FixContext<'_>) -> bool {
+        let path = format!(
+            "/tasks?{}",
+            swarm_collect::filters(&[("service", &[&self.id])])
+        );
+        let tasks = context.get(&path).await.unwrap_or_default();
+        let failed = items(&tasks).filter(|task| task["Status"]["Err"].is_string());
+        failed
+            .max_by_key(|task| text(&task["CreatedAt"]))
+            .is_some_and(|task| text(&task["Status"]["Err"]).ends_with("context canceled"))
     }
 
     /// Fails if the service has none of its specifications.
     pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
-        let spec = self.now(context).await?["Spec"].to_string();
+        let spec = ServiceSpec::current(&self.now(context).await?).to_bytes();
         let is_known = [&self.before, &self.after]
             .into_iter()
             .chain(&self.pinned)
-            .any(|known| known.is(Some(spec.as_bytes())));
+            .any(|known| known.is(Some(&spec)));
         if is_known {
             Ok(())
         } else {
@@ -182,24 +237,19 @@ impl ServiceEdit {
         context: &FixContext<'_>,
     ) -> Result<bool> {
         let service = self.now(context).await?;
-        let spec = service["Spec"].to_string();
-        if to.is(Some(spec.as_bytes())) {
+        let spec = ServiceSpec::current(&service).to_bytes();
+        if to.is(Some(&spec)) {
             return Ok(false);
         }
-        if !from.is(Some(spec.as_bytes())) {
+        if !from.is(Some(&spec)) {
             return Err(self.changed());
         }
         let body = to.load(saved, context)?.unwrap_or_default();
-        let body: Value = serde_json::from_slice(&body).map_err(|error| {
-            FixError::Failed(format!(
-                "the saved service {} is damaged: {error}",
-                self.name
-            ))
-        })?;
+        let body = ServiceSpec::from_bytes(&body)?;
         // Swarm's own rollback follows `rollback_config`. Either way, the earlier image gets the earlier registry login.
         let options = if !self.is_rollback || *to != self.after {
             ""
-        } else if body == service["PreviousSpec"] {
+        } else if ServiceSpec::previous(&service).as_ref() == Some(&body) {
             "&rollback=previous"
         } else {
             "&registryAuthFrom=previous-spec"
@@ -217,14 +267,18 @@ pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Va
 }
 
 /// Gives a service another specification. The manager refuses if the service has changed since it was read.
-pub(super) async fn update(service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn update(
+    service: &Value,
+    spec: &ServiceSpec,
+    context: &FixContext<'_>,
+) -> Result<()> {
     update_with("", service, spec, context).await
 }
 
 async fn update_with(
     options: &str,
     service: &Value,
-    spec: &Value,
+    spec: &ServiceSpec,
     context: &FixContext<'_>,
 ) -> Result<()> {
     let (id, version) = (
@@ -232,32 +286,15 @@ async fn update_with(
         &service["Version"]["Index"],
     );
     let path = format!("/services/{id}/update?version={version}{options}");
-    let mut answer = context.change(Method::POST, &path, spec).await;
+    let mut answer = context.change(Method::POST, &path, spec.as_json()).await;
     if let Err(FixError::Api {
         why: GapReason::Refused { what, .. },
         ..
     }) = &mut answer
     {
-        *what = without_secrets(what, spec);
+        *what = spec.mask_secrets_in(what);
     }
     answer
-}
-
-/// The engine quotes a variable that it refuses.
-fn without_secrets(message: &str, spec: &Value) -> String {
-    let mut secrets = Secrets::default();
-    for variable in items(&spec["TaskTemplate"]["ContainerSpec"]["Env"]).map(text) {
-        match variable.split_once('=') {
-            Some((name, value)) if is_secret(name) => secrets.add(value),
-            _ => secrets.add_removed(variable, &redact(variable)),
-        }
-    }
-    redact(&secrets.mask(message)).into_owned()
-}
-
-pub(super) fn is_job(service: &Value) -> bool {
-    let mode = &service["Spec"]["Mode"];
-    mode["ReplicatedJob"].is_object() || mode["GlobalJob"].is_object()
 }
 
 /// What each update does besides: it overwrites `PreviousSpec`, and starts a job again.
@@ -293,7 +330,8 @@ async fn wait_for_tasks(id: &str, is_wanted: bool, context: &FixContext<'_>) -> 
         } {
             "completed" => return Ok(()),
             "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
-                let (name, why) = (text(&service["Spec"]["Name"]), text(&update["Message"]));
+                let name = ServiceSpec::current(&service).name().to_owned();
+                let why = text(&update["Message"]);
                 return Err(FixError::Failed(format!(
                     "the new tasks of {name} fail: {why}"
                 )));
@@ -336,15 +374,26 @@ impl Change for ServiceEdit {
     }
 
     async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if self.set(&self.before, &self.after, saved, context).await? {
-            wait_for_tasks(&self.id, self.is_rollback && self.pinned.is_none(), context).await?;
+        if !self.set(&self.before, &self.after, saved, context).await? || self.is_only_pin {
+            return Ok(());
         }
-        Ok(())
+
+        let rollout =
+            wait_for_tasks(&self.id, self.is_rollback && self.pinned.is_none(), context).await;
+        if rollout.is_err()
+            && self.is_applied(context).await?
+            && self.was_task_cancelled(context).await
+        {
+            // Sending the specification again resumes the paused update.
+            update(&self.now(context).await?, &self.new_spec()?, context).await?;
+            return rolled_out(&self.id, context).await;
+        }
+        rollout
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
         Ok(self.after.is(Some(
-            self.now(context).await?["Spec"].to_string().as_bytes(),
+            &ServiceSpec::current(&self.now(context).await?).to_bytes(),
         )))
     }
 
@@ -366,19 +415,5 @@ impl Change for ServiceEdit {
             drop(rolled_out(&self.id, context).await);
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn an_error_of_the_engine_repeats_no_password() {
-        let spec =
-            serde_json::json!({"TaskTemplate": {"ContainerSpec": {"Env": ["DB_PW=Tulip{{7"]}}});
-        let shown = super::without_secrets(
-            r#"expanding env "DB_PW=Tulip{{7": template: unclosed"#,
-            &spec,
-        );
-        assert_eq!(shown, r#"expanding env "DB_PW=***": template: unclosed"#);
     }
 }

@@ -2,17 +2,20 @@
 
 use super::address::AddressAdd;
 use super::firewall::{FirewallEdit, Inverse, NftRule, Query, RuleStore};
+use super::impacts;
 use super::module::ModuleLoad;
 use super::nodes::{Availability, Demote};
 use super::saved::Saved;
 use super::service::ServiceEdit;
 use super::{Change, Reversal, engine, file, ingress, membership};
 use crate::error::{FixError, Result};
+use crate::spec::ServiceSpec;
 use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_checks::forecast::Impact;
 
 /// What was done, and how it is reverted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -106,10 +109,54 @@ fn backup(path: &Path, context: &FixContext<'_>) -> Result<Vec<u8>> {
     context.system.read(path)?.ok_or_else(missing)
 }
 
-fn specification(path: &Path, context: &FixContext<'_>) -> Result<Value> {
-    serde_json::from_slice(&backup(path, context)?).map_err(|error| {
-        FixError::Failed(format!("the backup {} is damaged: {error}", path.display()))
-    })
+fn specification(path: &Path, context: &FixContext<'_>) -> Result<ServiceSpec> {
+    ServiceSpec::from_bytes(&backup(path, context)?)
+}
+
+impl Unversioned {
+    /// What reverting it does.
+    pub(super) async fn impacts_of_revert(
+        &self,
+        saved: &Path,
+        context: &FixContext<'_>,
+    ) -> Result<Vec<Impact>> {
+        Ok(match &self.undo {
+            Undo::File {
+                path,
+                backup,
+                before,
+                ..
+            } => impacts::of_restored_file(
+                path,
+                &Saved::stored(before.clone(), backup.clone()),
+                saved,
+                context,
+            )?,
+            Undo::Sysctl { .. }
+            | Undo::Module(_)
+            | Undo::Run { .. }
+            | Undo::NftPut(_)
+            | Undo::NftTake(_)
+            | Undo::Ingress
+            | Undo::IngressAsBefore { .. } => vec![Impact::Configure],
+            Undo::Address(_) => vec![Impact::ChangeAddress],
+            Undo::Promotion(demote) => vec![Impact::Promote(demote.id.as_str().into())],
+            Undo::State { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
+            Undo::Availability { id, before } => vec![Impact::SetAvailability {
+                node: id.as_str().into(),
+                to: before.clone(),
+            }],
+            Undo::Service { id, before, .. } => {
+                impacts::of_update(
+                    id,
+                    Some(specification(&saved.join(before), context)?),
+                    context,
+                )
+                .await?
+            }
+            Undo::Running | Undo::Stays | Undo::Final {} => Vec::new(),
+        })
+    }
 }
 
 impl Change for Unversioned {
@@ -172,6 +219,7 @@ impl Change for Unversioned {
     async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
         let firewall = |applied, inverse, store| FirewallEdit {
             argv: Vec::new(),
+            rule_edit: None,
             applied,
             inverse,
             store,
@@ -239,9 +287,8 @@ impl Change for Unversioned {
                     .await
             }
             Undo::Service { id, before, after } => {
-                let service =
-                    json!({"ID": id, "Spec": specification(&saved.join(before), context)?});
-                ServiceEdit::new(&service, specification(&saved.join(after), context)?)
+                let before = specification(&saved.join(before), context)?;
+                ServiceEdit::new(id, &before, &specification(&saved.join(after), context)?)
                     .revert(saved, context)
                     .await
             }

@@ -1,6 +1,7 @@
 //! The protocol buffers of etcd (`walpb`, `snappb`, `raftpb`) and swarmkit (`api`). Messages that a restore writes again have all
 //! their fields; those from [`Request`] on have only the fields that are read.
 
+use super::tasks::Task;
 use prost::Message;
 
 /// The kind of an [`Entry`] that holds a [`MemberChange`].
@@ -156,6 +157,8 @@ pub(super) struct Action {
     pub(super) node: Option<Node>,
     #[prost(message, optional, tag = 3)]
     pub(super) service: Option<Object>,
+    #[prost(message, optional, tag = 4)]
+    pub(super) task: Option<Task>,
     #[prost(message, optional, tag = 5)]
     pub(super) network: Option<Object>,
     #[prost(message, optional, tag = 6)]
@@ -175,6 +178,8 @@ pub(super) struct Objects {
     pub(super) services: Vec<Object>,
     #[prost(message, repeated, tag = 3)]
     pub(super) networks: Vec<Object>,
+    #[prost(message, repeated, tag = 4)]
+    pub(super) tasks: Vec<Task>,
     #[prost(message, repeated, tag = 5)]
     pub(super) clusters: Vec<Cluster>,
     #[prost(message, repeated, tag = 6)]

@@ -7,6 +7,7 @@ mod messages;
 pub(super) mod node_key;
 mod segment;
 mod store;
+mod tasks;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -29,4 +30,13 @@ pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
     Ok(Store::replay(&Log::read(state)?, &keys)?
         .root_ca
         .last_forced_rotation)
+}
+
+/// What tasks keep on the other managers, according to the state of a manager without autolock.
+pub(super) fn data_on_other_managers(
+    state: &Path,
+) -> io::Result<Vec<swarm_checks::forecast::StrandedData>> {
+    let keys = node_key::raft_keys(&node_key::read(state)?)?;
+    let log = Log::read(state)?;
+    Ok(Store::replay(&log, &keys)?.data_on_managers_except(&log.owner.node_id))
 }

@@ -4,6 +4,7 @@ use super::messages::{
     Action, MEMBER_CHANGE, Member, MemberChange, Node, Object, Objects, REMOVE_MEMBER,
     REMOVE_OBJECT, Request, RootCa, SnapshotContent,
 };
+use super::tasks::Task;
 use super::{Log, RaftKeys};
 use prost::Message;
 use serde::{Deserialize, Serialize};
@@ -46,6 +47,8 @@ pub(crate) struct Store {
     /// The address of each node, by its ID.
     pub(crate) node_addresses: BTreeMap<String, String>,
     pub(crate) root_ca: RootCa,
+    /// The tasks, by their ID.
+    pub(super) tasks: BTreeMap<String, Task>,
 }
 
 impl Store {
@@ -105,6 +108,8 @@ impl Store {
                 .for_each(|object| self.put(kind, object));
         }
         saved.nodes.into_iter().for_each(|node| self.put_node(node));
+        self.tasks
+            .extend(saved.tasks.into_iter().map(|task| (task.id.clone(), task)));
         self.root_ca = saved.clusters.pop().unwrap_or_default().root_ca;
         Ok(())
     }
@@ -130,6 +135,11 @@ impl Store {
                 Some(object) => self.put(kind, object),
                 None => {}
             }
+        }
+        match action.task {
+            Some(task) if removes => drop(self.tasks.remove(&task.id)),
+            Some(task) => drop(self.tasks.insert(task.id.clone(), task)),
+            None => {}
         }
         match action.node {
             Some(node) if removes => self.remove(ObjectKind::Node, &node.id),

@@ -1,37 +1,198 @@
-//! After the only manager has moved to another address, lets its workers join again over ssh.
+//! Moves the only manager to another address, and lets its workers follow. A later run resumes that.
 
-use super::{Expected, Session};
+use super::{Expected, Session, Swarm};
+use crate::backup::{agree, relocate};
+use crate::comparison::Comparison;
 use crate::consent::confirmed;
-use crate::error::{FixError, Result};
-use crate::journal::{Outcome, Shown};
+use crate::decision::{Assessment, Terms};
+use crate::error::Result;
+use crate::job::Job;
+use crate::journal::{self, Outcome};
 use crate::ops::{items, text};
-use crate::order::Order;
-use crate::sequence::Heading;
-use crate::work::{Preview, Rejoin, Work};
-use crate::{Ended, FixContext};
-use serde_json::Value;
-use std::time::Duration;
-use swarm_examine::fleet::{Login, Reach};
-use swarm_facts::NodeName;
-use swarm_model::conditions::State;
-use swarm_model::{Repair, Step};
+use crate::work::Work;
+use crate::{Ended, FixContext, Level, show};
+use swarm_checks::forecast::{Impact, LossKind};
+use swarm_diagnosis::why::State;
+use swarm_examine::fleet::Reach;
+use swarm_facts::Timestamp;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::remedy::Relocation;
 use swarm_terminal::MessageKind;
+use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
-/// How long a worker that has joined may take to become Ready.
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The check whose remedy a move is, and which `--confirm` names for the rest of it.
+const STALE_ADDRESS: &str = "swarm/stale-advertise-addr";
 
 impl Session<'_> {
-    /// `check` is the one whose remedy the move was.
+    /// Forecasts the move, and makes it once that is decided.
+    pub(super) async fn move_swarm(
+        &mut self,
+        relocation: &Relocation,
+        check: &str,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Expected<Comparison> {
+        let work = Work {
+            further_impacts: vec![Impact::RestartEngine, Impact::Move],
+            ..Work::default()
+        };
+        let mut jobs = vec![Job::new((context.here.clone(), Reach::Here), work)];
+        let facts = self.prepare_safely(&mut jobs, swarm, context).await?;
+        let assessment = Assessment::of_jobs(&jobs, &facts);
+
+        let addr = relocation.new;
+        let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
+        let backup = self
+            .fixing
+            .receipts
+            .state_dir
+            .join(format!("before-move-{time}.tar.zst"));
+        self.console
+            .say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
+        show::forecast(self.console, assessment.forecast());
+        self.console.lines(&[
+            format!("back it up to {}", backup.display()),
+            "stop dockerd, and all tasks on this node with it".to_owned(),
+            format!("restore the backup at {addr}. Each worker then has to leave and join again"),
+        ]);
+        self.show_safeguards(&jobs);
+        if self.fixing.dry_run {
+            self.console.say(MessageKind::Plain, "Nothing was changed.");
+            return Ok(Comparison::default());
+        }
+
+        if assessment
+            .forecast()
+            .losses
+            .iter()
+            .any(|loss| loss.kind == LossKind::Locked)
+        {
+            return Err(ExpectedError::refused(
+                "the swarm was not moved: with autolock, only the unlock key opens its backup"
+                    .into(),
+            ));
+        }
+        let terms = Terms::new(self.permission, Level::Destructive, check, context);
+        let clearance = agree(
+            assessment,
+            &terms,
+            "--yes with --confirm confirms it",
+            context,
+            self.console,
+        )
+        .await?;
+        let facts = self.survey(context).await?;
+        let clearance = clearance.renew(Assessment::of_jobs(&jobs, &facts))?;
+        let comparison = Comparison::new(&jobs, facts, clearance.accepted());
+
+        for mut job in jobs {
+            if job.work.is_safeguard {
+                self.apply_for_good(
+                    &mut job,
+                    check,
+                    "Pin services to their data",
+                    &clearance,
+                    context,
+                )
+                .await?;
+            } else {
+                let cleared = clearance.admit(job.planned)?;
+                // The backup and the restore take the lock themselves.
+                drop(self.state.take());
+                Box::pin(relocate(
+                    relocation,
+                    &cleared,
+                    backup.clone(),
+                    &self.run.source,
+                    self.fixing,
+                    context,
+                    self.console,
+                ))
+                .await?;
+            }
+        }
+        Ok(comparison)
+    }
+
+    /// The check of a move that has left workers behind, if this run may go on with it.
+    pub(super) async fn unfinished_move(
+        &self,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Result<Option<&'static str>> {
+        if swarm.here().is_none() || self.workers_left_behind(swarm, context).await?.is_empty() {
+            return Ok(None);
+        }
+
+        let is_asked_for = self.fixing.advertise_addr.is_some();
+        let addr = text(&context.get("/info").await?["Swarm"]["NodeAddr"]).to_owned();
+        self.console.say(
+            MessageKind::Bad,
+            "This manager has moved, and some workers know only its old address.",
+        );
+        if is_asked_for {
+            Terms::new(self.permission, Level::Destructive, STALE_ADDRESS, context)
+                .ensure_level()?;
+        } else {
+            self.console.say(
+                MessageKind::Plain,
+                &format!(
+                    "To let them join again, run: swarm-doctor run --fix --advertise-addr {addr}"
+                ),
+            );
+        }
+        Ok(is_asked_for.then_some(STALE_ADDRESS))
+    }
+
+    /// The entries of workers that are older than the last move of this manager, and have not connected since.
+    async fn workers_left_behind(
+        &self,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Result<Vec<Node>> {
+        let records = journal::records(self.worker(context)?.receipts, context.system)?;
+        let kept = records
+            .into_iter()
+            .filter_map(|(_, record)| record.ok())
+            .filter(|record| record.outcome != Some(Outcome::RolledBack));
+        let moves = kept.filter(|record| record.steps.iter().any(|step| step.operation.is_move()));
+        let Some(moved_at) = moves.map(|record| record.begun.at).max() else {
+            return Ok(Vec::new());
+        };
+
+        let entries = context.get("/nodes").await.unwrap_or_default();
+        let older = items(&entries).filter(|entry| {
+            text(&entry["CreatedAt"])
+                .parse()
+                .is_ok_and(|created: Timestamp| created < moved_at)
+        });
+        let older: Vec<&str> = older.map(|entry| text(&entry["ID"])).collect();
+
+        let absent = swarm
+            .snapshot
+            .nodes
+            .items()
+            .iter()
+            .filter(|node| !node.wants_manager && node.state != NodeState::Ready);
+        Ok(absent
+            .filter(|node| older.contains(&node.id.as_str()))
+            .cloned()
+            .collect())
+    }
+
+    /// Lets the workers join again over ssh, and gives the verdict on the move.
     pub(super) async fn finish_move(
         &mut self,
         check: &str,
+        comparison: Comparison,
         context: &FixContext<'_>,
     ) -> Expected<Ended> {
-        let nodes = context.get("/nodes").await?;
-        let workers = Vec::from_iter(items(&nodes).filter(|node| node["Spec"]["Role"] == "worker"));
         let mut swarm = self.examine().await?;
-        let question = "Log in to the workers over ssh, and run those steps there and";
+        swarm.snapshot = self.survey(context).await?;
+        let workers = self.workers_left_behind(&swarm, context).await?;
+
+        let question = "Log in to the workers over ssh, and let them join the manager";
         let is_agreed = if self.permission.yes || workers.is_empty() {
             self.run.fleet.all_nodes
         } else {
@@ -48,181 +209,62 @@ impl Session<'_> {
             self.reach_out(&mut swarm).await;
         }
 
-        let (mut left, mut goes_on) = (Vec::new(), is_agreed);
-        for worker in workers {
-            let name = hostname(worker);
-            if goes_on && let Some((_, Reach::Ssh(login))) = swarm.find(&(&name).into()) {
-                context.ensure_not_interrupted().await?;
-                self.console.say(
-                    MessageKind::Plain,
-                    &format!("... {name} leaves and joins again"),
-                );
-                let Err(why) = Box::pin(self.rejoin(worker, login, check, context)).await else {
-                    continue;
-                };
-                self.console.say(
-                    MessageKind::Bad,
-                    &format!("Failed on {name}: {why}. No further node is changed."),
-                );
-                goes_on = false;
+        let mut comparisons = vec![comparison];
+        let mut lines = Vec::new();
+        let mut has_failed = false;
+        for worker in &workers {
+            let name = &worker.name;
+            context.ensure_not_interrupted().await?;
+            if is_agreed && !has_failed && swarm.find(&name.into()).is_some() {
+                match Box::pin(self.rejoin(worker, check, &swarm, context)).await {
+                    Ok(comparison) => {
+                        comparisons.push(comparison);
+                        continue;
+                    }
+                    Err(why) => self.console.say(
+                        MessageKind::Bad,
+                        &format!("Failed on {name}: {why}. No further node is changed."),
+                    ),
+                }
+                has_failed = true;
             }
-            left.push(format!(
-                "Left: {name} has to join again, with the commands above this report."
+            lines.push(format!(
+                "Left: {name} has to join again. The same command with --all-nodes goes on with it."
             ));
         }
-        let diagnosis = if left.is_empty() {
+
+        let diagnosis = if lines.is_empty() {
             self.after_start(context).await?
         } else {
             self.examine().await?
         }
         .diagnosis;
-        let verdict = if !left.is_empty() {
-            "The swarm has moved."
-        } else if diagnosis.is_settled()
+        let facts = self.survey(context).await?;
+        let vanished = comparisons
+            .iter()
+            .find_map(|comparison| comparison.vanished(&facts));
+        let all_works = diagnosis.is_settled()
             && diagnosis
                 .vitals
                 .iter()
-                .all(|vital| vital.state() != State::Broken)
-        {
-            "Fixed. The swarm has moved, and each worker has joined it again."
-        } else {
-            "Not confirmed: the swarm has moved with its workers, but the report above does not show that all works."
-        };
-        left.insert(0, verdict.to_owned());
-        let exit = (is_agreed && !goes_on).then_some(ExitCode::Refused);
+                .all(|vital| vital.state() != State::Broken);
+
+        let exit = (has_failed || vanished.is_some()).then_some(ExitCode::Refused);
+        lines.insert(0, verdict(vanished, lines.is_empty(), all_works));
         Ok(Ended {
             exit,
             diagnosis: Some(diagnosis),
-            summary: left.join("\n"),
+            summary: lines.join("\n"),
             ..Ended::default()
         })
     }
-
-    async fn rejoin(
-        &self,
-        old: &Value,
-        login: &Login,
-        check: &str,
-        context: &FixContext<'_>,
-    ) -> Result<()> {
-        let nodes = context.get("/nodes").await?;
-        let rejoin = Rejoin {
-            id: text(&old["ID"]).to_owned(),
-            availability: text(&old["Spec"]["Availability"]).to_owned(),
-            manager: items(&nodes)
-                .find_map(|node| node["ManagerStatus"]["Addr"].as_str())
-                .unwrap_or_default()
-                .to_owned(),
-            token: text(&context.get("/swarm").await?["JoinTokens"]["Worker"]).to_owned(),
-        };
-        let work = Work {
-            rejoin: Some(rejoin),
-            ..Work::default()
-        };
-        let Preview {
-            digest, changes, ..
-        } = Order::Preview(work.clone()).send(login).await?;
-        let receipt = Order::Apply {
-            work,
-            digest,
-            heading: heading(check, old, changes),
-        }
-        .send(login)
-        .await?;
-        let new_id = new_entry(old, context).await;
-        // The old state leads nowhere, so it is not put back.
-        let outcome = if new_id.is_ok() {
-            Outcome::Fixed
-        } else {
-            Outcome::Unverified
-        };
-        Order::Close {
-            receipt,
-            is_fixed: true,
-            outcome: Some(outcome),
-        }
-        .send::<Value>(login)
-        .await?;
-        self.replace_entry(old, &new_id?, check, context).await
-    }
-
-    /// Copies the labels of the old entry, and then removes it.
-    async fn replace_entry(
-        &self,
-        old: &Value,
-        new_id: &str,
-        check: &str,
-        context: &FixContext<'_>,
-    ) -> Result<()> {
-        let labels = old["Spec"]["Labels"].as_object().into_iter().flatten();
-        let repairs = labels.map(|(label, value)| Repair::LabelNode {
-            node: new_id.to_owned(),
-            label: label.clone(),
-            value: text(value).to_owned(),
-        });
-        let worker = self.worker(context)?;
-        let mut planned = worker
-            .plan(&Work {
-                repairs: repairs.collect(),
-                ..Work::default()
-            })
-            .await?;
-        let removal = Step::RemoveNode {
-            node: (&context.here).into(),
-            id: text(&old["ID"]).to_owned(),
-            manager: false,
-        };
-        planned.step(&removal, context).await?;
-        let heading = heading(check, old, planned.changes());
-        let receipt = worker.apply(planned, heading).await?;
-        worker
-            .sequence()
-            .close(&receipt, Ok(Outcome::Fixed))
-            .await
-            .map(drop)
-    }
 }
 
-fn hostname(node: &Value) -> NodeName {
-    text(&node["Description"]["Hostname"]).into()
-}
-
-fn heading(check: &str, worker: &Value, changes: Vec<String>) -> Heading {
-    let (subject, shown) = (
-        hostname(worker).to_string(),
-        Shown {
-            changes,
-            ..Shown::default()
-        },
-    );
-    Heading {
-        check: check.to_owned(),
-        title: format!("Let {subject} join again"),
-        subject,
-        is_shared: false,
-        shown,
+fn verdict(vanished: Option<String>, have_all_joined: bool, all_works: bool) -> String {
+    match vanished {
+        Some(what) => format!("Failed: the swarm has moved, but {what}."),
+        None if !have_all_joined => "The swarm has moved.".into(),
+        None if all_works => "Fixed: the swarm has moved, and each worker has joined it again.".into(),
+        None => "Not confirmed: the swarm has moved with its workers, but the report above does not show that all works.".into(),
     }
-}
-
-/// The ID of the worker, once it is Ready and its old entry is down.
-async fn new_entry(old: &Value, context: &FixContext<'_>) -> Result<String> {
-    let deadline = context.system.uptime() + READY_TIMEOUT;
-    while context.system.uptime() < deadline {
-        let nodes = context.get("/nodes").await?;
-        let alive = items(&nodes)
-            .filter(|node| hostname(node) == hostname(old) && node["Status"]["State"] != "down");
-        if let [new] = Vec::from_iter(alive)[..]
-            && new["ID"] != old["ID"]
-            && new["Status"]["State"] == "ready"
-        {
-            return Ok(text(&new["ID"]).to_owned());
-        }
-        context
-            .interrupts
-            .unless_caught(context.system.sleep(Duration::from_secs(1)))
-            .await?;
-    }
-    Err(FixError::Failed(
-        "it has joined, but the manager does not list it as Ready".into(),
-    ))
 }

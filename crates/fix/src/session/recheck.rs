@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(700);
 const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(4);
 
 impl Session<'_> {
-    pub(super) async fn examine(&self) -> Expected<Swarm> {
+    pub(crate) async fn examine(&self) -> Expected<Swarm> {
         self.interrupts
             .unless_caught(Box::pin(self.examine_by(self.policy)))
             .await?
@@ -99,8 +99,10 @@ impl Session<'_> {
                 .unless_caught(Box::pin(self.examine_by(policy)))
                 .await?;
             let after = after.map_err(|error| FixError::Failed(error.to_string()))?;
-            let ((verification, grace), now) =
-                (goal.judge(&after.diagnosis), context.system.uptime());
+            let ((verification, grace), now) = (
+                goal.judge(&after.diagnosis, &after.snapshot),
+                context.system.uptime(),
+            );
             if grace.is_none_or(|grace| now >= deadline + grace) {
                 return Ok(verification);
             }

@@ -27,6 +27,30 @@ impl Session<'_> {
         }
     }
 
+    /// The unlock key for a manager that a fix will restart. A run asks for it once.
+    pub(super) async fn key_for_restart(
+        &self,
+        manager: &str,
+    ) -> crate::error::Result<Option<&Secret>> {
+        if self.unlock_key.get().is_none() && !self.fixing.dry_run {
+            if !self.fixing.key_stdin {
+                let how = if self.permission.yes {
+                    "; pass it with --key-stdin"
+                } else {
+                    ""
+                };
+                self.console.say(swarm_terminal::MessageKind::Plain, &format!("Autolock is on, so a restart of {manager} needs the key from `docker swarm unlock-key`{how}."));
+            }
+            let key = self
+                .interrupts
+                .unless_caught(self.secret("Unlock key:", self.fixing.key_stdin))
+                .await?;
+            self.unlock_key
+                .get_or_init(|| key.filter(|key| !key.0.trim().is_empty()));
+        }
+        Ok(self.unlock_key.get().and_then(Option::as_ref))
+    }
+
     /// A secret from the terminal or standard input; never from the command line, which other users can read.
     async fn secret(&self, question: &str, piped: bool) -> Option<Secret> {
         if piped {

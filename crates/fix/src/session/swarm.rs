@@ -65,20 +65,16 @@ impl Swarm {
             .map(Step::target);
         let mut plans = targets
             .filter_map(|target| self.find(target))
-            .map(|(node, _)| {
-                Plan::of(finding, node).within(if self.is_needed_for_quorum(node) {
-                    Level::Safe
-                } else {
-                    level
-                })
-            });
+            .map(|(node, _)| Plan::of(finding, node).within(level));
         let own = plans.find(|plan| !plan.here.is_empty() || plan.too_weak.is_some());
         own.unwrap_or_else(|| Plan::of(finding, &NodeName::default()))
     }
 
-    /// A person who has logged in on a manager may restart it, but a fix of all nodes must not go from one manager to the next.
-    pub(crate) fn is_needed_for_quorum(&self, node: &NodeName) -> bool {
-        self.uses_ssh() && is_needed_for_quorum(node, &self.diagnosis.map.spots)
+    /// A node that can change services, even if it takes no tasks itself.
+    pub(crate) fn manager(&self) -> Option<&Place> {
+        let examined = Target::manager(swarm_model::CheckContext::new(&self.snapshot).manager());
+        self.find(&Target::AnyManager)
+            .or_else(|| self.find(&examined))
     }
 
     /// A node that the remedy sends the user to, and that was not examined.
@@ -106,45 +102,4 @@ impl Swarm {
 
 fn is_ready_manager(map_node: &MapNode) -> bool {
     map_node.role <= Role::Manager && map_node.state.as_deref() == Some(NodeState::Ready.as_str())
-}
-
-/// Whether the node is a working manager while another manager does not work: its restart would make two.
-fn is_needed_for_quorum(node: &NodeName, spots: &[MapNode]) -> bool {
-    let managers = spots
-        .iter()
-        .filter(|map_node| map_node.role <= Role::Manager);
-    let (working, others): (Vec<_>, Vec<_>) =
-        managers.partition(|map_node| map_node.looked_at && is_ready_manager(map_node));
-    !others.is_empty()
-        && working
-            .iter()
-            .any(|map_node| map_node.label == node.as_str())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_manager_restarts_while_another_is_down_or_not_examined() {
-        let needed = |state: &str, looked_at| {
-            let map_node = |label: &str, role, state: &str, looked_at| MapNode {
-                label: label.into(),
-                addr: None,
-                role,
-                state: Some(state.into()),
-                availability: None,
-                looked_at,
-            };
-            let spots = [
-                map_node("leader", Role::Leader, "ready", true),
-                map_node("manager", Role::Manager, state, looked_at),
-                map_node("worker", Role::Worker, "down", true),
-            ];
-            ["leader", "manager", "worker"].map(|name| is_needed_for_quorum(&name.into(), &spots))
-        };
-        assert_eq!(needed("ready", true), [false; 3]);
-        assert_eq!(needed("down", true), [true, false, false]);
-        assert_eq!(needed("ready", false), [true, false, false]);
-    }
 }

@@ -7,7 +7,7 @@ mod syntax;
 pub use origin::Origin;
 
 use crate::ops::{items, text};
-use crate::settings::{Form, ServiceDiff, Setting};
+use crate::spec::diff::{Form, ServiceDiff, Setting};
 use document::{Document, as_parsed, block, has_variable, put};
 use serde_json::{Value, json};
 use swarm_checks::stack::refusals;

@@ -15,7 +15,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use swarm_checks::forecast::StrandedData;
 use swarm_collect::{self, Engine, Options, Session};
+use swarm_facts::Snapshot;
 use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
@@ -24,6 +26,8 @@ use tokio::net::TcpStream;
 
 /// The time limit of one request: a manager gives the others 20 s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
+/// The least time that a request for a forecast gets. A late answer would make it unknown, and so a refusal.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
 /// What a process on the host of the engine shares with it: the places that fixes write to. A mount can hide each of them.
 const SHARED: [&str; 9] = [
     "/etc",
@@ -383,6 +387,21 @@ impl System for RealSystem {
 
     fn forced_rotations(&self, state: &Path) -> Result<u64> {
         raft::forced_rotations(state).map_err(FixError::io("read the raft log in", state))
+    }
+
+    fn data_on_other_managers(&self, state: &Path) -> Result<Vec<StrandedData>> {
+        raft::data_on_other_managers(state).map_err(FixError::io("read the raft log in", state))
+    }
+
+    fn survey(&self) -> Pending<'_, Snapshot> {
+        Box::pin(async {
+            let Some(mut options) = self.options.clone() else {
+                return Snapshot::empty(self.now());
+            };
+            options.request_deadline = options.request_deadline.max(SURVEY_TIMEOUT);
+            options.deadline = options.deadline.max(SURVEY_TIMEOUT * 3);
+            Snapshot::from_bundle(&Session::new(options).bundle().await)
+        })
     }
 
     fn engine_log(&self) -> Pending<'_, Option<Log>> {

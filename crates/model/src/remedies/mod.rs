@@ -14,7 +14,6 @@ pub mod init_flags;
 pub mod join_token;
 pub mod larger_subnet;
 pub mod leave_swarm;
-pub mod local_data;
 pub mod new_cluster;
 pub mod rejoin;
 pub mod remove_network;

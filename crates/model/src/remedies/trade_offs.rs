@@ -1,7 +1,7 @@
-//! What a repair gives up to make a service work: TLS, a login, or its data.
+//! What a rollback gives up to make a service work, such as TLS or a login.
 
-use super::local_data::{LocalData, Safeguard, holds_data};
-use crate::{CheckContext, Effect, Repair, ServiceChange, Step};
+use crate::tasks::local_data::LocalData;
+use crate::{CheckContext, Repair, Step};
 use swarm_facts::service::{Changed, Service};
 
 /// Words in the names of variables and files that protect a service.
@@ -22,14 +22,9 @@ pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
         else {
             continue;
         };
-        match &repair {
-            Repair::RollBack { .. } => sentences.extend(
-                lost_protection(service)
-                    .into_iter()
-                    .chain(kept_migration(service)),
-            ),
-            Repair::Update { changes, .. } => sentences.extend(lost_data(service, changes, ctx)),
-            _ => {}
+        if let Repair::RollBack { .. } = repair {
+            sentences.extend(lost_protection(service));
+            sentences.extend(kept_migration(service));
         }
     }
     sentences
@@ -37,7 +32,7 @@ pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
 
 fn kept_migration(service: &Service) -> Option<String> {
     let may_have_data =
-        service.mounts.iter().any(holds_data) || !service.named_servers().is_empty();
+        LocalData::written_by(service).is_some() || !service.named_servers().is_empty();
     (service.changed.contains(&Changed::Image) && may_have_data).then(|| {
         "If the new image has migrated any data, the rollback does not undo that.".to_owned()
     })
@@ -58,46 +53,4 @@ fn lost_protection(service: &Service) -> Option<String> {
     names
         .any(protects)
         .then(|| "If the update turned on TLS or a login, the rollback turns that off.".to_owned())
-}
-
-fn lost_data<'a>(
-    service: &'a Service,
-    changes: &[ServiceChange],
-    ctx: &CheckContext<'a>,
-) -> Option<String> {
-    let mut constraints = service.placement.constraints.clone();
-    for change in changes {
-        match change {
-            // The remedy has chosen the nodes.
-            ServiceChange::Constraint(_) => return None,
-            ServiceChange::ConstraintGone(old) => constraints.retain(|kept| kept != old),
-            _ => {}
-        }
-    }
-    if changes
-        .iter()
-        .all(|change| change.effect() < Effect::RestartsTasks)
-    {
-        return None;
-    }
-    let Some(data) = LocalData::find(service, ctx) else {
-        let source = &service
-            .mounts
-            .iter()
-            .find(|mount| holds_data(mount))?
-            .source;
-        return (constraints != service.placement.constraints).then(|| {
-            format!(
-                "Without the constraint, {} may start on a node where {source} is empty.",
-                service.name
-            )
-        });
-    };
-    match data.safeguard(&constraints, ctx) {
-        Safeguard::NotNeeded => None,
-        Safeguard::Pin(pin) => Some(format!(
-            "{data}, so it needs the constraint {pin} beforehand."
-        )),
-        Safeguard::Decision => Some(format!("{data}, and a new task may start elsewhere.")),
-    }
 }

@@ -106,7 +106,7 @@ impl Step {
     }
 
     /// The same advice without anything to paste.
-    pub(crate) fn without_commands(self) -> Self {
+    pub fn without_commands(self) -> Self {
         self.edited(|instruction| {
             instruction.commands.clear();
             instruction.logged.clear();

@@ -4,6 +4,7 @@ pub mod ending;
 pub mod exit_output;
 pub mod health_output;
 pub mod last_update;
+pub mod local_data;
 pub mod missing_image;
 pub mod mounted_files;
 pub mod present;

@@ -150,7 +150,7 @@ pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
         .flat_map(|(_, servers)| servers);
     probed
         .chain(named)
-        .any(|server| server.port.is_some() && service.is_called(&server.host))
+        .any(|server| service.is_called(&server.host))
 }
 
 /// Whether the task was meant to go on.

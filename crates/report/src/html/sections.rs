@@ -160,6 +160,9 @@ fn remedy_block(remedy: &Remedy, out: &mut dyn Write) -> io::Result<()> {
         prose(&remedy.title),
         prose(&risk_line(remedy))
     )?;
+    for loss in &remedy.losses {
+        writeln!(out, "<p><strong>{}</strong></p>", prose(&loss.to_string()))?;
+    }
     steps(&remedy.steps, out)
 }
 

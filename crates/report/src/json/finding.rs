@@ -55,6 +55,8 @@ struct JsonRemedy<'a> {
     title: &'a str,
     risk: &'static str,
     impact: &'a str,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    losses: &'a [swarm_model::remedy::StatedLoss],
     steps: Vec<Action>,
 }
 
@@ -149,6 +151,7 @@ fn json_remedy(remedy: &Remedy) -> JsonRemedy<'_> {
         title: &remedy.title,
         risk: remedy.risk().as_str(),
         impact: &remedy.impact,
+        losses: &remedy.losses,
         steps: remedy.steps.iter().map(action).collect(),
     }
 }

@@ -13,6 +13,8 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_checks::forecast::StrandedData;
+use swarm_facts::Snapshot;
 use swarm_facts::join::{RootCa, TlsAnswer, TlsHandshake};
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
@@ -650,6 +652,27 @@ impl System for FakeSystem {
 
     fn forced_rotations(&self, _state: &Path) -> Result<u64> {
         self.see(|_| 0)
+    }
+
+    fn data_on_other_managers(&self, _state: &Path) -> Result<Vec<StrandedData>> {
+        self.see(|_| Vec::new())
+    }
+
+    fn survey(&self) -> Pending<'_, Snapshot> {
+        let list = |path| {
+            self.state
+                .borrow()
+                .read_api(path)
+                .unwrap_or_default()
+                .to_string()
+                .into_bytes()
+        };
+        let lists = ["/nodes", "/services", "/tasks"].map(list);
+        Box::pin(std::future::ready(Snapshot::from_lists(
+            "node1".into(),
+            self.now(),
+            lists,
+        )))
     }
 
     fn engine_log(&self) -> Pending<'_, Option<Log>> {

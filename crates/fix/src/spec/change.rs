@@ -1,7 +1,7 @@
 //! One change in the JSON of a specification, in the form in which the engine stores it.
 
-use super::text;
 use crate::error::{FixError, Result};
+use crate::ops::text;
 use serde_json::{Value, json};
 use swarm_model::ServiceChange;
 use swarm_model::remedy::shell_line;

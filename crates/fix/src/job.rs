@@ -1,67 +1,86 @@
 //! What one node does under one receipt, whether it is this node or one behind ssh.
 
-use super::Conversation;
+use crate::FixContext;
+use crate::decision::Clearance;
 use crate::error::Result;
 use crate::journal::Outcome;
 use crate::ops::Planned;
 use crate::order::Order;
+use crate::preview::{Preview, Undo};
 use crate::sequence::Heading;
 use crate::session::{Place, Session};
-use crate::work::{Preview, Undo, Work};
+use crate::work::Work;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
+use swarm_model::Step;
+use swarm_terminal::MessageKind;
 
-pub(super) struct Job {
-    pub(super) node: NodeName,
+pub(crate) struct Job {
+    pub(crate) node: NodeName,
     reach: Reach,
-    pub(super) work: Work,
-    pub(super) preview: Preview,
+    pub(crate) work: Work,
+    /// What the user does first.
+    pub(crate) steps_before: Vec<Step>,
+    pub(crate) preview: Preview,
     /// The operations behind the preview. Another node plans them again, and compares their digest.
-    planned: Planned,
-    /// Once it is applied.
-    pub(super) receipt: Option<String>,
+    pub(crate) planned: Planned,
+    /// The ID of its receipt, once it is applied.
+    pub(crate) receipt: Option<String>,
 }
 
 impl Job {
-    pub(super) fn new((node, reach): Place, work: Work) -> Self {
+    pub(crate) fn new((node, reach): Place, work: Work) -> Self {
         Self {
             node,
             reach,
             work,
+            steps_before: Vec::new(),
             preview: Preview::default(),
             planned: Planned::default(),
             receipt: None,
         }
     }
 
-    pub(super) fn is_at(&self, (node, reach): &Place) -> bool {
+    pub(crate) fn is_at(&self, (node, reach): &Place) -> bool {
         self.node == *node && matches!(self.reach, Reach::Here) == matches!(reach, Reach::Here)
     }
 
-    pub(super) async fn prepare(&mut self, talk: &Conversation<'_>) -> Result<()> {
+    pub(crate) async fn prepare(
+        &mut self,
+        session: &Session<'_>,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
         self.preview = match &self.reach {
             Reach::Here => {
-                self.planned = talk.session.worker(talk.context)?.plan(&self.work).await?;
-                Preview::of(&self.planned)
+                self.planned = session.plan_here(&self.work, context).await?;
+                Preview::new(&self.planned, context).await?
             }
             Reach::Ssh(login) => Order::Preview(self.work.clone()).send(login).await?,
         };
         Ok(())
     }
 
-    pub(super) async fn apply(&mut self, heading: Heading, talk: &Conversation<'_>) -> Result<()> {
+    pub(crate) async fn apply(
+        &mut self,
+        heading: Heading,
+        clearance: &Clearance,
+        session: &Session<'_>,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
         self.receipt = Some(match &self.reach {
             Reach::Here => {
-                talk.session
-                    .worker(talk.context)?
-                    .apply(std::mem::take(&mut self.planned), heading)
-                    .await?
+                let cleared = clearance.admit(std::mem::take(&mut self.planned))?;
+                session.worker(context)?.apply(&cleared, heading).await?
             }
             Reach::Ssh(login) => {
-                talk.say(&format!("... applying it on {}", self.node));
+                session.console.say(
+                    MessageKind::Plain,
+                    &format!("... applying it on {}", self.node),
+                );
                 Order::Apply {
                     work: self.work.clone(),
                     digest: self.preview.digest.clone(),
+                    clearance: Some(clearance.clone()),
                     heading,
                 }
                 .send(login)
@@ -71,25 +90,31 @@ impl Job {
         Ok(())
     }
 
-    pub(super) async fn close(
+    /// Closes its receipt, or rolls it back. `None` if the receipt stays open, or there is none.
+    pub(crate) async fn close(
         &self,
-        id: &str,
         verified: Result<Outcome>,
-        talk: &Conversation<'_>,
+        session: &Session<'_>,
+        context: &FixContext<'_>,
     ) -> Result<Option<Outcome>> {
+        let Some(id) = &self.receipt else {
+            return Ok(None);
+        };
         match &self.reach {
             Reach::Here => {
-                talk.session
-                    .worker(talk.context)?
+                session
+                    .worker(context)?
                     .sequence()
                     .close(id, verified)
                     .await
             }
             Reach::Ssh(login) => {
+                let is_interrupted = context.interrupts.caught().is_some();
                 Order::Close {
-                    receipt: id.to_owned(),
+                    receipt: id.clone(),
                     is_fixed: verified.is_ok(),
                     outcome: verified.ok(),
+                    is_interrupted,
                 }
                 .send(login)
                 .await
@@ -97,7 +122,7 @@ impl Job {
         }
     }
 
-    pub(super) fn how_to_undo(&self, session: &Session<'_>) -> Option<String> {
+    pub(crate) fn how_to_undo(&self, session: &Session<'_>) -> Option<String> {
         let id = self.receipt.as_ref()?;
         Some(match (self.preview.undo, &self.reach) {
             (Undo::Unneeded, _) => format!("Nothing to undo (receipt {id})."),

@@ -1,5 +1,6 @@
 //! What an update changes in a service, in the terms of a stack file.
 
+use super::ServiceSpec;
 use crate::lasting::Owner;
 use crate::ops::{items, text};
 use serde::{Deserialize, Serialize};
@@ -138,17 +139,17 @@ const DERIVED: [&str; 3] = [
 
 impl ServiceDiff {
     /// Compares two specifications. `networks` is the engine's list of networks.
-    pub fn new(before: &Value, after: &Value, owner: Owner, networks: &Value) -> Self {
+    pub fn new(before: &ServiceSpec, after: &ServiceSpec, owner: Owner, networks: &Value) -> Self {
         let images = [before, after].map(|spec| {
-            text(&spec["TaskTemplate"]["ContainerSpec"]["Image"])
+            spec.image()
                 .split('@')
                 .next()
                 .unwrap_or_default()
                 .to_owned()
         });
         let (old, new) = (
-            flattened(before.clone(), networks),
-            flattened(after.clone(), networks),
+            flattened(before.0.clone(), networks),
+            flattened(after.0.clone(), networks),
         );
         let keys: BTreeSet<_> = old
             .keys()
@@ -173,20 +174,13 @@ impl ServiceDiff {
             .without_secrets()
         };
         Self {
-            service: text(&before["Name"]).to_owned(),
-            restarts: restarts_tasks(before, after),
+            service: before.name().to_owned(),
+            restarts: after.replaces_tasks_of(before),
             settings: keys.into_iter().map(setting).collect(),
             images,
             owner,
         }
     }
-}
-
-/// Whether swarm may replace the tasks when one specification follows the other.
-pub(crate) fn restarts_tasks(before: &Value, after: &Value) -> bool {
-    ["TaskTemplate", "EndpointSpec"]
-        .iter()
-        .any(|part| before[part] != after[part])
 }
 
 impl Setting {

@@ -1,0 +1,135 @@
+//! What operations do, in the terms that a forecast needs.
+
+use super::{RuleEdit, ServiceUpdate};
+use serde::{Deserialize, Serialize};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Host, NodeId, NodeName, only};
+use swarm_model::CheckContext;
+
+/// One effect of an operation. It is data, so that the node which plans can send it to the node which decides.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "each variant explains its fields")]
+pub enum Impact {
+    /// A change of the host that stops nothing and changes no filter, such as loading a module.
+    Configure,
+    /// A file is edited whose header says that a tool writes it.
+    EditManagedFile { path: String },
+    /// daemon.json gets this text.
+    WriteDaemonJson(String),
+    /// A firewall rule is added or deleted.
+    EditFirewall(RuleEdit),
+    /// The host gains or loses an address.
+    ChangeAddress,
+    /// dockerd may stop, with all its containers, and start again.
+    RestartEngine,
+    /// The host boots, so dockerd starts only if its unit is enabled.
+    Boot,
+    /// The key of this manager is encrypted, so a restart locks it. Its disk shows that without a leader.
+    Lock,
+    /// The manager is unlocked, with a key that is known to be right.
+    Unlock,
+    /// The plain containers that ran before are started again.
+    StartContainers,
+    /// The plain container with this name stops.
+    StopContainer(String),
+    /// A service gets another specification.
+    UpdateService(ServiceUpdate),
+    /// A node is set to `active`, `pause` or `drain`.
+    SetAvailability { node: NodeId, to: String },
+    /// A label of a node is set, or removed.
+    LabelNode {
+        node: NodeId,
+        label: String,
+        value: Option<String>,
+    },
+    /// A manager becomes a worker.
+    Demote(NodeId),
+    /// A worker becomes a manager.
+    Promote(NodeId),
+    /// An entry leaves the node list.
+    RemoveNode(NodeId),
+    /// The node leaves the swarm.
+    Leave,
+    /// The node joins with a new ID, and this availability.
+    Join { availability: String },
+    /// The new entry of the node gets the labels and the pins of the old one.
+    HandOver,
+    /// The node becomes the only manager. The data is on the managers that are given up.
+    ForceCluster(Vec<StrandedData>),
+    /// A saved swarm state takes the place of the present one.
+    ReplaceState,
+    /// The only manager moves to another address, and its workers follow.
+    Move,
+    /// The change of this receipt, which has failed, is made again.
+    Repeat { receipt: String },
+    /// The effect is not known, for this reason.
+    Unknown(String),
+}
+
+/// A mount of a task on a manager that does not answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StrandedData {
+    /// The name of the service.
+    pub service: String,
+    /// The volume or folder.
+    pub source: String,
+    /// The address of the manager.
+    pub manager: String,
+}
+
+/// The machine on which an operation runs.
+#[derive(Clone)]
+pub struct Site<'a> {
+    pub(super) name: NodeName,
+    /// Its own facts, if it was examined.
+    pub(super) host: Option<&'a Host>,
+    /// Its entry in the node list, if a manager was examined.
+    pub(super) node: Option<&'a Node>,
+}
+
+impl<'a> Site<'a> {
+    /// The examined host with this name, or else the only such node.
+    pub fn named(name: &NodeName, ctx: &CheckContext<'a>) -> Self {
+        let host = only(ctx.snapshot.hosts.iter().filter(|host| host.name == *name));
+        let mut nodes = ctx.snapshot.nodes.items().iter();
+        let node = match host.and_then(Host::own_id) {
+            Some(id) => nodes.find(|node| node.id == id),
+            None => only(nodes.filter(|node| node.name == *name)),
+        };
+        Self {
+            name: name.clone(),
+            host,
+            node,
+        }
+    }
+
+    pub(crate) fn of_node(node: &'a Node, ctx: &CheckContext<'a>) -> Self {
+        let host = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .find(|host| host.own_id().as_ref() == Some(&node.id));
+        Self {
+            name: node.name.clone(),
+            host,
+            node: Some(node),
+        }
+    }
+
+    /// Whether dockerd was seen to be down, so that a restart stops nothing.
+    pub(super) fn is_engine_down(&self) -> bool {
+        let Some(host) = self.host else { return false };
+        host.info.peek().is_none()
+            && host
+                .engine
+                .peek()
+                .is_some_and(|engine| engine.running().is_none())
+    }
+
+    pub(super) fn is_manager(&self) -> bool {
+        match self.node {
+            Some(node) => node.manager.is_some(),
+            None => self.host.is_some_and(|host| host.is_manager() == Ok(true)),
+        }
+    }
+}

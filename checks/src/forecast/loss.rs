@@ -1,0 +1,143 @@
+//! One cost of a change, and the step that would prevent it.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use swarm_model::{Finding, Repair};
+
+/// Something that a change loses, or may lose.
+#[derive(Clone, Debug)]
+pub struct Loss {
+    /// What kind of thing is lost.
+    pub kind: LossKind,
+    /// The name of the service, container or node that it happens to.
+    pub object: String,
+    /// A sentence without its full stop.
+    pub summary: String,
+    /// Whether the facts leave open if it happens.
+    pub is_unknown: bool,
+    /// Commands that avoid it, for the user to run first.
+    pub commands: Vec<String>,
+    /// A step that a fix can add to avoid it.
+    pub prevention: Option<Prevention>,
+    /// The finding that predicts it, if a check does.
+    pub finding: Option<Box<Finding>>,
+}
+
+/// The kinds of losses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LossKind {
+    /// Swarm does not replace a task.
+    Task,
+    /// A task moves to a node that may lack its image.
+    Image,
+    /// A plain container does not come back.
+    Container,
+    /// A task may start away from its volume or folder.
+    LocalData,
+    /// A new task gets an empty anonymous volume.
+    AnonymousVolume,
+    /// The managers have no quorum until this one is back.
+    QuorumGap,
+    /// The managers lose their quorum for good.
+    Quorum,
+    /// A manager waits for its unlock key.
+    Locked,
+    /// A node loses its labels, its ID or its place in the swarm.
+    Membership,
+    /// The swarm ends, with all its objects.
+    Swarm,
+    /// A setting takes effect that is not part of the plan.
+    PendingSetting,
+    /// A firewall lets more pass than the swarm's own traffic.
+    Opening,
+    /// Somebody's decision is undone.
+    Decision,
+    /// A label forbids unattended fixes.
+    Forbidden,
+    /// The same change has just failed.
+    RepeatedFailure,
+    /// dockerd is stopped, and refuses to start.
+    EngineStaysDown,
+    /// The new settings have an error that the present ones do not have.
+    NewError,
+}
+
+/// A further step of a plan that prevents a loss.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Prevention {
+    /// Keep a service on the node that has its data.
+    Pin(Pin),
+    /// Unlock the manager after its restart.
+    Unlock,
+    /// Let a manager make this change first.
+    Repair(Repair),
+}
+
+/// A constraint that keeps a service with its data.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pin {
+    /// The name of the service.
+    pub service: String,
+    /// Such as `node.hostname==node1`.
+    pub constraint: String,
+    /// A clause such as `db keeps its volume rows on node1`.
+    pub reason: String,
+}
+
+impl Loss {
+    pub(super) fn new(kind: LossKind, object: impl ToString, summary: String) -> Self {
+        Self {
+            kind,
+            object: object.to_string(),
+            summary,
+            is_unknown: false,
+            commands: Vec::new(),
+            prevention: None,
+            finding: None,
+        }
+    }
+
+    pub(super) fn unknown(kind: LossKind, object: impl ToString, summary: String) -> Self {
+        Self {
+            is_unknown: true,
+            ..Self::new(kind, object, summary)
+        }
+    }
+
+    pub(super) fn avoided_by(self, commands: impl Into<Vec<String>>) -> Self {
+        Self {
+            commands: commands.into(),
+            ..self
+        }
+    }
+
+    pub(super) fn prevented_by(self, prevention: Prevention) -> Self {
+        Self {
+            prevention: Some(prevention),
+            ..self
+        }
+    }
+
+    /// Whether nobody can want it, so that no confirmation accepts it.
+    pub fn is_fatal(&self) -> bool {
+        !self.is_unknown && matches!(self.kind, LossKind::EngineStaysDown | LossKind::Quorum)
+    }
+
+    /// Whether it only restrains a run that nobody watches.
+    pub fn matters_only_unattended(&self) -> bool {
+        matches!(self.kind, LossKind::Forbidden | LossKind::RepeatedFailure)
+    }
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let label = if self.is_unknown {
+            "Unknown"
+        } else if self.matters_only_unattended() {
+            "Warning"
+        } else {
+            "Loss"
+        };
+        write!(f, "{label}: {}.", self.summary)
+    }
+}

@@ -1,0 +1,229 @@
+//! The nodes and the services as they will be after a plan.
+
+use super::{Impact, ServiceUpdate, Site};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Availability, NodeId};
+use swarm_model::CheckContext;
+use swarm_model::placement::{has_to_run, satisfies};
+
+/// A plan, with the facts before it and after it.
+pub(crate) struct Outlook<'a> {
+    pub(super) ctx: &'a CheckContext<'a>,
+    pub(super) plan: &'a [(Site<'a>, Impact)],
+    /// A node that leaves and joins keeps its ID here, because it keeps its disks.
+    pub(super) nodes: Cow<'a, [Node]>,
+    /// The services that the plan updates, by name.
+    pub(super) updated: BTreeMap<&'a str, Service>,
+}
+
+/// Why a task stops.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stop {
+    /// Its service is updated. The restart policy has no say in that.
+    Update,
+    /// Its node no longer takes it.
+    Eviction,
+    /// dockerd or its swarm component stops under it.
+    EngineRestart,
+}
+
+impl<'a> Outlook<'a> {
+    pub(crate) fn new(plan: &'a [(Site<'a>, Impact)], ctx: &'a CheckContext<'a>) -> Self {
+        let mut outlook = Self {
+            ctx,
+            plan,
+            nodes: Cow::Borrowed(ctx.snapshot.nodes.items()),
+            updated: BTreeMap::new(),
+        };
+        for (site, impact) in plan {
+            outlook.apply(site, impact);
+        }
+        outlook
+    }
+
+    fn apply(&mut self, site: &Site<'_>, impact: &'a Impact) {
+        let own = site.node.map(|node| &node.id);
+        match impact {
+            Impact::UpdateService(update) => {
+                let present = self.present_service(&update.service);
+                if let Some(after) =
+                    present.and_then(|service| update.applied_to(self.after(service)))
+                {
+                    self.updated.insert(&update.service, after);
+                }
+            }
+            Impact::SetAvailability { node, to } => {
+                self.edit_node(Some(node), |node| node.availability = to.clone().into())
+            }
+            Impact::LabelNode { node, label, value } => self.edit_node(Some(node), |node| {
+                node.labels.remove(label);
+                node.labels
+                    .extend(value.clone().map(|value| (label.clone(), value)));
+            }),
+            Impact::Demote(node) => self.edit_node(Some(node), |node| node.wants_manager = false),
+            Impact::Promote(node) => self.edit_node(Some(node), |node| node.wants_manager = true),
+            Impact::RemoveNode(node) if !self.has(|other| matches!(other, Impact::Join { .. })) => {
+                self.edit_node(Some(node), |node| node.state = NodeState::Down);
+            }
+            Impact::Leave => self.edit_node(own, |node| node.state = NodeState::Down),
+            Impact::RestartEngine => self.edit_node(own, |node| node.state = NodeState::Ready),
+            Impact::Join { availability } => self.edit_node(own, |node| {
+                node.state = NodeState::Ready;
+                node.availability = availability.clone().into();
+                node.wants_manager = site.is_manager();
+            }),
+            Impact::Move => {
+                for node in self.nodes.to_mut() {
+                    node.state = NodeState::Ready;
+                }
+            }
+            Impact::Configure
+            | Impact::EditManagedFile { .. }
+            | Impact::WriteDaemonJson(_)
+            | Impact::EditFirewall(_)
+            | Impact::ChangeAddress
+            | Impact::Boot
+            | Impact::Lock
+            | Impact::Unlock
+            | Impact::StartContainers
+            | Impact::StopContainer(_)
+            | Impact::RemoveNode(_)
+            | Impact::HandOver
+            | Impact::ForceCluster(_)
+            | Impact::ReplaceState
+            | Impact::Repeat { .. }
+            | Impact::Unknown(_) => {}
+        }
+    }
+
+    fn edit_node(&mut self, id: Option<&NodeId>, edit: impl FnOnce(&mut Node)) {
+        if let Some(node) = self
+            .nodes
+            .to_mut()
+            .iter_mut()
+            .find(|node| Some(&node.id) == id)
+        {
+            edit(node);
+        }
+    }
+
+    pub(super) fn has(&self, is_wanted: impl Fn(&Impact) -> bool) -> bool {
+        self.plan.iter().any(|(_, impact)| is_wanted(impact))
+    }
+
+    pub(super) fn impacts_on(&self, site: &Site<'_>) -> impl Iterator<Item = &'a Impact> {
+        self.plan
+            .iter()
+            .filter(|(other, _)| other.name == site.name)
+            .map(|(_, impact)| impact)
+    }
+
+    pub(super) fn does(&self, site: &Site<'_>, wanted: &Impact) -> bool {
+        self.impacts_on(site).any(|impact| impact == wanted)
+    }
+
+    /// The machines with such an impact, each once.
+    pub(super) fn sites_with(&self, is_wanted: impl Fn(&Impact) -> bool) -> Vec<&'a Site<'a>> {
+        let mut sites: Vec<&Site<'_>> = Vec::new();
+        for (site, impact) in self.plan {
+            if is_wanted(impact) && sites.iter().all(|known| known.name != site.name) {
+                sites.push(site);
+            }
+        }
+        sites
+    }
+
+    /// The machines on which a running dockerd is restarted.
+    pub(super) fn restarted(&self) -> Vec<&'a Site<'a>> {
+        let mut sites = self.sites_with(|impact| *impact == Impact::RestartEngine);
+        sites.retain(|site| !site.is_engine_down());
+        sites
+    }
+
+    /// The machines on which all tasks stop.
+    pub(super) fn emptied(&self) -> Vec<&'a Site<'a>> {
+        let mut sites = self.sites_with(|impact| {
+            matches!(
+                impact,
+                Impact::RestartEngine | Impact::Leave | Impact::ForceCluster(_)
+            )
+        });
+        sites.retain(|site| !site.is_engine_down());
+        sites
+    }
+
+    pub(super) fn updates(&self) -> impl Iterator<Item = &'a ServiceUpdate> {
+        self.plan.iter().filter_map(|(_, impact)| match impact {
+            Impact::UpdateService(update) => Some(update),
+            _ => None,
+        })
+    }
+
+    pub(super) fn replaces_tasks_of(&self, service: &str) -> bool {
+        self.updates()
+            .any(|update| update.service == service && update.replaces_tasks)
+    }
+
+    pub(super) fn present_service(&self, name: &str) -> Option<&'a Service> {
+        self.ctx
+            .known_services()
+            .iter()
+            .find(|service| service.name == name)
+    }
+
+    pub(super) fn after<'s>(&'s self, service: &'s Service) -> &'s Service {
+        self.updated.get(service.name.as_str()).unwrap_or(service)
+    }
+
+    pub(super) fn node_after(&self, id: &NodeId) -> Option<&Node> {
+        self.nodes.iter().find(|node| node.id == *id)
+    }
+
+    /// The present services whose tasks the plan may stop or start.
+    pub(super) fn services_in_reach(&self) -> impl Iterator<Item = &'a Service> {
+        let changes_nodes = matches!(self.nodes, Cow::Owned(_));
+        self.ctx.known_services().iter().filter(move |service| {
+            changes_nodes || self.updated.contains_key(service.name.as_str())
+        })
+    }
+
+    /// The nodes that can get a task of the service afterwards.
+    pub(super) fn eligible_nodes(&self, service: &Service) -> Vec<&Node> {
+        self.nodes
+            .iter()
+            .filter(|node| has_to_run(self.after(service), node))
+            .collect()
+    }
+
+    /// Why the plan stops a task, if it does.
+    pub(super) fn stop_of(&self, task: &Task, service: &Service) -> Option<Stop> {
+        let id = task.node.as_ref()?;
+        let before = self.ctx.node(id).ok()??;
+        let after = self.node_after(id)?;
+        let still_fits = satisfies(&self.after(service).placement.constraints, after);
+
+        // Any update resumes one that was paused, and so replaces the tasks of older versions.
+        let is_outdated = task.unplaced_template != service.unplaced_template;
+        if self.updated.contains_key(service.name.as_str())
+            && (self.replaces_tasks_of(&service.name) || is_outdated || !still_fits)
+        {
+            return Some(Stop::Update);
+        }
+
+        let keeps_tasks =
+            |node: &Node| node.availability != Availability::Drain && node.state != NodeState::Down;
+        let was_kept = keeps_tasks(before) && satisfies(&service.placement.constraints, before);
+        if after != before && was_kept && !(keeps_tasks(after) && still_fits) {
+            return Some(Stop::Eviction);
+        }
+
+        let is_emptied = self
+            .emptied()
+            .iter()
+            .any(|site| site.node.is_some_and(|node| node.id == *id));
+        is_emptied.then_some(Stop::EngineRestart)
+    }
+}

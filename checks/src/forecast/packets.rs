@@ -1,0 +1,278 @@
+//! Which packets pass that did not before, in or out?
+//!
+//! Sample packets go through the rules before and after the plan. The swarm's own traffic is what a fix is for, and is no loss.
+
+use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
+use crate::host::firewall::forwarding::Forwarding;
+use crate::host::firewall::policy::{
+    admits_single_hosts, hosts_named, is_egress_policy, named_in, singles_out_traffic, stranger_in,
+};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use swarm_facts::firewall::{Direction, Field, Link, Outcome, Packet, Protocol, Ruleset, evaluate};
+use swarm_facts::host::{Address, Interface};
+use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT, Node};
+use swarm_facts::{Gap, Host};
+use swarm_model::links::local_addresses::{OUTSIDE, is_docker_bridge, is_public, is_routable};
+use swarm_model::networks::gateway_bridge;
+use swarm_model::phrase::joined;
+
+/// The ports that are tried for a rule that names none.
+const SAMPLE_PORTS: [u16; 2] = [22, 443];
+
+/// A documentation address, which stands for any host behind the default route of IPv6.
+const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
+    0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1,
+));
+
+pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
+        let name = &site.name;
+        let openings = match site.host {
+            Some(host) => find_openings(host, site, outlook).map_err(|gap| gap.why.to_string()),
+            None => Err("the node was not examined".to_owned()),
+        };
+
+        match openings {
+            Ok(openings) => for opening in openings {
+                forecast.add(Loss::new(LossKind::Opening, name, format!("the firewall of {name} would no longer keep {opening}")));
+            },
+            Err(why) => forecast.add(Loss::unknown(LossKind::Opening, name, format!("the new firewall rules of {name} may let more pass than the swarm needs ({why})"))),
+        }
+    }
+}
+
+/// Returns clauses such as `strangers from 22/tcp`.
+fn find_openings(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<String>, Gap> {
+    let comparison = Comparison::new(host, site, outlook)?;
+
+    let mut openings = Vec::new();
+    for interface in
+        host.interfaces.get()?.iter().filter(|interface| {
+            interface.up && interface.name != "lo" && !is_docker_bridge(interface)
+        })
+    {
+        for own in interface
+            .addresses
+            .iter()
+            .filter(|own| is_routable(own.addr))
+        {
+            openings.extend(comparison.incoming(interface, *own));
+            openings.extend(comparison.outgoing(interface, *own));
+        }
+    }
+
+    if let Some(forwarding) = Forwarding::of(host)? {
+        openings.extend(comparison.out_of_containers(&forwarding));
+        if let Ok(Some((_, subnet))) = gateway_bridge::working(host) {
+            openings.extend(comparison.towards_containers(&forwarding, subnet));
+        }
+    }
+    Ok(openings)
+}
+
+/// The rules of one host before and after the plan.
+struct Comparison<'a> {
+    before: &'a Ruleset,
+    after: Ruleset,
+    /// The ports that the changed rules can concern.
+    ports: BTreeSet<u16>,
+    swarm_ports: BTreeSet<u16>,
+    nodes: BTreeSet<IpAddr>,
+}
+
+impl<'a> Comparison<'a> {
+    fn new(host: &'a Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Self, Gap> {
+        let before = host.firewall.get()?;
+        let mut after = before.value.clone();
+        let mut ports = BTreeSet::new();
+        let mut nodes: BTreeSet<IpAddr> = outlook.nodes.iter().flat_map(Node::addresses).collect();
+        nodes.extend(host.probes.items().iter().map(|probe| probe.peer.addr));
+
+        for impact in outlook.impacts_on(site) {
+            let Impact::EditFirewall(edit) = impact else {
+                continue;
+            };
+            let (table, rule) = edit
+                .apply(before, &mut after)
+                .ok_or_else(|| before.undecidable("where the rule goes"))?;
+            let named = named_in(table, rule, &Field::DestinationPort);
+            ports.extend(if named.is_empty() {
+                SAMPLE_PORTS.to_vec()
+            } else {
+                named
+            });
+            // A remedy names a single sender only if that is a node.
+            nodes.extend(named_in::<IpAddr>(table, rule, &Field::Source));
+        }
+
+        let mut swarm_ports = BTreeSet::from([
+            MANAGER_PORT,
+            GOSSIP_PORT,
+            DATA_PATH_PORT,
+            host.data_path_port(),
+        ]);
+        swarm_ports.extend(
+            host.remembered_managers
+                .items()
+                .iter()
+                .map(|manager| manager.addr.port()),
+        );
+        swarm_ports.extend(
+            outlook
+                .ctx
+                .snapshot
+                .cluster
+                .peek()
+                .map(|cluster| cluster.data_path_port),
+        );
+        Ok(Self {
+            before,
+            after,
+            ports,
+            swarm_ports,
+            nodes,
+        })
+    }
+
+    /// Whether the packet has a better chance afterwards.
+    fn opens(&self, packet: &Packet) -> bool {
+        let chance = |ruleset| match evaluate(ruleset, packet) {
+            Outcome::Blocked { .. } => 0,
+            Outcome::Undetermined { .. } => 1,
+            Outcome::Passes | Outcome::Redirected { .. } => 2,
+        };
+        chance(&self.after) > chance(self.before)
+    }
+
+    /// The ports that open for such a packet, as a list in words. `is_intended` can excuse those of the swarm.
+    fn opened_ports(
+        &self,
+        sample: &Packet,
+        is_intended: impl Fn(&Packet) -> bool,
+    ) -> Option<String> {
+        let mut opened = Vec::new();
+        for &port in &self.ports {
+            for protocol in [Protocol::Tcp, Protocol::Udp] {
+                let packet = Packet {
+                    protocol,
+                    destination_port: Some(port),
+                    ..sample.clone()
+                };
+                if self.opens(&packet)
+                    && !(self.swarm_ports.contains(&port) && is_intended(&packet))
+                {
+                    opened.push(format!("{port}/{protocol}"));
+                }
+            }
+        }
+        (!opened.is_empty()).then(|| joined(opened))
+    }
+
+    fn incoming(&self, interface: &Interface, own: Address) -> Option<String> {
+        let from = |source| sample(Direction::In, interface, source, own.addr);
+        if !own.covers(outside(own))
+            && let Some(ports) = self.opened_ports(&from(outside(own)), |_| false)
+        {
+            return Some(format!("strangers from {ports}"));
+        }
+
+        // The nodes' private subnet may use the ports of the swarm, unless the rules tell its hosts apart.
+        let named = hosts_named(self.before, &Field::Source, own);
+        let neighbour = stranger_in(own, &(&named | &self.nodes))?;
+        let is_shared = |packet: &Packet| {
+            !is_public(own.addr) && !admits_single_hosts(self.before, packet, own)
+        };
+        if let Some(ports) = self.opened_ports(&from(neighbour), is_shared) {
+            return Some(format!(
+                "the other hosts of {}/{} from {ports}",
+                own.network(),
+                own.prefix
+            ));
+        }
+
+        let has_no_ban = |packet: &Packet| {
+            evaluate(self.before, packet)
+                == evaluate(
+                    self.before,
+                    &Packet {
+                        source: neighbour,
+                        ..packet.clone()
+                    },
+                )
+        };
+        let mut others = named
+            .difference(&self.nodes)
+            .filter(|addr| **addr != own.addr);
+        others.find_map(|addr| {
+            Some(format!(
+                "{addr} from {}",
+                self.opened_ports(&from(*addr), has_no_ban)?
+            ))
+        })
+    }
+
+    fn outgoing(&self, interface: &Interface, own: Address) -> Option<String> {
+        let ports = self.opened_ports(
+            &sample(Direction::Out, interface, own.addr, outside(own)),
+            |_| true,
+        )?;
+        Some(format!("the host from connecting to {ports} elsewhere"))
+    }
+
+    /// Containers reach the outside by default, so only a rule that aims at them is a decision.
+    fn out_of_containers(&self, forwarding: &Forwarding) -> Option<String> {
+        let [packet, ..] = forwarding.outward();
+        let is_deliberate = match evaluate(self.before, &packet) {
+            Outcome::Blocked { location, .. } => {
+                singles_out_traffic(&location)
+                    || is_egress_policy(self.before, forwarding, &location)
+            }
+            _ => true,
+        };
+        self.opened_ports(&packet, |_| false)
+            .filter(|_| is_deliberate)?;
+        Some("containers from connecting to any outside host".to_owned())
+    }
+
+    fn towards_containers(&self, forwarding: &Forwarding, subnet: Address) -> Option<String> {
+        let to_mesh = forwarding.inward(Protocol::Tcp, 0);
+        let mut containers = hosts_named(self.before, &Field::Destination, subnet);
+        containers.insert(to_mesh.destination);
+
+        let ports = containers.into_iter().find_map(|destination| {
+            self.opened_ports(
+                &Packet {
+                    destination,
+                    ..to_mesh.clone()
+                },
+                |_| false,
+            )
+        })?;
+        Some(format!("strangers from {ports} of containers"))
+    }
+}
+
+fn outside(own: Address) -> IpAddr {
+    if own.addr.is_ipv4() {
+        OUTSIDE
+    } else {
+        OUTSIDE_V6
+    }
+}
+
+fn sample(
+    direction: Direction,
+    interface: &Interface,
+    source: IpAddr,
+    destination: IpAddr,
+) -> Packet {
+    let link = Some(Link {
+        name: interface.name.clone(),
+        index: interface.index,
+    });
+    Packet {
+        link,
+        ..Packet::first(direction, Protocol::Tcp, source, destination, None)
+    }
+}

@@ -1,0 +1,149 @@
+//! The settings that somebody has written since dockerd started, and that its next start activates.
+
+use super::{Impact, Loss, LossKind, Outlook, Site};
+use serde_json::{Map, Value};
+use swarm_facts::engine::{Info, Process};
+use swarm_model::phrase::join_names;
+
+/// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check.
+const HARMLESS: [&str; 15] = [
+    "builder",
+    "debug",
+    "experimental",
+    "insecure-registries",
+    "live-restore",
+    "log-format",
+    "log-level",
+    "log-opts",
+    "max-concurrent-downloads",
+    "max-concurrent-uploads",
+    "max-download-attempts",
+    "metrics-addr",
+    "raw-logs",
+    "registry-mirrors",
+    "shutdown-timeout",
+];
+
+/// Options whose removal hides all containers and the swarm state, each with its default.
+const WITH_DEFAULT: [(&str, &str); 2] = [("data-root", "/var/lib/docker"), ("userns-remap", "")];
+
+pub(super) fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Loss> {
+    let name = &site.name;
+    let unknown = |summary| Loss::unknown(LossKind::PendingSetting, name, summary);
+    let facts = site
+        .host
+        .and_then(|host| Some((host, host.engine.peek()?, host.daemon_json.peek()?)));
+    let Some((host, engine, file)) = facts else {
+        return vec![unknown(format!(
+            "the settings with which dockerd on {name} would start could not be read"
+        ))];
+    };
+    let Some(process) = engine.running() else {
+        return Vec::new();
+    };
+
+    let mut losses = Vec::new();
+    if process.started.is_some() && engine.unit_written > process.started {
+        losses.push(unknown(format!(
+            "the unit of dockerd on {name} was edited after its start, and a restart activates that"
+        )));
+    }
+
+    let is_in_effect = match file {
+        Some(file) => engine.accepted(file),
+        None => engine.settings_changed <= process.started,
+    };
+    if is_in_effect {
+        return losses;
+    }
+
+    let written = host
+        .daemon_options()
+        .ok()
+        .flatten()
+        .cloned()
+        .unwrap_or_default();
+    let mut unverified = Vec::new();
+    for (key, value) in options_beside_plan(written, process, site, outlook) {
+        match is_active(&key, &value, host.info.peek()) {
+            Some(true) => {}
+            Some(false) => {
+                let summary = format!(
+                    "a restart of dockerd on {name} would activate \"{key}\": {value}, which differs from the running engine"
+                );
+                losses.push(Loss::new(LossKind::PendingSetting, name, summary));
+            }
+            None => unverified.push(key),
+        }
+    }
+
+    if !unverified.is_empty() {
+        losses.push(unknown(format!(
+            "daemon.json on {name} was edited after dockerd started, so a restart may change {}",
+            join_names(&unverified)
+        )));
+    }
+    losses
+}
+
+/// The options of the next start, without those that the plan itself sets or removes.
+fn options_beside_plan(
+    written: Map<String, Value>,
+    process: &Process,
+    site: &Site<'_>,
+    outlook: &Outlook<'_>,
+) -> Map<String, Value> {
+    let mut options = written.clone();
+    for (key, default) in WITH_DEFAULT {
+        if process.flag(key).is_none() {
+            options.entry(key).or_insert(default.into());
+        }
+    }
+
+    for impact in outlook.impacts_on(site) {
+        if let Impact::WriteDaemonJson(text) = impact {
+            let planned: Value = serde_json::from_str(text).unwrap_or_default();
+            options.retain(|key, _| planned.get(key) == written.get(key));
+        }
+    }
+    options
+}
+
+/// Whether the running engine has this value already, or it does no harm. `None` if the engine does not show it.
+fn is_active(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
+    if HARMLESS.contains(&key)
+        || key == "log-driver" && matches!(value.as_str()?, "json-file" | "local" | "journald")
+    {
+        return Some(true);
+    }
+
+    let info = info?;
+    let is_remapped = info
+        .security_options
+        .iter()
+        .any(|option| option.contains("name=userns"));
+    Some(match key {
+        "data-root" => {
+            // With remapped users, the engine works in a folder below its data root.
+            let root = if is_remapped {
+                info.data_root.rsplit_once('/')?.0
+            } else {
+                &info.data_root
+            };
+            value.as_str()?.trim_end_matches('/') == root
+        }
+        "userns-remap" => value.as_str()?.is_empty() != is_remapped,
+        "storage-driver" => *value == info.storage_driver,
+        "firewall-backend" => info.firewall_backend.as_ref()?.starts_with(value.as_str()?),
+        "features" => value["containerd-snapshotter"].as_bool()? == info.containerd_store,
+        "labels" => {
+            let labels = value.as_array()?;
+            labels.len() == info.labels.len()
+                && info
+                    .labels
+                    .iter()
+                    .all(|label| labels.contains(&label.as_str().into()))
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,102 @@
+//! Forecasts the remedies that a report prints, because people paste them.
+
+mod impacts;
+
+use super::{Forecast, Impact, Loss, LossKind, Site};
+use swarm_facts::NodeName;
+use swarm_model::remedy::StatedLoss;
+use swarm_model::{CheckContext, Finding, Remedy, Step, Target};
+
+/// States the losses of each remedy, and takes the commands from a way that would make a new error.
+pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
+    for finding in found {
+        if let Some(remedy) = &mut finding.remedy {
+            review_remedy(remedy, &finding.check, ctx);
+        }
+    }
+}
+
+fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
+    for way in ways(remedy) {
+        let in_alternative = way
+            .iter()
+            .all(|index| remedy.steps[*index].is_alternative());
+        let mut losses = forecast_steps(way.iter().map(|index| &remedy.steps[*index]), ctx).losses;
+        // A step by hand may cure the remedy's own finding, which no forecast can see.
+        losses.retain(|loss| {
+            loss.finding
+                .as_ref()
+                .is_none_or(|finding| finding.check != check)
+        });
+        losses.retain(|loss| !loss.is_unknown && !loss.matters_only_unattended());
+
+        if let Some(error) = losses.iter().find(|loss| loss.kind == LossKind::NewError) {
+            for index in way {
+                remedy.steps[index] = remedy.steps[index].clone().without_commands();
+            }
+            let which = if in_alternative {
+                " for the alternative"
+            } else {
+                ""
+            };
+            remedy.warn(&format!(
+                "No command is given{which}, because that step alone would do harm: {}.",
+                error.summary
+            ));
+            continue;
+        }
+
+        for Loss {
+            object,
+            summary,
+            commands,
+            ..
+        } in losses
+        {
+            if remedy.losses.iter().all(|stated| stated.summary != summary) {
+                remedy.losses.push(StatedLoss {
+                    object,
+                    summary,
+                    commands,
+                    in_alternative,
+                });
+            }
+        }
+    }
+}
+
+/// The positions of the steps of each way: the main one first, and then each alternative.
+pub fn ways(remedy: &Remedy) -> Vec<Vec<usize>> {
+    let (alternatives, main): (Vec<usize>, _) =
+        (0..remedy.steps.len()).partition(|index| remedy.steps[*index].is_alternative());
+    let mut ways = vec![main];
+    ways.extend(alternatives.into_iter().map(|index| vec![index]));
+    ways
+}
+
+/// What these steps cost if a person runs their commands.
+pub fn forecast_steps<'s>(
+    steps: impl IntoIterator<Item = &'s Step>,
+    ctx: &CheckContext<'_>,
+) -> Forecast {
+    let mut plan = Vec::new();
+    for step in steps {
+        let site = match step.target() {
+            Target::Node(name) => Site::named(name, ctx),
+            other => Site {
+                name: NodeName(other.to_string()),
+                host: None,
+                node: None,
+            },
+        };
+        let earlier: Vec<&Impact> = plan.iter().map(|(_, impact)| impact).collect();
+        for impact in impacts::of_step(step, &site, &earlier, ctx) {
+            plan.push((site.clone(), impact));
+        }
+    }
+    if plan.is_empty() {
+        Forecast::default()
+    } else {
+        Forecast::new(&plan, ctx)
+    }
+}

@@ -1,0 +1,308 @@
+//! Where the scheduler puts the tasks that a plan stops.
+//!
+//! Source: swarmkit `manager/scheduler/filter.go`, `scheduler.go` (`scheduleTaskGroup`).
+
+use super::images::Images;
+use super::outlook::{Outlook, Stop};
+use super::restarts;
+use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::host::Protocol;
+use swarm_facts::service::Task;
+use swarm_facts::service::{Resources, RestartCondition, Service};
+use swarm_facts::swarm::Node;
+use swarm_facts::{NodeId, TaskState};
+use swarm_model::phrase::join_names;
+use swarm_model::placement::has_to_run;
+use swarm_model::placement::{fits_platform, is_open, satisfies};
+use swarm_model::tasks::task_slots::Slot;
+use swarm_model::tasks::task_slots::slots;
+
+/// Why a task gets no other node; of the nodes that fail for different reasons, the one that comes closest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Obstacle {
+    NoOtherNode,
+    Constraints,
+    Platform,
+    MaxReplicas,
+    HostPort(u16),
+    Reservations,
+    /// The restart condition is none.
+    NotRestarted,
+    /// The restart condition is on-failure, and a program that dockerd stops may exit with 0.
+    CleanExit,
+    /// Its slot has no restart attempt left.
+    AttemptsUsedUp,
+    /// It is the last task of a global service.
+    Global,
+}
+
+/// What becomes of the tasks of one service that a plan stops.
+pub(crate) struct Fate<'a> {
+    pub(crate) service: &'a Service,
+    /// The tasks that stop.
+    pub(crate) stopped: Vec<&'a Task>,
+    /// The number of its tasks that keep running.
+    pub(crate) elsewhere: usize,
+    /// The new node of each task that gets one.
+    pub(crate) moved: Vec<&'a Node>,
+    /// The reason for each other task.
+    pub(crate) stranded: Vec<Obstacle>,
+    /// A new node that may be unable to get the image, where no node that has it would take over.
+    pub(crate) may_lack_image: Option<&'a Node>,
+}
+
+/// The nodes that accept tasks.
+type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
+
+/// The fate of each service of which the plan stops a task.
+pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
+    let mut leaving: Vec<_> = outlook
+        .services_in_reach()
+        .filter_map(|service| stop_tasks(service, outlook))
+        .collect();
+    if leaving.is_empty() {
+        return Vec::new();
+    }
+
+    let mut candidates = candidates(outlook);
+    let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
+    for (fate, count) in &mut leaving {
+        place(fate, *count, &mut candidates, &images);
+    }
+    leaving.into_iter().map(|(fate, _)| fate).collect()
+}
+
+/// Sorts the tasks of a service into those that stay and those that stop. Also returns how many need a new node.
+fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fate<'a>, usize)> {
+    let service = outlook.after(present);
+    let mut fate = Fate {
+        service,
+        stopped: Vec::new(),
+        elsewhere: 0,
+        moved: Vec::new(),
+        stranded: Vec::new(),
+        may_lack_image: None,
+    };
+    let mut replaced = 0;
+
+    for slot in slots(present, outlook.ctx) {
+        let Some(task) = slot.running().or_else(|| slot.current()) else {
+            continue;
+        };
+        // A drain lets the task of a job run to its end.
+        let stop = outlook
+            .stop_of(task, present)
+            .filter(|stop| !service.job || *stop != Stop::Eviction);
+        let Some(stop) = stop else {
+            fate.elsewhere += usize::from(task.state == TaskState::Running);
+            continue;
+        };
+        fate.stopped.push(task);
+
+        let own_node = task
+            .node
+            .as_ref()
+            .and_then(|id| outlook.node_after(id))
+            .filter(|node| has_to_run(service, node));
+        match (
+            service.replicas,
+            own_node,
+            restart_obstacle(present, &slot, task, stop),
+        ) {
+            (None, None, _) => fate.stranded.push(Obstacle::Global),
+            (_, _, Some(obstacle)) => fate.stranded.push(obstacle),
+            (None, Some(node), None) => fate.moved.push(node),
+            (Some(wanted), _, None) => replaced += usize::from((replaced as u64) < wanted),
+        }
+    }
+
+    // A global service is meant to lose the task of a node that it may no longer use.
+    if fate.elsewhere + fate.moved.len() > 0 {
+        fate.stranded
+            .retain(|obstacle| *obstacle != Obstacle::Global);
+    }
+    (!fate.stopped.is_empty()).then_some((fate, replaced))
+}
+
+/// Why the restart policy does not replace a task.
+fn restart_obstacle(
+    service: &Service,
+    slot: &Slot<'_>,
+    task: &Task,
+    stop: Stop,
+) -> Option<Obstacle> {
+    match (stop, service.restart) {
+        (Stop::Update, _) => None,
+        (_, RestartCondition::None) => Some(Obstacle::NotRestarted),
+        _ if restarts::are_used_up(service, slot, task) => Some(Obstacle::AttemptsUsedUp),
+        (Stop::EngineRestart, RestartCondition::OnFailure) => Some(Obstacle::CleanExit),
+        _ => None,
+    }
+}
+
+/// The nodes that accept tasks afterwards, with the tasks that stay on them.
+fn candidates<'a>(outlook: &'a Outlook<'a>) -> Candidates<'a> {
+    let open = outlook.nodes.iter().filter(|node| is_open(node));
+    let mut candidates: Candidates<'a> =
+        open.map(|node| (&node.id, Candidate::new(node))).collect();
+
+    for service in outlook.ctx.known_services() {
+        for slot in slots(service, outlook.ctx) {
+            let Some(task) = slot.running().or_else(|| slot.current()) else {
+                continue;
+            };
+            let Some(candidate) = task.node.as_ref().and_then(|node| candidates.get_mut(node))
+            else {
+                continue;
+            };
+            if service.replicas.is_none() || outlook.stop_of(task, service).is_none() {
+                candidate.add(service, task.reserved);
+            }
+        }
+    }
+    candidates
+}
+
+impl Obstacle {
+    /// A clause that can follow "because".
+    pub(crate) fn reason(self, service: &Service) -> String {
+        match self {
+            Self::NoOtherNode => "no other node accepts tasks".into(),
+            Self::Constraints => format!(
+                "no other node satisfies {}",
+                join_names(&service.placement.constraints)
+            ),
+            Self::Platform => "its image is not built for the other nodes".into(),
+            Self::MaxReplicas => format!(
+                "the other nodes already run their maximum of {}",
+                service.placement.max_replicas
+            ),
+            Self::HostPort(port) => format!("host port {port} is taken on the other nodes"),
+            Self::Reservations => "no other node has room for its reservations".into(),
+            Self::NotRestarted => "its restart condition is none".into(),
+            Self::CleanExit => {
+                "its restart condition is on-failure, and it may exit with 0 when dockerd stops it"
+                    .into()
+            }
+            Self::AttemptsUsedUp => "its restart attempts are used up".into(),
+            Self::Global => "it is global and runs on no other node".into(),
+        }
+    }
+}
+
+/// Gives each of `count` new tasks the best node that fits.
+fn place<'a>(
+    fate: &mut Fate<'a>,
+    count: usize,
+    candidates: &mut Candidates<'a>,
+    images: &Images<'_>,
+) {
+    let service = fate.service;
+    let mut queue: BTreeMap<_, _> = candidates
+        .values_mut()
+        .map(|candidate| (candidate.rank(service), candidate))
+        .collect();
+    let mut closest = Obstacle::NoOtherNode;
+    while fate.moved.len() < count
+        && let Some((_, best)) = queue.pop_first()
+    {
+        match best.obstacle(service) {
+            // A node only gets fuller, so it is not asked again.
+            Some(obstacle) => closest = closest.max(obstacle),
+            None => {
+                best.add(service, service.reserved);
+                fate.moved.push(best.node);
+                queue.insert(best.rank(service), best);
+            }
+        }
+    }
+    fate.stranded.extend(std::iter::repeat_n(
+        closest,
+        count.saturating_sub(fate.moved.len()),
+    ));
+    let has_image = |node: &Node| images.is_available(&service.image, &node.id);
+    // After five rejections the scheduler prefers another node, but each rejection uses a restart attempt.
+    let is_taken_over = service.restart_attempts == 0
+        && queue
+            .values()
+            .any(|other| has_image(other.node) && other.obstacle(service).is_none());
+    fate.may_lack_image = fate
+        .moved
+        .iter()
+        .copied()
+        .find(|node| !is_taken_over && !has_image(node));
+}
+
+/// A node that accepts tasks, with the sums of what its tasks use.
+struct Candidate<'a> {
+    node: &'a Node,
+    tasks: usize,
+    tasks_by_service: BTreeMap<&'a str, u64>,
+    reserved: Resources,
+    host_ports: BTreeSet<(u16, Option<Protocol>)>,
+}
+
+impl<'a> Candidate<'a> {
+    fn new(node: &'a Node) -> Self {
+        let (tasks_by_service, reserved, host_ports) = Default::default();
+        Self {
+            node,
+            tasks: 0,
+            tasks_by_service,
+            reserved,
+            host_ports,
+        }
+    }
+
+    fn add(&mut self, service: &'a Service, reserved: Resources) {
+        self.tasks += 1;
+        *self
+            .tasks_by_service
+            .entry(service.id.as_str())
+            .or_default() += 1;
+        self.reserved = self.reserved.saturating_add(reserved);
+        self.host_ports.extend(host_ports(service));
+    }
+
+    fn replicas(&self, service: &Service) -> u64 {
+        self.tasks_by_service
+            .get(service.id.as_str())
+            .copied()
+            .unwrap_or(0)
+    }
+
+    /// The scheduler prefers the node with the fewest tasks of the service, then with the fewest of all.
+    fn rank(&self, service: &Service) -> (u64, usize, &'a NodeId) {
+        (self.replicas(service), self.tasks, &self.node.id)
+    }
+
+    /// What keeps a further task of the service from this node.
+    fn obstacle(&self, service: &Service) -> Option<Obstacle> {
+        let placement = &service.placement;
+        if !satisfies(&placement.constraints, self.node) {
+            return Some(Obstacle::Constraints);
+        }
+        if !fits_platform(&placement.platforms, self.node) {
+            return Some(Obstacle::Platform);
+        }
+        if placement.max_replicas > 0 && self.replicas(service) >= placement.max_replicas {
+            return Some(Obstacle::MaxReplicas);
+        }
+        if let Some((port, _)) = host_ports(service).find(|port| self.host_ports.contains(port)) {
+            return Some(Obstacle::HostPort(port));
+        }
+        let (wanted, capacity) = (service.reserved, self.node.resources);
+        let total = self.reserved.saturating_add(wanted);
+        let lacks_memory = wanted.memory_bytes > 0 && total.memory_bytes > capacity.memory_bytes;
+        let lacks_cpu = wanted.nano_cpus > 0 && total.nano_cpus > capacity.nano_cpus;
+        (lacks_memory || lacks_cpu).then_some(Obstacle::Reservations)
+    }
+}
+
+fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)> {
+    let fixed = service
+        .ports
+        .iter()
+        .filter(|port| !port.ingress && port.published != 0);
+    fixed.map(|port| (port.published, port.protocol))
+}

@@ -1,0 +1,135 @@
+//! Applies the update of a service to a copy of its facts.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use swarm_facts::service::{RestartCondition, Service};
+use swarm_facts::{NodeName, Snapshot, Timestamp};
+use swarm_model::ServiceChange;
+
+/// A new specification of a service.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ServiceUpdate {
+    /// The name of the service.
+    pub service: String,
+    /// What changes.
+    pub edit: SpecEdit,
+    /// Whether swarm also replaces the tasks whose nodes still fit.
+    pub replaces_tasks: bool,
+    /// The paths that the present image declares as `VOLUME`, if the planning node has that image.
+    pub image_volumes: Option<Vec<String>>,
+}
+
+/// How the specification changes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum SpecEdit {
+    /// The whole new specification, without its secrets.
+    Whole(Value),
+    /// Single settings. None of them, if only something changes that no forecast reads.
+    Settings(Vec<ServiceChange>),
+}
+
+impl ServiceUpdate {
+    /// The update that makes these changes.
+    pub fn with_changes(service: &str, changes: Vec<ServiceChange>) -> Self {
+        let keeps_tasks = |change: &ServiceChange| {
+            use ServiceChange::{
+                Constraint, ConstraintGone, Label, LabelGone, Replicas, StopFirst,
+            };
+            matches!(
+                change,
+                Constraint(_)
+                    | ConstraintGone(_)
+                    | Label(..)
+                    | LabelGone(_)
+                    | Replicas(1..)
+                    | StopFirst
+            )
+        };
+        Self {
+            service: service.to_owned(),
+            replaces_tasks: !changes.iter().all(keeps_tasks),
+            edit: SpecEdit::Settings(changes),
+            image_volumes: None,
+        }
+    }
+
+    /// The service after the update. `None` if the new specification cannot be read.
+    pub fn applied_to(&self, service: &Service) -> Option<Service> {
+        match &self.edit {
+            SpecEdit::Whole(spec) => {
+                let list = json!([{"ID": service.id, "Spec": spec}])
+                    .to_string()
+                    .into_bytes();
+                let parsed = Snapshot::from_lists(
+                    NodeName::default(),
+                    Timestamp::UNIX_EPOCH,
+                    [Vec::new(), list, Vec::new()],
+                );
+                let updated = parsed.services.into_value()?.pop()?;
+                Some(Service {
+                    ports: updated.wanted_ports.clone(),
+                    ..updated
+                })
+            }
+            SpecEdit::Settings(changes) => {
+                let mut updated = service.clone();
+                for change in changes {
+                    apply_change(change, &mut updated);
+                }
+                Some(updated)
+            }
+        }
+    }
+}
+
+fn apply_change(change: &ServiceChange, service: &mut Service) {
+    match change {
+        ServiceChange::Hostname(name) => service.hostname = Some(name.clone()),
+        ServiceChange::Environment { name, value } => {
+            drop(service.env.insert(name.clone(), value.clone()))
+        }
+        ServiceChange::HostEntry(name, addr) => service.hosts.push(format!("{addr} {name}")),
+        ServiceChange::HostEntryGone { name, .. } => service
+            .hosts
+            .retain(|line| line.split(' ').all(|word| word != name)),
+        ServiceChange::Port { published, to, .. } => {
+            for port in service.ports.iter_mut().chain(&mut service.wanted_ports) {
+                if port.published == *published {
+                    port.target = *to;
+                }
+            }
+        }
+        ServiceChange::Constraint(new) => service.placement.constraints.push(new.clone()),
+        ServiceChange::ConstraintGone(old) => {
+            service.placement.constraints.retain(|kept| kept != old)
+        }
+        ServiceChange::Label(name, value) => {
+            drop(service.labels.insert(name.clone(), value.clone()))
+        }
+        ServiceChange::LabelGone(name) => drop(service.labels.remove(name)),
+        ServiceChange::Network(name) => service.networks.push(name.clone()),
+        ServiceChange::MemoryLimit(mib) => service.limits.memory_bytes = mib << 20,
+        ServiceChange::MemoryReservation(mib) => service.reserved.memory_bytes = mib << 20,
+        ServiceChange::CpuReservation(tenths) => service.reserved.nano_cpus = tenths * 100_000_000,
+        ServiceChange::RestartAny => service.restart = RestartCondition::Any,
+        ServiceChange::AttemptsUnlimited => service.restart_attempts = 0,
+        ServiceChange::HealthCommand(line) => {
+            service.health_test = vec!["CMD-SHELL".into(), line.clone()]
+        }
+        ServiceChange::StopFirst => service.update_config.start_first = false,
+        ServiceChange::Replicas(count) => service.replicas = Some(*count),
+        ServiceChange::Image(image) => {
+            service.image.clone_from(image);
+            service.placement.platforms.clear();
+        }
+        ServiceChange::Unprinted { change, .. } => apply_change(change, service),
+        // Neither the placement nor a check of settings depends on these.
+        ServiceChange::Force
+        | ServiceChange::Arguments(_)
+        | ServiceChange::Entrypoint(_)
+        | ServiceChange::CpuLimit(_)
+        | ServiceChange::ProcessLimit(_)
+        | ServiceChange::FileLimit(_)
+        | ServiceChange::HealthStartPeriod(_) => {}
+    }
+}

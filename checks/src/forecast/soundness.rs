@@ -1,0 +1,206 @@
+//! Is the result sound? The checks of settings run again, on a copy of the facts with the change applied.
+
+use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
+use crate::built_in;
+use swarm_facts::engine::DaemonJson;
+use swarm_facts::service::Service;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Fact, FactGroup, Host, Snapshot, Sourced};
+use swarm_model::Condition::{
+    Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit,
+};
+use swarm_model::phrase::join_names;
+use swarm_model::placement::satisfies;
+use swarm_model::{
+    Check, CheckContext, Condition, Finding, Findings, Meta, Role, Severity, Subject,
+};
+
+/// What dockerd needs in order to start.
+const TO_START: [Condition; 4] = [Unit, ConfigSyntax, ConfigOptions, SwarmOptions];
+
+/// What it needs in order to return to its swarm.
+const TO_REJOIN: [Condition; 2] = [StateFiles, Address];
+
+/// The facts that say how a swarm is set up, and not how it behaves.
+const SETTINGS: [FactGroup; 6] = [
+    FactGroup::Services,
+    FactGroup::Nodes,
+    FactGroup::Networks,
+    FactGroup::Swarm,
+    FactGroup::Version,
+    FactGroup::Info,
+];
+
+pub(super) fn whether_the_result_is_sound(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    for site in outlook
+        .sites_with(|impact| matches!(impact, Impact::RestartEngine | Impact::WriteDaemonJson(_)))
+    {
+        if let Some(host) = site.host {
+            add_next_start(host, site, outlook, forecast);
+        }
+    }
+
+    for (name, after) in &outlook.updated {
+        if let Some(before) = outlook.present_service(name) {
+            add_service_errors(before, after, outlook, forecast);
+        }
+    }
+}
+
+fn add_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    let name = &site.name;
+    let boots = outlook.does(site, &Impact::Boot);
+    let is_stopped = boots || outlook.does(site, &Impact::RestartEngine) && !site.is_engine_down();
+    let mends_membership = outlook.impacts_on(site).any(|impact| {
+        matches!(
+            impact,
+            Impact::Leave
+                | Impact::Move
+                | Impact::ChangeAddress
+                | Impact::ReplaceState
+                | Impact::ForceCluster(_)
+        )
+    });
+    let present = if is_stopped {
+        Vec::new()
+    } else {
+        start_findings(host.clone(), outlook)
+    };
+
+    for finding in start_findings(at_next_start(host, site, outlook), outlook) {
+        // A unit that is not enabled is only a warning until the host boots.
+        if finding.severity < Severity::Error && !boots
+            || present.iter().any(|old| old.check == finding.check)
+        {
+            continue;
+        }
+        let (kind, lead) = match (is_stopped, breaks_any(&finding.role, &TO_START)) {
+            (false, _) => (LossKind::NewError, format!("{name} would have a new error")),
+            (true, true) => (
+                LossKind::EngineStaysDown,
+                format!("dockerd would not start again on {name}"),
+            ),
+            (true, false) if mends_membership => continue,
+            (true, false) => (
+                LossKind::Membership,
+                format!("{name} would not return to the swarm"),
+            ),
+        };
+        let mut loss = Loss::new(
+            kind,
+            name,
+            format!("{lead} ({}): {}", finding.check, finding.summary),
+        );
+        loss.finding = Some(Box::new(finding));
+        forecast.add(loss);
+    }
+}
+
+/// The host with the daemon.json of the plan, and without what only the running engine remembers.
+fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
+    let mut next = host.clone();
+    if let Fact::Seen(info) = &mut next.info {
+        info.value.live_restore = false;
+    }
+    for impact in outlook.impacts_on(site) {
+        if let Impact::WriteDaemonJson(text) = impact {
+            let file = DaemonJson::with_text(host.daemon_json_path(), text.clone(), host.taken);
+            next.daemon_json = next.daemon_json.map(|_| Some(file));
+        }
+    }
+    next
+}
+
+/// What is wrong with the things that the engine of a host reads when it starts.
+fn start_findings(host: Host, outlook: &Outlook<'_>) -> Vec<Finding> {
+    let subject = Subject::Node(host.name.clone());
+    let snapshot = Snapshot {
+        hosts: vec![host],
+        ..swarm_settings(outlook)
+    };
+    let is_read_at_start =
+        |role: &Role| breaks_any(role, &TO_START) || breaks_any(role, &TO_REJOIN);
+
+    let mut found = run_checks(&snapshot, |meta| is_read_at_start(&meta.role));
+    found.retain(|finding| finding.subject == subject && is_read_at_start(&finding.role));
+    found
+}
+
+fn breaks_any(role: &Role, conditions: &[Condition]) -> bool {
+    role.broken().any(|broken| conditions.contains(&broken))
+}
+
+fn add_service_errors(
+    before: &Service,
+    after: &Service,
+    outlook: &Outlook<'_>,
+    forecast: &mut Forecast,
+) {
+    let name = &before.name;
+    let has_node = |service: &Service, nodes: &[Node]| {
+        nodes
+            .iter()
+            .any(|node| satisfies(&service.placement.constraints, node))
+    };
+    if has_node(before, outlook.ctx.snapshot.nodes.items()) && !has_node(after, &outlook.nodes) {
+        let summary = format!(
+            "{name} could not run, because no node satisfies {}",
+            join_names(&after.placement.constraints)
+        );
+        forecast.add(Loss::new(LossKind::NewError, name, summary));
+    }
+
+    for error in setting_errors(after, outlook) {
+        if setting_errors(before, outlook)
+            .iter()
+            .all(|old| old.check != error.check)
+        {
+            // The summary of the finding may quote a secret.
+            forecast.add(Loss::new(
+                LossKind::NewError,
+                name,
+                format!("{name} would fail the check {}", error.check),
+            ));
+        }
+    }
+}
+
+fn setting_errors(service: &Service, outlook: &Outlook<'_>) -> Vec<Finding> {
+    let Ok(listed) = outlook.ctx.snapshot.services.get() else {
+        return Vec::new();
+    };
+    let services = Fact::Seen(Sourced {
+        value: vec![service.clone()],
+        source: listed.source.clone(),
+    });
+    let snapshot = Snapshot {
+        services,
+        ..swarm_settings(outlook)
+    };
+
+    let mut found = run_checks(&snapshot, |meta| {
+        meta.severity == Severity::Error && meta.needs.iter().all(|need| SETTINGS.contains(need))
+    });
+    found.retain(|finding| finding.severity == Severity::Error);
+    found
+}
+
+fn swarm_settings(outlook: &Outlook<'_>) -> Snapshot {
+    let present = outlook.ctx.snapshot;
+    Snapshot {
+        cluster: present.cluster.clone(),
+        nodes: present.nodes.clone(),
+        ..Snapshot::empty(present.taken)
+    }
+}
+
+fn run_checks(snapshot: &Snapshot, is_wanted: impl Fn(&Meta) -> bool) -> Vec<Finding> {
+    let ctx = CheckContext::new(snapshot);
+    let mut found = Vec::new();
+    for check in built_in().filter(|check| !check.meta.remaining && is_wanted(&check.meta)) {
+        let mut findings = Findings::new(&check.meta);
+        check.judge(&ctx, &mut findings);
+        found.extend(findings.found);
+    }
+    found
+}

@@ -1,0 +1,136 @@
+//! What stops, and does it come back?
+
+use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site};
+use swarm_facts::TaskState;
+use swarm_facts::inventory::Inventory;
+use swarm_facts::service::name_and_tag;
+use swarm_model::phrase::join_names;
+
+pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+    for fate in fates {
+        add_lost_tasks(fate, forecast);
+    }
+
+    for site in outlook.restarted() {
+        match site.host.map(|host| host.inventory.get()) {
+            Some(Ok(inventory)) => add_plain_containers(inventory, site, outlook, forecast),
+            unread => {
+                let why = unread
+                    .and_then(Result::err)
+                    .map_or("it was not examined".to_owned(), |gap| gap.why.to_string());
+                let summary = format!(
+                    "the containers on {} could not be listed, so some may stay down or lose data ({why})",
+                    site.name
+                );
+                forecast.add(Loss::unknown(LossKind::Container, &site.name, summary));
+            }
+        }
+    }
+
+    for (site, impact) in outlook.plan {
+        if let Some(summary) = why_unknown(impact, outlook) {
+            forecast.add(Loss::unknown(LossKind::Task, &site.name, summary));
+        }
+        if let Impact::StopContainer(name) = impact {
+            forecast.add(Loss::new(
+                LossKind::Task,
+                name,
+                format!("the container {name} stops"),
+            ));
+        }
+    }
+}
+
+/// Why the effect of an impact on the tasks cannot be worked out.
+fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
+    let snapshot = outlook.ctx.snapshot;
+    let needs_lists = match impact {
+        Impact::Unknown(why) => return Some(why.clone()),
+        Impact::UpdateService(update) if !outlook.updated.contains_key(update.service.as_str()) => {
+            return Some(format!(
+                "the specification of {} could not be read",
+                update.service
+            ));
+        }
+        Impact::UpdateService(_)
+        | Impact::SetAvailability { .. }
+        | Impact::LabelNode { .. }
+        | Impact::Demote(_)
+        | Impact::Promote(_)
+        | Impact::RemoveNode(_)
+        | Impact::Move => true,
+        // A worker has no lists, and its containers stand in for them.
+        Impact::RestartEngine => snapshot.nodes.peek().is_some(),
+        _ => false,
+    };
+
+    let gap = snapshot
+        .nodes
+        .get()
+        .and(snapshot.services.get())
+        .and(snapshot.tasks.get())
+        .err()?;
+    needs_lists.then(|| format!("the tasks of the swarm could not be listed ({})", gap.why))
+}
+
+fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
+    let name = &fate.service.name;
+    if let Some(obstacle) = fate.stranded.first() {
+        let left = fate.elsewhere + fate.moved.len();
+        let summary = format!(
+            "{name} would run {left} of {} tasks because {}",
+            left + fate.stranded.len(),
+            obstacle.reason(fate.service)
+        );
+        forecast.add(Loss::new(LossKind::Task, name, summary));
+    }
+
+    let ran_this_image = fate.stopped.iter().any(|task| {
+        task.state == TaskState::Running
+            && name_and_tag(&task.image) == name_and_tag(&fate.service.image)
+    });
+    if let Some(node) = fate.may_lack_image.filter(|_| ran_this_image) {
+        let image = fate.service.image.split('@').next().unwrap_or_default();
+        let summary = format!(
+            "{name} would move to {}, which may be unable to get its image {image}",
+            node.name
+        );
+        forecast.add(Loss::new(LossKind::Image, name, summary));
+    }
+}
+
+fn add_plain_containers(
+    inventory: &Inventory,
+    site: &Site<'_>,
+    outlook: &Outlook<'_>,
+    forecast: &mut Forecast,
+) {
+    let mut started_again = Vec::new();
+    for container in &inventory.plain {
+        let name = &container.name;
+        let outcome = if container.is_auto_removed {
+            "would be deleted because it was started with --rm"
+        } else if container.is_paused {
+            "is paused, and would lose its frozen processes"
+        } else if container.starts_with_engine {
+            continue;
+        } else if outlook.does(site, &Impact::StartContainers) {
+            started_again.push(name);
+            continue;
+        } else {
+            "would stay stopped because no restart policy starts it with dockerd"
+        };
+        forecast.add(Loss::new(
+            LossKind::Container,
+            name,
+            format!("the container {name} on {} {outcome}", site.name),
+        ));
+    }
+
+    if !started_again.is_empty() {
+        forecast.notes.push(format!(
+            "The doctor will start these containers again, because dockerd would not: {}.",
+            join_names(&started_again)
+        ));
+    }
+}

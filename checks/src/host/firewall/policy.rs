@@ -1,0 +1,202 @@
+//! Tells a firewall that somebody has closed on purpose from one that is merely in the way.
+//!
+//! A list of allowed hosts shows by its effect: a packet with an address from the rules passes, and that of a stranger does not.
+
+use super::forwarding::Forwarding;
+use super::rule_owner::RuleOwner;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use swarm_facts::firewall::{
+    Field, Flow, Location, Outcome, Packet, Protocol, Reach, Rule, Ruleset, Table, conditions,
+    evaluate,
+};
+use swarm_facts::host::Address;
+
+/// The most addresses or rules that are tried. A list of bans can have thousands.
+const MAX_TRIALS: usize = 64;
+
+/// The addresses or ports that a rule compares with a field. A subnet or a range gives its first value.
+pub(crate) fn named_in<T: std::str::FromStr>(table: &Table, rule: &Rule, field: &Field) -> Vec<T> {
+    let (matches, _) = conditions(table, rule);
+    let values = matches
+        .iter()
+        .filter(|condition| condition.field == *field)
+        .flat_map(|condition| &condition.values);
+    values
+        .filter_map(|value| value.split(['/', '-']).next()?.parse().ok())
+        .collect()
+}
+
+fn all_rules(ruleset: &Ruleset) -> impl Iterator<Item = (&Table, &Rule)> {
+    ruleset.tables.iter().flat_map(|table| {
+        table
+            .chains
+            .iter()
+            .flat_map(|chain| &chain.rules)
+            .map(move |rule| (table, rule))
+    })
+}
+
+fn set_members(ruleset: &Ruleset) -> impl Iterator<Item = IpAddr> {
+    let elements = ruleset
+        .tables
+        .iter()
+        .flat_map(|table| &table.sets)
+        .flat_map(|set| &set.elements);
+    let of_nft = elements.filter_map(|element| {
+        let key = element.key.as_ref()?.0.as_slice();
+        <[u8; 4]>::try_from(key)
+            .map(IpAddr::from)
+            .or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from))
+            .ok()
+    });
+
+    let parts = ruleset
+        .ipsets
+        .iter()
+        .flat_map(|set| &set.members)
+        .flat_map(|member| &member.reach);
+    of_nft.chain(parts.filter_map(|part| match part {
+        Reach::Addrs(first, _) => Some(*first),
+        _ => None,
+    }))
+}
+
+/// The hosts of a subnet that the rules or their sets name in a field.
+pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> BTreeSet<IpAddr> {
+    let named = all_rules(ruleset).flat_map(|(table, rule)| named_in(table, rule, field));
+    let hosts: BTreeSet<IpAddr> = named
+        .chain(set_members(ruleset))
+        .filter(|addr| subnet.covers(*addr))
+        .collect();
+    hosts.into_iter().take(MAX_TRIALS).collect()
+}
+
+/// A host of the subnet that is none of the known ones, from the end of its range.
+pub(crate) fn stranger_in(subnet: Address, known: &BTreeSet<IpAddr>) -> Option<IpAddr> {
+    let prefix = u32::from(subnet.prefix);
+    let from_end = |steps: u32| match subnet.addr {
+        IpAddr::V4(addr) => Some(
+            Ipv4Addr::from((addr.to_bits() | u32::MAX.checked_shr(prefix)?).checked_sub(steps)?)
+                .into(),
+        ),
+        IpAddr::V6(addr) => Some(
+            Ipv6Addr::from(
+                (addr.to_bits() | u128::MAX.checked_shr(prefix)?).checked_sub(steps.into())?,
+            )
+            .into(),
+        ),
+    };
+    (1..=256)
+        .filter_map(from_end)
+        .find(|addr| subnet.covers(*addr) && *addr != subnet.addr && !known.contains(addr))
+}
+
+/// Whether the rules admit this incoming packet from some hosts of the subnet, and not from the others.
+pub(crate) fn admits_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
+    let passes_from = |source| {
+        evaluate(
+            ruleset,
+            &Packet {
+                source,
+                ..packet.clone()
+            },
+        ) == Outcome::Passes
+    };
+    let named = hosts_named(ruleset, &Field::Source, subnet);
+    !stranger_in(subnet, &named).is_some_and(passes_from) && named.into_iter().any(passes_from)
+}
+
+/// Whether the rules that block the connections of containers to the outside were written to do so.
+pub(crate) fn is_egress_policy(
+    ruleset: &Ruleset,
+    forwarding: &Forwarding,
+    blocking: &Location<'_>,
+) -> bool {
+    // Other programs, such as tailscaled, bring rules that nobody has chosen.
+    if matches!(
+        RuleOwner::of(blocking),
+        RuleOwner::Tailscale | RuleOwner::Ban(_) | RuleOwner::Firewalld { panic: true, .. }
+    ) {
+        return false;
+    }
+
+    let [outgoing, ..] = forwarding.outward();
+    let reply = Packet {
+        flow: Flow::Answer,
+        source_port: outgoing.destination_port,
+        destination_port: None,
+        redirected: true,
+        ..outgoing.clone()
+    };
+    let may_only_answer =
+        evaluate(ruleset, &reply) == Outcome::Passes && singles_out_traffic(blocking);
+    may_only_answer || allows_some_destination(ruleset, &outgoing, blocking)
+}
+
+/// Whether a rule blocks by interface, address or port. One that blocks everything may be older than Docker on this host.
+pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
+    let is_selective = |rule: &Rule| !conditions(blocking.table, rule).0.is_empty();
+    let is_for_containers = blocking.path.last() == Some(&"DOCKER-USER");
+    let leads_here = |rule: &&Rule| {
+        conditions(blocking.table, rule).1.iter().any(|action| {
+            action
+                .split_once(' ')
+                .is_some_and(|(_, chain)| chain == blocking.chain.name)
+        })
+    };
+    let mut jumps = blocking
+        .table
+        .chains
+        .iter()
+        .flat_map(|chain| &chain.rules)
+        .filter(leads_here);
+
+    blocking
+        .rule
+        .is_some_and(|(_, rule)| is_for_containers || is_selective(rule) || jumps.any(is_selective))
+}
+
+fn allows_some_destination(ruleset: &Ruleset, outgoing: &Packet, blocking: &Location<'_>) -> bool {
+    let members: Vec<IpAddr> = set_members(ruleset).take(MAX_TRIALS / 8).collect();
+    let passed = blocking
+        .table
+        .chains
+        .iter()
+        .filter(|chain| blocking.path.contains(&chain.name.as_str()));
+
+    let mut trials = BTreeSet::new();
+    for rule in passed.flat_map(|chain| &chain.rules) {
+        let port = named_in(blocking.table, rule, &Field::DestinationPort)
+            .pop()
+            .or(outgoing.destination_port);
+        match named_in::<IpAddr>(blocking.table, rule, &Field::Destination).pop() {
+            Some(addr) => drop(trials.insert((addr, port))),
+            None => trials.extend(
+                members
+                    .iter()
+                    .chain([&outgoing.destination])
+                    .map(|addr| (*addr, port)),
+            ),
+        }
+    }
+
+    trials
+        .into_iter()
+        .filter(|(addr, _)| addr.is_ipv4())
+        .take(MAX_TRIALS)
+        .any(|(destination, destination_port)| {
+            let passes = |protocol| {
+                evaluate(
+                    ruleset,
+                    &Packet {
+                        protocol,
+                        destination,
+                        destination_port,
+                        ..outgoing.clone()
+                    },
+                ) == Outcome::Passes
+            };
+            passes(Protocol::Tcp) || passes(Protocol::Udp)
+        })
+}

@@ -1,0 +1,130 @@
+//! The commands of Docker that change a service, a node or the membership, as typed values.
+//!
+//! Rows, tables and users' rules write them in Docker's own syntax. This is the one place that reads it.
+
+/// What one docker command asks of the swarm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "each variant explains its fields")]
+pub enum SwarmChange {
+    /// `docker service update` or `scale`, with each option and its value.
+    UpdateService {
+        service: String,
+        options: Vec<(String, String)>,
+    },
+    /// `docker service rollback` or `rm`, which both end the present tasks.
+    EndTasks { service: String },
+    /// `docker node update`, with each option and its value.
+    UpdateNode {
+        node: String,
+        options: Vec<(String, String)>,
+    },
+    /// `docker node demote`.
+    Demote(String),
+    /// `docker node promote`.
+    Promote(String),
+    /// `docker node rm`.
+    RemoveNode(String),
+    /// `docker swarm leave`.
+    Leave,
+    /// `docker swarm join`.
+    Join,
+    /// `docker swarm init`.
+    Init { is_forced: bool },
+}
+
+/// The options that take no value.
+const SWITCHES: [&str; 13] = [
+    "--detach",
+    "--force",
+    "--force-new-cluster",
+    "--init",
+    "--no-healthcheck",
+    "--no-resolve-image",
+    "--quiet",
+    "--read-only",
+    "--tty",
+    "--with-registry-auth",
+    "-d",
+    "-f",
+    "-q",
+];
+
+impl SwarmChange {
+    /// The changes that a line for a shell makes, in their order.
+    pub fn in_line(line: &str) -> Vec<Self> {
+        let words = shlex::split(&line.replace("; ", " ; ")).unwrap_or_default();
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+
+        let mut changes = Vec::new();
+        for command in words.split(|word| {
+            matches!(
+                *word,
+                ";" | "&&" | "||" | "|" | "do" | "then" | "until" | "sudo"
+            )
+        }) {
+            if let ["docker", noun, verb, arguments @ ..] = command {
+                changes.extend(Self::parse(noun, verb, arguments));
+            }
+        }
+        changes
+    }
+
+    fn parse(noun: &str, verb: &str, arguments: &[&str]) -> Vec<Self> {
+        let (options, mut names) = split_options(arguments);
+        match (noun, verb) {
+            ("service", "update") => Vec::from_iter(
+                names
+                    .pop()
+                    .map(|service| Self::UpdateService { service, options }),
+            ),
+            ("service", "scale") => {
+                let scale = |(service, count): (&str, &str)| Self::UpdateService {
+                    service: service.into(),
+                    options: vec![("--replicas".into(), count.into())],
+                };
+                names
+                    .iter()
+                    .filter_map(|pair| pair.split_once('='))
+                    .map(scale)
+                    .collect()
+            }
+            ("service", "rollback" | "rm") => names
+                .into_iter()
+                .map(|service| Self::EndTasks { service })
+                .collect(),
+            ("node", "update") => {
+                Vec::from_iter(names.pop().map(|node| Self::UpdateNode { node, options }))
+            }
+            ("node", "demote") => names.into_iter().map(Self::Demote).collect(),
+            ("node", "promote") => names.into_iter().map(Self::Promote).collect(),
+            ("node", "rm") => names.into_iter().map(Self::RemoveNode).collect(),
+            ("swarm", "leave") => vec![Self::Leave],
+            ("swarm", "join") => vec![Self::Join],
+            ("swarm", "init") => vec![Self::Init {
+                is_forced: arguments.contains(&"--force-new-cluster"),
+            }],
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// Returns the options with their values, and the other arguments.
+fn split_options(arguments: &[&str]) -> (Vec<(String, String)>, Vec<String>) {
+    let mut options = Vec::new();
+    let mut names = Vec::new();
+    let mut words = arguments.iter().copied();
+
+    while let Some(word) = words.next() {
+        if !word.starts_with('-') {
+            names.push(word.to_owned());
+            continue;
+        }
+        let (option, value) = match word.split_once('=') {
+            Some(pair) => pair,
+            None if SWITCHES.contains(&word) => (word, ""),
+            None => (word, words.next().unwrap_or_default()),
+        };
+        options.push((option.to_owned(), value.to_owned()));
+    }
+    (options, names)
+}

@@ -1,0 +1,151 @@
+//! What a restart of dockerd does not bring back by itself: an unlocked manager, and plain containers.
+
+use crate::FixContext;
+use crate::error::{FixError, Result};
+use crate::ops::{Operation, items, path_segment, swarm_state, text};
+use crate::raft::node_key;
+use hyper::Method;
+use serde_json::{Value, json};
+use std::time::Duration;
+use swarm_checks::forecast::Impact;
+use swarm_collect::Secret;
+use swarm_terminal::{Console, MessageKind};
+
+/// A container on an overlay network starts only once the node is back in its swarm.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Adds what follows a restart on this host, if the impacts have one.
+pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
+    if !impacts.contains(&Impact::RestartEngine) {
+        return;
+    }
+    impacts.push(Impact::StartContainers);
+    if read_node_key(context)
+        .await
+        .is_some_and(|file| node_key::is_locked(&file))
+    {
+        impacts.push(Impact::Lock);
+    }
+    if context.restart_key.get().is_some() {
+        impacts.push(Impact::Unlock);
+    }
+}
+
+async fn read_node_key(context: &FixContext<'_>) -> Option<Vec<u8>> {
+    let info = context.get("/info").await.unwrap_or_default();
+    context
+        .system
+        .read(&swarm_state(&info).join(node_key::PATH))
+        .ok()?
+}
+
+/// Tries the key on this manager's own files, and keeps it for the restart.
+///
+/// The engine would hand the key out, but then nobody might have it if the doctor is killed halfway.
+pub(crate) async fn keep_unlock_key(key: &str, context: &FixContext<'_>) -> Result<()> {
+    let key = key.trim();
+    let file = read_node_key(context).await.unwrap_or_default();
+    let is_right = if node_key::is_fips(&file) {
+        context.get("/swarm/unlockkey").await?["UnlockKey"] == key
+    } else {
+        node_key::unlocked(&file, key).is_some()
+    };
+    if !is_right {
+        return Err(FixError::Refused(format!(
+            "this is not the unlock key of {}; `docker swarm unlock-key` prints it",
+            context.here
+        )));
+    }
+
+    context.restart_key.get_or_init(|| Secret(key.to_owned()));
+    Ok(())
+}
+
+/// The IDs of the running plain containers, if applying or reverting one of the operations may stop them.
+pub(crate) async fn plain_containers<'o>(
+    operations: impl IntoIterator<Item = &'o Operation>,
+    context: &FixContext<'_>,
+) -> Vec<String> {
+    if operations.into_iter().any(Operation::may_stop_engine) {
+        running_plain_containers(context).await
+    } else {
+        Vec::new()
+    }
+}
+
+/// The oldest comes first, because the newer ones may depend on it.
+pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<String> {
+    // A request would start a stopped engine through its socket.
+    if context.system.engine_pid().is_none() {
+        return Vec::new();
+    }
+    let listed = context.get("/containers/json").await.unwrap_or_default();
+    let plain = items(&listed)
+        .filter(|container| container["Labels"]["com.docker.swarm.task.id"].is_null());
+
+    let mut ids: Vec<String> = plain
+        .map(|container| text(&container["Id"]).to_owned())
+        .collect();
+    ids.reverse();
+    ids
+}
+
+/// Unlocks the manager and starts the containers. It prints what fails, and the comparison after the fix counts that.
+pub(crate) async fn bring_back(containers: &[String], context: &FixContext<'_>, console: &Console) {
+    if let Err(error) = unlock(context, console).await {
+        console.say(
+            MessageKind::Bad,
+            &format!("The manager could not be unlocked: {error}"),
+        );
+    }
+
+    let deadline = context.system.uptime() + START_TIMEOUT;
+    loop {
+        let mut errors = Vec::new();
+        for id in containers {
+            errors.extend(start_container(id, context, console).await.err());
+        }
+        if errors.is_empty() || context.system.uptime() >= deadline {
+            for error in errors {
+                console.say(
+                    MessageKind::Bad,
+                    &format!("A container did not start again: {error}"),
+                );
+            }
+            return;
+        }
+        context.system.sleep(RETRY_INTERVAL).await;
+    }
+}
+
+async fn unlock(context: &FixContext<'_>, console: &Console) -> Result<()> {
+    let Some(Secret(key)) = context.restart_key.get() else {
+        return Ok(());
+    };
+    if context.get("/info").await?["Swarm"]["LocalNodeState"] == "locked" {
+        console.say(MessageKind::Plain, "... unlock the manager");
+        context
+            .change(Method::POST, "/swarm/unlock", &json!({"UnlockKey": key}))
+            .await?;
+    }
+    Ok(())
+}
+
+async fn start_container(id: &str, context: &FixContext<'_>, console: &Console) -> Result<()> {
+    let path = format!("/containers/{}", path_segment(id)?);
+    let Some(container) = context.find(&format!("{path}/json")).await? else {
+        return Ok(());
+    };
+    if container["State"]["Running"] != true {
+        context
+            .change(Method::POST, &format!("{path}/start"), &Value::Null)
+            .await?;
+        let name = text(&container["Name"]).trim_start_matches('/');
+        console.say(
+            MessageKind::Plain,
+            &format!("... start the container {name} again"),
+        );
+    }
+    Ok(())
+}

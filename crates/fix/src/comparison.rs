@@ -1,0 +1,238 @@
+//! Compares the swarm after a fix with the forecast: what has vanished, and what the fix can be blamed for.
+
+use crate::job::Job;
+use std::collections::BTreeSet;
+use swarm_checks::forecast::{Forecast, Impact, LossKind};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_facts::service::Service;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, NodeName, Snapshot, UpdateState};
+use swarm_model::tasks::local_data::{LocalData, holders};
+use swarm_model::vitals::{Part, Vital};
+use swarm_model::{CheckContext, Subject};
+
+/// The state on which a plan was made. The default knows none, and takes everything to be in reach.
+#[derive(Default)]
+pub(crate) struct Comparison {
+    before: Option<Snapshot>,
+    impacts: Vec<Impact>,
+    /// The nodes on which dockerd may have stopped.
+    restarted: BTreeSet<NodeName>,
+    updated: BTreeSet<String>,
+    /// The services that the plan has pinned, so that they run with their data or not at all.
+    pinned: BTreeSet<String>,
+    accepted: Forecast,
+}
+
+impl Comparison {
+    pub(crate) fn new(jobs: &[Job], before: Snapshot, accepted: &Forecast) -> Self {
+        let mut comparison = Self {
+            before: Some(before),
+            accepted: accepted.clone(),
+            ..Self::default()
+        };
+        for job in jobs {
+            comparison.impacts.extend_from_slice(&job.preview.impacts);
+            comparison
+                .updated
+                .extend(job.preview.updated_services().map(str::to_owned));
+            comparison
+                .pinned
+                .extend(job.work.pins.iter().map(|pin| pin.service.clone()));
+            if job.preview.impacts.contains(&Impact::RestartEngine) {
+                comparison.restarted.insert(job.node.clone());
+            }
+        }
+        comparison
+    }
+
+    /// Whether the plan stops anything that could fail to come back.
+    pub(crate) fn stops_anything(&self) -> bool {
+        !self.restarted.is_empty() || !self.updated.is_empty()
+    }
+
+    /// Whether the fix is to blame if this vital has broken.
+    pub(crate) fn is_in_reach(&self, vital: &Vital, after: &Diagnosis, facts: &Snapshot) -> bool {
+        let Some(before) = &self.before else {
+            return true;
+        };
+        let is_excused = |name: &str| {
+            self.has_accepted(
+                name,
+                &[LossKind::Task, LossKind::Container, LossKind::Image],
+            ) || self.is_deployed_by_others(name, facts)
+        };
+
+        let mut subjects = vec![vital.part.subject()];
+        if let Part::Route(to) | Part::Dependency(to) = &vital.part {
+            subjects.push(Subject::workload(&to.server));
+        }
+        if vital.state() == swarm_diagnosis::why::State::Broken {
+            let causes = after.findings.iter().filter(|cause| {
+                cause
+                    .findings()
+                    .any(|finding| vital.is_explained_by(finding))
+            });
+            subjects.extend(causes.map(|cause| cause.finding.subject.clone()));
+        }
+        if subjects
+            .iter()
+            .any(|subject| matches!(subject, Subject::Service(name) if is_excused(name)))
+        {
+            return false;
+        }
+
+        // The file that is edited beside a rule or a service only makes that change last.
+        let is_narrow =
+            |impact: &Impact| matches!(impact, Impact::EditFirewall(_) | Impact::UpdateService(_));
+        let has_narrow_change = self.impacts.iter().any(is_narrow);
+        self.impacts.iter().any(|impact| match impact {
+            Impact::EditFirewall(_) | Impact::Repeat { .. } => false,
+            Impact::Configure | Impact::EditManagedFile { .. } => !has_narrow_change,
+            Impact::UpdateService(update) => {
+                vital.belongs_to(&update.service)
+                    || may_use(&vital.part.subject(), &update.service, before)
+            }
+            _ => true,
+        })
+    }
+
+    /// The first thing that is gone although the forecast did not name it, as a clause.
+    pub(crate) fn vanished(&self, after: &Snapshot) -> Option<String> {
+        let before = self.before.as_ref()?;
+        for old in before
+            .hosts
+            .iter()
+            .filter(|host| self.restarted.contains(&host.name))
+        {
+            let Some(new) = after.hosts.iter().find(|host| host.name == old.name) else {
+                return Some(format!("{} does not answer", old.name));
+            };
+            if let Some(what) = self
+                .lost_membership(old, new)
+                .or_else(|| self.lost_container(old, new))
+            {
+                return Some(what);
+            }
+        }
+
+        let contexts = [before, after].map(CheckContext::new);
+        before
+            .services
+            .items()
+            .iter()
+            .find_map(|service| self.lost_data(service, &contexts))
+    }
+
+    fn lost_membership(&self, old: &Host, new: &Host) -> Option<String> {
+        let name = &old.name;
+        old.info
+            .peek()
+            .filter(|info| info.swarm.state == LocalState::Active)?;
+        match new.info.peek()?.swarm.state {
+            LocalState::Inactive | LocalState::Error => {
+                Some(format!("{name} is no longer in the swarm"))
+            }
+            LocalState::Locked if !self.has_accepted(name.as_str(), &[LossKind::Locked]) => {
+                Some(format!("{name} is locked"))
+            }
+            _ => None,
+        }
+    }
+
+    fn lost_container(&self, old: &Host, new: &Host) -> Option<String> {
+        let running = &new.inventory.peek()?.plain;
+        let mut names = old
+            .inventory
+            .peek()?
+            .plain
+            .iter()
+            .map(|container| &container.name);
+        let lost = names.find(|name| {
+            running.iter().all(|container| container.name != **name)
+                && !self.has_accepted(name, &[LossKind::Container])
+        })?;
+        Some(format!(
+            "the container {lost} on {} no longer runs",
+            old.name
+        ))
+    }
+
+    fn lost_data<'a>(
+        &self,
+        old: &'a Service,
+        [before, after]: &[CheckContext<'a>; 2],
+    ) -> Option<String> {
+        let name = &old.name;
+        let data = LocalData::written_by(old).filter(|_| old.replicas == Some(1) && !old.job)?;
+        if self.pinned.contains(name)
+            || self.has_accepted(name, &[LossKind::LocalData])
+            || self.is_deployed_by_others(name, after.snapshot)
+        {
+            return None;
+        }
+
+        let earlier = holders(old, before);
+        let now = *holders(find_service(name, after.snapshot)?, after).first()?;
+        let is_touched = self.updated.contains(name)
+            || earlier
+                .iter()
+                .any(|node| self.restarted.contains(&node.name));
+        let has_moved = !earlier.is_empty() && earlier.iter().all(|node| node.name != now.name);
+        (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
+    }
+
+    fn has_accepted(&self, object: &str, kinds: &[LossKind]) -> bool {
+        self.accepted
+            .losses
+            .iter()
+            .any(|loss| loss.object == object && kinds.contains(&loss.kind))
+    }
+
+    /// Whether somebody else has created, changed or removed a service since the plan was made, or was doing so then.
+    fn is_deployed_by_others(&self, name: &str, after: &Snapshot) -> bool {
+        let Some(before) = &self.before else {
+            return false;
+        };
+        if self.updated.contains(name)
+            || before.services.peek().is_none()
+            || after.services.peek().is_none()
+        {
+            return false;
+        }
+
+        match (find_service(name, before), find_service(name, after)) {
+            (Some(old), Some(new)) => {
+                old.update_state() == UpdateState::Updating
+                    || old.template != new.template
+                    || old.update != new.update
+                    || old.labels != new.labels
+                    || old.wanted_ports != new.wanted_ports
+                    || old.replicas != new.replicas
+            }
+            (old, new) => old.is_some() != new.is_some(),
+        }
+    }
+}
+
+fn find_service<'a>(name: &str, facts: &'a Snapshot) -> Option<&'a Service> {
+    facts
+        .services
+        .items()
+        .iter()
+        .find(|service| service.name == name)
+}
+
+/// Whether a workload shares a network with the server. A plain container is taken to do so.
+fn may_use(client: &Subject, server: &str, facts: &Snapshot) -> bool {
+    let Subject::Service(client) = client else {
+        return false;
+    };
+    let both = find_service(client, facts).zip(find_service(server, facts));
+    both.is_none_or(|(client, server)| {
+        client
+            .networks
+            .iter()
+            .any(|network| server.networks.contains(network))
+    })
+}

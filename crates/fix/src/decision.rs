@@ -1,0 +1,250 @@
+//! The one way from a plan to the executor: forecast it, decide on the forecast, and admit the plan.
+//!
+//! The executor takes only a [`Cleared`] plan. That comes only from a [`Clearance`], and a clearance
+//! only from [`Assessment::decide`], on this node or on the one that has sent an order.
+
+pub use crate::consent::Permission;
+pub use crate::preview::Preview;
+
+use crate::consent::Consent;
+use crate::error::{FixError, Result};
+use crate::journal::Record;
+use crate::ops::Planned;
+use crate::{FixContext, Level};
+use serde::{Deserialize, Serialize};
+use swarm_checks::forecast::{Forecast, Loss, LossKind, Site};
+use swarm_facts::{NodeName, Snapshot};
+use swarm_model::CheckContext;
+
+/// The forecast of some plans, bound to their digests.
+pub struct Assessment {
+    forecast: Forecast,
+    digests: Vec<String>,
+}
+
+/// What is asked for, and what the command line allows.
+pub struct Terms<'a> {
+    pub(crate) permission: Permission<'a>,
+    pub(crate) level: Level,
+    /// The check, receipt or command that `--confirm` names.
+    pub(crate) what: &'a str,
+    /// The node that `--confirm` names.
+    pub(crate) node: &'a NodeName,
+    /// `--confirm` may name the cluster in place of the node.
+    pub(crate) cluster: Option<&'a str>,
+    /// The option that sets the level, up to its value.
+    pub(crate) level_option: &'a str,
+}
+
+/// The decision to apply some plans, at the cost that their forecast has named.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Clearance {
+    digests: Vec<String>,
+    #[serde(skip)]
+    accepted: Forecast,
+}
+
+/// A plan, or a receipt to undo, whose forecast was decided.
+pub struct Cleared<T>(T);
+
+impl<T> std::ops::Deref for Cleared<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<'a> Terms<'a> {
+    /// The terms for a change of this host.
+    pub fn new(
+        permission: Permission<'a>,
+        level: Level,
+        what: &'a str,
+        context: &'a FixContext<'_>,
+    ) -> Self {
+        Self {
+            permission,
+            level,
+            what,
+            node: &context.here,
+            cluster: context.cluster.as_deref(),
+            level_option: "--fix=",
+        }
+    }
+
+    fn consent(&self, level: Level) -> Consent {
+        self.permission
+            .consent(level, self.what, self.node, self.cluster, self.level_option)
+    }
+
+    /// Fails if the command line rules out a plan of this level, whatever its forecast.
+    pub(crate) fn ensure_level(&self) -> Result<()> {
+        match self.consent(self.level) {
+            Consent::Withheld(why) if self.level > self.permission.limit() => {
+                Err(FixError::AboveLevel(why))
+            }
+            Consent::Withheld(why) => Err(FixError::Refused(why)),
+            Consent::Given | Consent::Asked { .. } => Ok(()),
+        }
+    }
+}
+
+impl Assessment {
+    /// Forecasts the parts of several nodes as one plan.
+    pub(crate) fn new<'p>(
+        previews: impl IntoIterator<Item = (&'p NodeName, &'p Preview)>,
+        facts: &Snapshot,
+    ) -> Self {
+        let ctx = CheckContext::new(facts);
+        let mut plan = Vec::new();
+        let mut digests = Vec::new();
+        for (node, preview) in previews {
+            plan.extend(
+                preview
+                    .impacts
+                    .iter()
+                    .map(|impact| (Site::named(node, &ctx), impact.clone())),
+            );
+            digests.push(preview.digest.clone());
+        }
+        Self {
+            forecast: Forecast::new(&plan, &ctx),
+            digests,
+        }
+    }
+
+    /// Measures this host, and forecasts a plan for it.
+    ///
+    /// # Errors
+    /// If a signal ends the measurement.
+    pub async fn of_this_host(preview: &Preview, context: &FixContext<'_>) -> Result<Self> {
+        let facts = context
+            .interrupts
+            .unless_caught(context.system.survey())
+            .await?;
+        Ok(Self::new([(&context.here, preview)], &facts))
+    }
+
+    /// What the plans will cost.
+    pub fn forecast(&self) -> &Forecast {
+        &self.forecast
+    }
+
+    /// For an undo. Whoever asks for it asks for the earlier settings, so their faults are warnings.
+    pub(crate) fn expecting_the_old_problem(mut self) -> Self {
+        let is_old_problem = |loss: &mut Loss| {
+            !loss.is_unknown && matches!(loss.kind, LossKind::NewError | LossKind::Task)
+        };
+        for loss in self.forecast.losses.extract_if(.., is_old_problem) {
+            self.forecast
+                .notes
+                .push(format!("Warning: {}.", loss.summary));
+        }
+        self
+    }
+
+    /// Decides whether the plans may be applied. At a terminal it calls `ask`, with the name that has to be typed in place of a yes.
+    ///
+    /// # Errors
+    /// If they are refused, or with the error of `ask`.
+    pub async fn decide<E: From<FixError>>(
+        self,
+        terms: &Terms<'_>,
+        ask: impl AsyncFnOnce(Option<&str>) -> std::result::Result<(), E>,
+    ) -> std::result::Result<Clearance, E> {
+        terms.ensure_level()?;
+        let losses = &self.forecast.losses;
+        if let Some(fatal) = losses.iter().find(|loss| loss.is_fatal()) {
+            return Err(FixError::Refused(fatal.summary.clone()).into());
+        }
+
+        if let Consent::Asked { name } = terms.consent(terms.level) {
+            let first_loss = losses.iter().find(|loss| !loss.matters_only_unattended());
+            ask(name
+                .as_deref()
+                .or(first_loss.map(|loss| loss.object.as_str())))
+            .await?;
+        } else {
+            ensure_accepted_by_script(losses, terms)?;
+        }
+        Ok(Clearance {
+            digests: self.digests,
+            accepted: self.forecast,
+        })
+    }
+}
+
+fn ensure_accepted_by_script(losses: &[Loss], terms: &Terms<'_>) -> Result<()> {
+    if let Some(label) = losses.iter().find(|loss| loss.kind == LossKind::Forbidden) {
+        return Err(FixError::Refused(format!(
+            "{}. Run it at a terminal, without --yes",
+            label.summary
+        )));
+    }
+
+    let Terms {
+        what,
+        node,
+        level_option,
+        ..
+    } = terms;
+    match losses.first() {
+        Some(loss) if terms.consent(Level::Destructive) != Consent::Given => {
+            Err(FixError::Refused(format!(
+                "the risk to {} needs your decision. Run it without --yes, or accept all of the above with: {level_option}destructive --yes --confirm {what}={node}",
+                loss.object
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Clearance {
+    /// The losses that were accepted.
+    pub(crate) fn accepted(&self) -> &Forecast {
+        &self.accepted
+    }
+
+    /// Carries the decision over to a later forecast of the same change, unless that has a further loss.
+    pub(crate) fn renew(self, later: Assessment) -> Result<Self> {
+        match later
+            .forecast
+            .losses
+            .iter()
+            .find(|loss| !self.accepted.names(loss))
+        {
+            Some(new) => Err(FixError::Refused(format!(
+                "the swarm has changed since the plan was shown. Now {}",
+                new.summary
+            ))),
+            None => Ok(Self {
+                digests: later.digests,
+                ..self
+            }),
+        }
+    }
+
+    /// Hands a plan to the executor.
+    ///
+    /// # Errors
+    /// If it is none of the plans that were decided.
+    pub fn admit(&self, planned: Planned) -> Result<Cleared<Planned>> {
+        self.ensure_covers(&planned.digest())
+            .map(|()| Cleared(planned))
+    }
+
+    pub(crate) fn admit_undo(&self, record: Record) -> Result<Cleared<Record>> {
+        self.ensure_covers(&record.id).map(|()| Cleared(record))
+    }
+
+    fn ensure_covers(&self, digest: &String) -> Result<()> {
+        if self.digests.contains(digest) {
+            Ok(())
+        } else {
+            Err(FixError::Changed {
+                what: "the object of this fix".into(),
+            })
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Remembers which fixes have failed, so that a run from cron does not repeat them.
+
+use super::{Receipt, Record, records};
+use crate::FixContext;
+use crate::error::Result;
+use crate::ops::{Operation, Planned};
+use std::path::Path;
+use swarm_facts::SignedDuration;
+
+/// An empty file beside the journal. The outcome alone does not tell a failure from Ctrl-C or an undo.
+const MARKER: &str = "failed";
+
+const REMEMBERED_FOR: SignedDuration = SignedDuration::from_hours(24);
+
+impl Receipt<'_> {
+    /// Notes that the change did not help, or did harm. A full disk must not keep it from being rolled back.
+    pub(crate) fn mark_as_failed(&self) {
+        drop(self.system.create(&self.directory.join(MARKER), b""));
+    }
+}
+
+/// The ID of a recent receipt in which the same change has failed, unless it has worked since.
+pub(crate) fn recent_failure_of(
+    planned: &Planned,
+    receipts: &Path,
+    context: &FixContext<'_>,
+) -> Result<Option<String>> {
+    for (id, record) in records(receipts, context.system)?.into_iter().rev() {
+        let record = record?;
+        if context.system.now().duration_since(record.begun.at) < REMEMBERED_FOR
+            && is_same_change(planned, &record)
+        {
+            let marker = context.system.read(&receipts.join(&id).join(MARKER))?;
+            return Ok(marker.map(|_| id));
+        }
+    }
+    Ok(None)
+}
+
+/// A rollback of a service can lead to the very specification that has failed as an update.
+fn is_same_change(planned: &Planned, record: &Record) -> bool {
+    let has_same_result = |operation: &Operation| {
+        record
+            .steps
+            .iter()
+            .any(|step| match (operation, &step.operation) {
+                (Operation::Service(new), Operation::Service(old)) => new.has_result_of(old),
+                _ => false,
+            })
+    };
+    record.begun.digest == planned.digest() || planned.operations.iter().any(has_same_result)
+}

@@ -1,0 +1,219 @@
+//! What each operation does, for the forecast. A new kind of operation does not compile until it is listed here.
+
+use super::engine::Action;
+use super::file::{FileEdit, is_managed};
+use super::saved::Saved;
+use super::{Operation, service, swarm_state, text};
+use crate::FixContext;
+use crate::error::Result;
+use crate::spec::ServiceSpec;
+use std::path::Path;
+use swarm_checks::forecast::{Impact, ServiceUpdate, SpecEdit};
+
+impl Operation {
+    /// What applying it does.
+    pub(crate) async fn impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
+        let unknown = || {
+            Impact::Unknown(format!(
+                "the doctor cannot work out the effect of `{}`",
+                self.describe()
+            ))
+        };
+        Ok(match self {
+            Self::Sysctl(_)
+            | Self::Module(_)
+            | Self::Unit(_)
+            | Self::Folder(_)
+            | Self::Container(_)
+            | Self::Attachment(_)
+            | Self::StateCopy(_) => vec![Impact::Configure],
+            // No service uses the network by then, because `MeshPorts` has come first.
+            Self::IngressRemove(_) | Self::IngressCreate(_) => vec![Impact::Configure],
+            Self::File(edit) => of_file_edit(edit),
+            Self::Firewall(edit) => vec![
+                edit.rule_edit
+                    .clone()
+                    .map_or_else(unknown, Impact::EditFirewall),
+            ],
+            Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
+            Self::Engine(engine) => match engine.action {
+                Action::Reload | Action::Start => vec![Impact::Configure],
+                Action::Restart | Action::Stop => vec![Impact::RestartEngine],
+            },
+
+            Self::Service(edit) => of_update(&edit.id, Some(edit.new_spec()?), context).await?,
+            Self::Config(swap) => of_update(&swap.service, None, context).await?,
+            Self::MeshPorts(ports) => of_update(&ports.id, None, context).await?,
+
+            Self::NodeLabel(label) => vec![Impact::LabelNode {
+                node: label.id.as_str().into(),
+                label: label.label.clone(),
+                value: Some(label.after.clone()),
+            }],
+            Self::Availability(change) => vec![Impact::SetAvailability {
+                node: change.id.as_str().into(),
+                to: change.after.clone(),
+            }],
+            Self::Demote(manager) => vec![Impact::Demote(manager.id.as_str().into())],
+            Self::NodeRemove(entry) => vec![
+                Impact::Demote(entry.id.as_str().into()),
+                Impact::RemoveNode(entry.id.as_str().into()),
+            ],
+
+            Self::Unlock(_) => vec![Impact::Unlock],
+            Self::Join(join) => vec![Impact::Join {
+                availability: text(&join.request["Availability"]).to_owned(),
+            }],
+            // These restart dockerd if it keeps a port, or leaves the networks dead.
+            Self::Leave(_) => vec![Impact::RestartEngine, Impact::Leave],
+            Self::NewCluster(_) => of_forced_cluster(context).await?,
+            Self::Forget(_) | Self::Init(_) | Self::StateInstall(_) => vec![Impact::ReplaceState],
+            Self::Revive(_) => vec![Impact::ReplaceState, Impact::Unlock],
+            Self::Unversioned(_) => vec![unknown()],
+        })
+    }
+
+    /// What reverting it does. `saved` is the folder of its receipt.
+    pub(crate) async fn impacts_of_revert(
+        &self,
+        saved: &Path,
+        context: &FixContext<'_>,
+    ) -> Result<Vec<Impact>> {
+        Ok(match self {
+            // A fix only opens a firewall, so no further packet passes when it is reverted.
+            Self::Firewall(_) => vec![Impact::Configure],
+            Self::Sysctl(_)
+            | Self::Module(_)
+            | Self::Unit(_)
+            | Self::Folder(_)
+            | Self::Attachment(_)
+            | Self::IngressRemove(_)
+            | Self::IngressCreate(_) => vec![Impact::Configure],
+            Self::File(edit) => of_restored_file(&edit.path, &edit.before, saved, context)?,
+            Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
+            Self::Container(container) => vec![Impact::StopContainer(container.name.clone())],
+
+            Self::Service(edit) => {
+                of_update(&edit.id, Some(edit.old_spec(saved, context)?), context).await?
+            }
+            Self::Config(_) | Self::MeshPorts(_) => self.impacts(context).await?,
+
+            Self::NodeLabel(label) => vec![Impact::LabelNode {
+                node: label.id.as_str().into(),
+                label: label.label.clone(),
+                value: label.before.clone(),
+            }],
+            Self::Availability(change) => vec![Impact::SetAvailability {
+                node: change.id.as_str().into(),
+                to: change.before.clone(),
+            }],
+            Self::Demote(manager) => vec![Impact::Promote(manager.id.as_str().into())],
+            Self::NodeRemove(entry) => Vec::from_iter(
+                entry
+                    .manager
+                    .then(|| Impact::Promote(entry.id.as_str().into())),
+            ),
+
+            Self::Leave(_) | Self::Forget(_) | Self::StateInstall(_) | Self::NewCluster(_) => {
+                vec![Impact::RestartEngine, Impact::ReplaceState]
+            }
+            Self::Engine(_)
+            | Self::Unlock(_)
+            | Self::StateCopy(_)
+            | Self::Join(_)
+            | Self::Init(_)
+            | Self::Revive(_) => Vec::new(),
+            Self::Unversioned(old) => old.impacts_of_revert(saved, context).await?,
+        })
+    }
+}
+
+fn of_file_edit(edit: &FileEdit) -> Vec<Impact> {
+    let [before, after] = [&edit.before, &edit.after]
+        .map(|content| String::from_utf8_lossy(content.planned().unwrap_or_default()));
+
+    let mut impacts = vec![Impact::Configure];
+    if is_managed(&before) {
+        impacts.push(Impact::EditManagedFile {
+            path: edit.path.display().to_string(),
+        });
+    }
+    if edit.validation.is_some() {
+        impacts.push(Impact::WriteDaemonJson(
+            swarm_redaction::redact(&after).into_owned(),
+        ));
+    }
+    impacts
+}
+
+pub(super) fn of_restored_file(
+    path: &Path,
+    content: &Saved,
+    saved: &Path,
+    context: &FixContext<'_>,
+) -> Result<Vec<Impact>> {
+    if !path.ends_with("daemon.json") {
+        return Ok(vec![Impact::Configure]);
+    }
+    let bytes = content.load(saved, context)?.unwrap_or_default();
+    Ok(vec![Impact::WriteDaemonJson(
+        swarm_redaction::redact(&String::from_utf8_lossy(&bytes)).into_owned(),
+    )])
+}
+
+/// Without a new specification, the tasks are replaced for a change that no forecast reads.
+pub(super) async fn of_update(
+    id: &str,
+    new: Option<ServiceSpec>,
+    context: &FixContext<'_>,
+) -> Result<Vec<Impact>> {
+    let Some(service) = service::find(id, context).await? else {
+        return Ok(Vec::new());
+    };
+    let present = ServiceSpec::current(&service);
+
+    let edit = match new.as_ref().map(ServiceSpec::without_secrets) {
+        None => SpecEdit::Settings(Vec::new()),
+        Some(Some(whole)) => SpecEdit::Whole(whole),
+        Some(None) => {
+            return Ok(vec![Impact::Unknown(format!(
+                "the new specification of {} could not be read",
+                present.name()
+            ))]);
+        }
+    };
+    Ok(vec![Impact::UpdateService(ServiceUpdate {
+        service: present.name().to_owned(),
+        edit,
+        replaces_tasks: new.is_none_or(|new| new.replaces_tasks_of(&present)),
+        image_volumes: declared_volumes(present.image(), context).await,
+    })])
+}
+
+/// The paths of the `VOLUME` lines of an image, if this node has it.
+async fn declared_volumes(image: &str, context: &FixContext<'_>) -> Option<Vec<String>> {
+    let image = context.get(&format!("/images/{image}/json")).await.ok()?;
+    let volumes = image["Config"]["Volumes"].as_object();
+    Some(
+        volumes
+            .into_iter()
+            .flat_map(|paths| paths.keys().cloned())
+            .collect(),
+    )
+}
+
+async fn of_forced_cluster(context: &FixContext<'_>) -> Result<Vec<Impact>> {
+    let mut impacts = vec![Impact::RestartEngine];
+    let state = swarm_state(&context.get("/info").await?);
+    let stranded = context
+        .system
+        .data_on_other_managers(&state)
+        .unwrap_or_else(|error| {
+            impacts.push(Impact::Unknown(format!(
+                "services may have their data on the lost managers ({error})"
+            )));
+            Vec::new()
+        });
+    impacts.push(Impact::ForceCluster(stranded));
+    Ok(impacts)
+}

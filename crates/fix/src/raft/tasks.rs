@@ -1,0 +1,133 @@
+//! The tasks in a raft log. Without a leader, nothing else says which data is on which manager.
+
+use super::Store;
+use super::messages::Annotations;
+use prost::Message;
+use std::collections::BTreeMap;
+use swarm_checks::forecast::StrandedData;
+use swarm_model::tasks::local_data::LocalData;
+
+const RUNNING: u64 = 512;
+const BIND: u64 = 0;
+const VOLUME: u64 = 1;
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Task {
+    #[prost(string, tag = 1)]
+    pub(super) id: String,
+    #[prost(message, required, tag = 3)]
+    spec: TaskSpec,
+    /// 0 for a global service.
+    #[prost(uint64, tag = 5)]
+    slot: u64,
+    #[prost(string, tag = 6)]
+    node_id: String,
+    #[prost(message, required, tag = 8)]
+    service: Annotations,
+    #[prost(message, required, tag = 9)]
+    status: TaskStatus,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct TaskStatus {
+    #[prost(uint64, tag = 2)]
+    state: u64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct TaskSpec {
+    #[prost(message, required, tag = 1)]
+    container: ContainerSpec,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct ContainerSpec {
+    #[prost(message, repeated, tag = 8)]
+    mounts: Vec<Mount>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Mount {
+    #[prost(uint64, tag = 1)]
+    kind: u64,
+    #[prost(string, tag = 2)]
+    source: String,
+    #[prost(string, tag = 3)]
+    target: String,
+    #[prost(bool, tag = 4)]
+    is_read_only: bool,
+    #[prost(message, required, tag = 6)]
+    volume: VolumeOptions,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct VolumeOptions {
+    #[prost(message, required, tag = 3)]
+    driver: Driver,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct Driver {
+    #[prost(string, tag = 1)]
+    name: String,
+    #[prost(btree_map = "string, string", tag = 2)]
+    options: BTreeMap<String, String>,
+}
+
+impl Mount {
+    /// What the task writes to the disks of its node through this mount, if anything.
+    fn local_data(&self) -> Option<String> {
+        let kind = match self.kind {
+            _ if self.is_read_only => return None,
+            VOLUME if self.source.is_empty() => {
+                return Some(LocalData::Path(&self.target).to_string());
+            }
+            VOLUME => "volume",
+            BIND => "bind",
+            _ => return None,
+        };
+        let Driver {
+            name: driver,
+            options,
+        } = self.volume.driver.clone();
+        let mount = swarm_facts::service::Mount {
+            kind: kind.into(),
+            source: self.source.clone(),
+            driver,
+            options,
+            ..Default::default()
+        };
+        Some(LocalData::behind(&mount)?.to_string())
+    }
+}
+
+impl Store {
+    /// The data of replicated tasks on each manager but the one with this node ID.
+    pub(super) fn data_on_managers_except(&self, own_id: &str) -> Vec<StrandedData> {
+        let mut stranded = Vec::new();
+        for task in self
+            .tasks
+            .values()
+            .filter(|task| task.status.state == RUNNING && task.slot > 0 && task.node_id != own_id)
+        {
+            let manager = self
+                .managers
+                .values()
+                .find(|member| member.node_id == task.node_id);
+            let source = task
+                .spec
+                .container
+                .mounts
+                .iter()
+                .find_map(Mount::local_data);
+            if let Some((manager, source)) = manager.zip(source) {
+                stranded.push(StrandedData {
+                    service: task.service.name.clone(),
+                    source,
+                    manager: manager.addr.clone(),
+                });
+            }
+        }
+        stranded
+    }
+}

@@ -1,0 +1,200 @@
+//! Lets one worker leave and join again, and hands its labels and pins over to its new entry.
+
+use super::{Session, Swarm};
+use crate::comparison::Comparison;
+use crate::consent::ask_at_terminal;
+use crate::decision::{Assessment, Clearance, Terms};
+use crate::error::{FixError, Result};
+use crate::job::Job;
+use crate::journal::Outcome;
+use crate::lasting::Expiry;
+use crate::ops::{items, text};
+use crate::sequence::{Heading, Shown};
+use crate::work::{HostSteps, Rejoin, Work};
+use crate::{FixContext, Level, show};
+use serde_json::Value;
+use std::time::Duration;
+use swarm_checks::forecast::Impact;
+use swarm_examine::fleet::Reach;
+use swarm_facts::swarm::Node;
+use swarm_model::tasks::local_data::successor;
+use swarm_model::{CheckContext, Step};
+use swarm_terminal::MessageKind;
+
+/// How long a worker that has joined may take to become Ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl Session<'_> {
+    pub(super) async fn rejoin(
+        &self,
+        old: &Node,
+        check: &str,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Result<Comparison> {
+        let title = format!("Let {} join again", old.name);
+        let mut comparison = Comparison::default();
+
+        // An earlier run may have ended between the two halves.
+        let has_joined = successor(old, &CheckContext::new(&swarm.snapshot)).is_some();
+        if let Some(place) = swarm.find(&(&old.name).into()).filter(|_| !has_joined) {
+            self.console.say(
+                MessageKind::Plain,
+                &format!("... {} leaves and joins again", old.name),
+            );
+            let job = Job::new(place.clone(), leave_and_join(old, context).await?);
+            comparison = self.carry_out(job, check, &title, swarm, context).await?;
+        }
+        wait_for_new_entry(old, context).await?;
+
+        // The forecast of the removal adds the labels and the constraints.
+        let removal = Step::RemoveNode {
+            node: (&context.here).into(),
+            id: old.id.to_string(),
+            manager: false,
+        };
+        let host = HostSteps {
+            check: check.to_owned(),
+            object: None,
+            may_disrupt: true,
+            steps: vec![removal],
+        };
+        let job = Job::new(
+            (context.here.clone(), Reach::Here),
+            Work {
+                host: Some(host),
+                ..Work::default()
+            },
+        );
+        self.carry_out(job, check, &title, swarm, context).await?;
+        Ok(comparison)
+    }
+
+    /// Applies a part of a move. The user has agreed to the move, so only a further loss needs an answer.
+    async fn carry_out(
+        &self,
+        job: Job,
+        check: &str,
+        title: &str,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Result<Comparison> {
+        let mut jobs = vec![job];
+        let facts = self.prepare_safely(&mut jobs, swarm, context).await?;
+        let assessment = Assessment::of_jobs(&jobs, &facts);
+        show::forecast(self.console, assessment.forecast());
+        self.show_safeguards(&jobs);
+
+        let ask = async |name: Option<&str>| match name {
+            Some(_) => {
+                ask_at_terminal(
+                    "Go on with the move",
+                    name,
+                    "--yes with --confirm confirms it",
+                    context,
+                    self.console,
+                )
+                .await
+            }
+            None => Ok(()),
+        };
+        let clearance = assessment
+            .decide(
+                &Terms::new(self.permission, Level::Disruptive, check, context),
+                ask,
+            )
+            .await?;
+
+        for job in &mut jobs {
+            self.apply_for_good(job, check, title, &clearance, context)
+                .await?;
+        }
+        Ok(Comparison::new(&jobs, facts, clearance.accepted()))
+    }
+
+    pub(super) fn show_safeguards(&self, jobs: &[Job]) {
+        for preview in jobs
+            .iter()
+            .filter(|job| job.work.is_safeguard)
+            .map(|job| &job.preview)
+        {
+            self.console.lines(&preview.changes);
+            for note in &preview.notes {
+                self.console.say(MessageKind::Plain, note);
+            }
+            show::to_make_it_last(
+                self.console,
+                &Vec::from_iter(preview.services.iter().filter_map(Expiry::of_service)),
+            );
+        }
+    }
+
+    /// Applies a job and closes its receipt. The state before a move leads nowhere, so no verdict puts it back.
+    pub(super) async fn apply_for_good(
+        &self,
+        job: &mut Job,
+        check: &str,
+        title: &str,
+        clearance: &Clearance,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        let shown = Shown {
+            changes: job.preview.changes.clone(),
+            ..Shown::default()
+        };
+        let heading = Heading {
+            check: check.to_owned(),
+            title: title.to_owned(),
+            subject: job.node.to_string(),
+            is_shared: true,
+            shown,
+        };
+        job.apply(heading, clearance, self, context).await?;
+        job.close(Ok(Outcome::DoneHere), self, context)
+            .await
+            .map(drop)
+    }
+}
+
+async fn leave_and_join(old: &Node, context: &FixContext<'_>) -> Result<Work> {
+    let nodes = context.get("/nodes").await?;
+    let rejoin = Rejoin {
+        id: old.id.to_string(),
+        availability: old.availability.to_string(),
+        manager: items(&nodes)
+            .find_map(|node| node["ManagerStatus"]["Addr"].as_str())
+            .unwrap_or_default()
+            .to_owned(),
+        token: text(&context.get("/swarm").await?["JoinTokens"]["Worker"]).to_owned(),
+    };
+    Ok(Work {
+        rejoin: Some(rejoin),
+        further_impacts: vec![Impact::HandOver],
+        ..Work::default()
+    })
+}
+
+/// Waits until the worker is Ready, and its old entry is down.
+async fn wait_for_new_entry(old: &Node, context: &FixContext<'_>) -> Result<()> {
+    let is_live_namesake = |node: &&Value| {
+        node["Description"]["Hostname"] == old.name.as_str() && node["Status"]["State"] != "down"
+    };
+
+    let deadline = context.system.uptime() + READY_TIMEOUT;
+    while context.system.uptime() < deadline {
+        let nodes = context.get("/nodes").await?;
+        let entry = swarm_facts::only(items(&nodes).filter(is_live_namesake));
+        if entry
+            .is_some_and(|new| new["ID"] != old.id.as_str() && new["Status"]["State"] == "ready")
+        {
+            return Ok(());
+        }
+        context
+            .interrupts
+            .unless_caught(context.system.sleep(Duration::from_secs(1)))
+            .await?;
+    }
+    Err(FixError::Failed(
+        "it has joined, but the manager does not list it as Ready".into(),
+    ))
+}

@@ -1,0 +1,169 @@
+//! The specification of a service. Docker's keys for it appear only in this module.
+
+mod change;
+pub mod diff;
+
+use crate::error::{FixError, Result};
+use crate::ops::{items, text};
+use serde_json::Value;
+use swarm_model::ServiceChange;
+use swarm_redaction::{Secrets, is_secret, redact};
+
+const CONFIGS: &str = "/TaskTemplate/ContainerSpec/Configs";
+
+/// A specification as the engine stores it. It keeps the fields that the doctor does not know.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ServiceSpec(Value);
+
+impl From<Value> for ServiceSpec {
+    fn from(json: Value) -> Self {
+        Self(json)
+    }
+}
+
+impl ServiceSpec {
+    /// The specification in the engine's answer about a service.
+    pub(crate) fn current(service: &Value) -> Self {
+        Self(service["Spec"].clone())
+    }
+
+    /// The one that `docker service rollback` returns to.
+    pub(crate) fn previous(service: &Value) -> Option<Self> {
+        service
+            .get("PreviousSpec")
+            .filter(|spec| spec.is_object())
+            .cloned()
+            .map(Self)
+    }
+
+    /// Reads the copy in a receipt.
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self> {
+        serde_json::from_slice(bytes)
+            .map(Self)
+            .map_err(|error| FixError::Failed(format!("a saved specification is damaged: {error}")))
+    }
+
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        self.0.to_string().into_bytes()
+    }
+
+    pub(crate) fn as_json(&self) -> &Value {
+        &self.0
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        text(&self.0["Name"])
+    }
+
+    pub(crate) fn image(&self) -> &str {
+        text(&self.container()["Image"])
+    }
+
+    pub(crate) fn label(&self, name: &str) -> Option<&str> {
+        self.0["Labels"][name].as_str()
+    }
+
+    pub(crate) fn is_job(&self) -> bool {
+        ["ReplicatedJob", "GlobalJob"]
+            .iter()
+            .any(|mode| self.0["Mode"][mode].is_object())
+    }
+
+    pub(crate) fn is_on_network(&self, id: &str) -> bool {
+        items(&self.0["TaskTemplate"]["Networks"]).any(|network| network["Target"] == id)
+    }
+
+    pub(crate) fn has_config(&self, name: &str) -> bool {
+        items(&self.container()["Configs"]).any(|config| config["ConfigName"] == name)
+    }
+
+    pub(crate) fn ports(&self) -> Vec<Value> {
+        items(&self.0["EndpointSpec"]["Ports"]).cloned().collect()
+    }
+
+    pub(crate) fn has_endpoint_of(&self, other: &Self) -> bool {
+        self.0["EndpointSpec"] == other.0["EndpointSpec"]
+    }
+
+    pub(crate) fn has_template_of(&self, other: &Self) -> bool {
+        self.0["TaskTemplate"] == other.0["TaskTemplate"]
+    }
+
+    /// Whether swarm replaces all tasks of an earlier specification. A new placement moves only those that no longer fit.
+    pub(crate) fn replaces_tasks_of(&self, earlier: &Self) -> bool {
+        let [new, old] = [self, earlier].map(|spec| {
+            let mut template = spec.0["TaskTemplate"]
+                .as_object()
+                .cloned()
+                .unwrap_or_default();
+            template.remove("Placement");
+            template
+        });
+        new != old || !self.has_endpoint_of(earlier)
+    }
+
+    pub(crate) fn apply(&mut self, change: &ServiceChange) -> Result<()> {
+        change::make(change, &mut self.0)
+    }
+
+    /// The engine leaves an empty list out.
+    pub(crate) fn with_ports(mut self, ports: Vec<Value>) -> Self {
+        match self.0["EndpointSpec"].as_object_mut() {
+            Some(endpoint) if ports.is_empty() => drop(endpoint.remove("Ports")),
+            _ => self.0["EndpointSpec"]["Ports"] = ports.into(),
+        }
+        self
+    }
+
+    pub(crate) fn with_config_replaced(
+        mut self,
+        old_name: &str,
+        new_name: &str,
+        new_id: &str,
+    ) -> Self {
+        let references = self
+            .0
+            .pointer_mut(CONFIGS)
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten();
+        for reference in references.filter(|reference| reference["ConfigName"] == old_name) {
+            reference["ConfigName"] = new_name.into();
+            reference["ConfigID"] = new_id.into();
+        }
+        self
+    }
+
+    /// The specification as a bundle would have it.
+    pub(crate) fn without_secrets(&self) -> Option<Value> {
+        serde_json::from_str(&redact(&self.0.to_string())).ok()
+    }
+
+    /// Takes the secrets of the variables out of a message. The engine quotes a variable that it refuses.
+    pub(crate) fn mask_secrets_in(&self, message: &str) -> String {
+        let mut secrets = Secrets::default();
+        for variable in items(&self.container()["Env"]).map(text) {
+            match variable.split_once('=') {
+                Some((name, value)) if is_secret(name) => secrets.add(value),
+                _ => secrets.add_removed(variable, &redact(variable)),
+            }
+        }
+        redact(&secrets.mask(message)).into_owned()
+    }
+
+    fn container(&self) -> &Value {
+        &self.0["TaskTemplate"]["ContainerSpec"]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_error_of_the_engine_repeats_no_password() {
+        let spec =
+            serde_json::json!({"TaskTemplate": {"ContainerSpec": {"Env": ["DB_PW=Tulip{{7"]}}});
+        let shown = super::ServiceSpec(spec)
+            .mask_secrets_in(r#"expanding env "DB_PW=Tulip{{7": template: unclosed"#);
+        assert_eq!(shown, r#"expanding env "DB_PW=***": template: unclosed"#);
+    }
+}

@@ -1,0 +1,191 @@
+//! The data of a service that stays on a node, and the nodes that have it.
+
+use super::state::Phase;
+use super::task_slots::never_started;
+use crate::CheckContext;
+use crate::placement::satisfies;
+use std::fmt;
+use std::path::Path;
+use swarm_facts::service::{Mount, Service, Task};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{TaskState, only};
+
+/// Folders that serve the same purpose on each node.
+const SYSTEM_FOLDERS: [&str; 9] = [
+    "/dev",
+    "/etc/localtime",
+    "/etc/timezone",
+    "/proc",
+    "/run",
+    "/sys",
+    "/var/lib/docker/containers",
+    "/var/log",
+    "/var/run",
+];
+
+/// Agents mount these to watch a node. A folder below them may well hold data.
+const SYSTEM_ROOTS: [&str; 3] = ["/", "/var/lib/docker", "/var/lib/docker/volumes"];
+
+/// Where the data is. The more certain loss sorts last.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LocalData<'a> {
+    /// A folder or a disk of the node, behind which there may be shared storage.
+    Path(&'a str),
+    /// A volume in the data root of the engine.
+    Volume(&'a str),
+}
+
+impl<'a> LocalData<'a> {
+    /// The data that a task of the service is most certain to miss on another node.
+    pub fn used_by(service: &'a Service) -> Option<Self> {
+        service.mounts.iter().filter_map(Self::behind).max()
+    }
+
+    /// The same among the writable mounts.
+    pub fn written_by(service: &'a Service) -> Option<Self> {
+        service
+            .mounts
+            .iter()
+            .filter(|mount| !mount.read_only)
+            .filter_map(Self::behind)
+            .max()
+    }
+
+    pub fn behind(mount: &'a Mount) -> Option<Self> {
+        match (mount.kind.as_str(), mount.driver.as_str()) {
+            ("bind", _) => Self::in_folder(&mount.source),
+            ("volume", "" | "local") => Self::behind_volume(mount),
+            _ => None,
+        }
+    }
+
+    /// The driver `local` passes its options `device`, `type` and `o` to mount(2).
+    fn behind_volume(mount: &'a Mount) -> Option<Self> {
+        let Some(device) = mount.options.get("device") else {
+            // A volume without a name does not outlive its task on any node.
+            return (!mount.source.is_empty()).then_some(Self::Volume(&mount.source));
+        };
+        let option = |name: &str| mount.options.get(name).map_or("", String::as_str);
+        if option("o")
+            .split(',')
+            .any(|flag| matches!(flag, "bind" | "rbind"))
+        {
+            return Self::in_folder(device);
+        }
+
+        let names_server = device.contains(":/") || device.starts_with("//");
+        let is_remote =
+            names_server || matches!(option("type"), "nfs" | "nfs4" | "cifs" | "smb3" | "ceph");
+        (!is_remote && option("type") != "tmpfs").then_some(Self::Path(device))
+    }
+
+    pub fn in_folder(folder: &'a str) -> Option<Self> {
+        let path = Path::new(folder);
+        let is_of_system = SYSTEM_ROOTS.iter().any(|root| path == Path::new(root))
+            || SYSTEM_FOLDERS.iter().any(|system| path.starts_with(system));
+        (!is_of_system).then_some(Self::Path(folder))
+    }
+
+    pub fn source(self) -> &'a str {
+        let (Self::Path(source) | Self::Volume(source)) = self;
+        source
+    }
+}
+
+impl fmt::Display for LocalData<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Path(path) => write!(f, "its files in {path}"),
+            Self::Volume(name) => write!(f, "its volume {name}"),
+        }
+    }
+}
+
+/// The nodes on which the service has worked most recently.
+pub fn holders<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
+    machines_of(writers(service, ctx), ctx)
+}
+
+/// The nodes that went down while they ran the service. Swarm may have started an empty copy since.
+pub fn holders_before_outage<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
+    let last_seen_running = ctx
+        .tasks_of(service)
+        .filter(|task| matches!(task.state, TaskState::Running | TaskState::Orphaned));
+    let mut nodes = machines_of(last_seen_running, ctx);
+    nodes.retain(|node| node.state != NodeState::Ready);
+    nodes
+}
+
+/// The entry under which the machine of a down entry has joined again. A namesake that had tasks beside it is another machine.
+pub fn successor<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node> {
+    if old.state != NodeState::Down {
+        return None;
+    }
+    let tasks = ctx.snapshot.tasks.items();
+    let creations = |node: &Node| -> Vec<_> {
+        let started = tasks
+            .iter()
+            .filter(|task| task.container.is_some() && task.node.as_ref() == Some(&node.id));
+        started.filter_map(|task| task.created).collect()
+    };
+
+    let last_of_old = creations(old).into_iter().max();
+    let namesakes = ctx
+        .snapshot
+        .nodes
+        .items()
+        .iter()
+        .filter(|node| node.name == old.name && node.state == NodeState::Ready);
+    only(namesakes.filter(|node| {
+        node.addr == old.addr
+            || creations(node)
+                .into_iter()
+                .all(|created| Some(created) > last_of_old)
+    }))
+}
+
+fn machines_of<'a>(
+    tasks: impl IntoIterator<Item = &'a Task>,
+    ctx: &CheckContext<'a>,
+) -> Vec<&'a Node> {
+    let mut nodes: Vec<&Node> = tasks
+        .into_iter()
+        .filter_map(|task| node_of(task, ctx))
+        .map(|node| successor(node, ctx).unwrap_or(node))
+        .collect();
+    nodes.sort_by_key(|node| (&node.name, &node.id));
+    nodes.dedup_by_key(|node| &node.id);
+    nodes
+}
+
+fn node_of<'a>(task: &Task, ctx: &CheckContext<'a>) -> Option<&'a Node> {
+    ctx.node(task.node.as_ref()?).ok()?
+}
+
+/// The tasks that have worked most recently. One that crashes at once may already be on the wrong node.
+fn writers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
+    let state = ctx.state_of(service);
+    if !state.running.is_empty() && state.phase != Phase::AfterCrash {
+        return state.running.iter().filter_map(|id| ctx.task(id)).collect();
+    }
+
+    let mut started: Vec<&Task> = ctx
+        .tasks_of(service)
+        .filter(|task| task.container.is_some() && !never_started(task))
+        .collect();
+    // Whoever has pinned the service has said which copy counts.
+    let is_allowed = |task: &&Task| {
+        node_of(task, ctx).is_some_and(|node| satisfies(&service.placement.constraints, node))
+    };
+    if started.iter().any(is_allowed) {
+        started.retain(is_allowed);
+    }
+
+    let stopped = started
+        .iter()
+        .filter(|task| task.state == TaskState::Shutdown);
+    match stopped.max_by_key(|task| task.created) {
+        Some(last) if service.replicas == Some(1) => vec![last],
+        _ => started,
+    }
+}

@@ -1,0 +1,326 @@
+//! The forecast on recorded swarms. The live tests in `costs` make the changes themselves.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::harm::seen;
+use swarm_catalogue::swarm_change::SwarmChange;
+use swarm_checks::forecast::printed::{forecast_steps, review_remedies, ways};
+use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
+use swarm_facts::engine::DaemonJson;
+use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
+use swarm_facts::service::{Mount, RestartCondition, Service};
+use swarm_facts::{Availability, Snapshot};
+use swarm_model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
+use swarm_support::{Scenario, as_json, fixtures, folder_bundle, scenarios};
+
+const DATABASE: &str = "shop_db";
+
+/// Two nodes and one service, which runs on node1 without a mount or a constraint.
+fn swarm() -> Snapshot {
+    let mut snapshot = Snapshot::from_bundle(&folder_bundle(
+        &fixtures().join("healthy/stack-on-29/node1"),
+    ));
+    seen(&mut snapshot.services).retain(|service| service.name == DATABASE);
+    database(&mut snapshot).placement.constraints.clear();
+    database(&mut snapshot).mounts.clear();
+
+    let host = &mut snapshot.hosts[0];
+    host.inventory = host.info.clone().map(|_| Inventory::default());
+    snapshot
+}
+
+fn with_volume() -> Snapshot {
+    let mut snapshot = swarm();
+    database(&mut snapshot).mounts.push(Mount {
+        kind: "volume".into(),
+        source: "rows".into(),
+        ..Mount::default()
+    });
+    snapshot
+}
+
+fn database(snapshot: &mut Snapshot) -> &mut Service {
+    &mut seen(&mut snapshot.services)[0]
+}
+
+fn update(change: ServiceChange) -> Impact {
+    Impact::UpdateService(ServiceUpdate::with_changes(DATABASE, vec![change]))
+}
+
+fn losses(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<Loss> {
+    let ctx = CheckContext::new(snapshot);
+    let site = Site::named(&"node1".into(), &ctx);
+    let plan: Vec<_> = impacts
+        .iter()
+        .map(|impact| (site.clone(), impact.clone()))
+        .collect();
+    Forecast::new(&plan, &ctx).losses
+}
+
+fn kinds(snapshot: &Snapshot, impacts: &[Impact]) -> Vec<LossKind> {
+    losses(snapshot, impacts)
+        .iter()
+        .map(|loss| loss.kind)
+        .collect()
+}
+
+fn write_daemon_json(snapshot: &mut Snapshot, text: &str) {
+    let host = &mut snapshot.hosts[0];
+    *seen(&mut host.daemon_json) = Some(DaemonJson::with_text(
+        host.daemon_json_path(),
+        text.into(),
+        host.taken,
+    ));
+}
+
+#[test]
+fn a_stateless_swarm_loses_nothing() {
+    assert_eq!(
+        kinds(
+            &swarm(),
+            &[Impact::RestartEngine, update(ServiceChange::Force)]
+        ),
+        []
+    );
+}
+
+#[test]
+fn what_was_not_seen_is_unknown() {
+    let blind = Snapshot::empty(swarm().taken);
+    for impact in [
+        Impact::RestartEngine,
+        Impact::Leave,
+        Impact::Move,
+        Impact::Demote("a".into()),
+        update(ServiceChange::Force),
+    ] {
+        assert!(
+            losses(&blind, std::slice::from_ref(&impact))
+                .iter()
+                .any(|loss| loss.is_unknown),
+            "{impact:?}"
+        );
+    }
+}
+
+#[test]
+fn a_pin_prevents_the_loss_also_between_nodes_of_one_name() {
+    let mut namesakes = with_volume();
+    for node in seen(&mut namesakes.nodes) {
+        node.name = "node1".into();
+    }
+
+    for (snapshot, key) in [(with_volume(), "node.hostname=="), (namesakes, "node.id==")] {
+        let Some(Prevention::Pin(pin)) = losses(&snapshot, &[Impact::RestartEngine])
+            .remove(0)
+            .prevention
+        else {
+            unreachable!("no pin is offered")
+        };
+        assert!(pin.constraint.starts_with(key), "{pin:?}");
+        assert_eq!(
+            kinds(
+                &snapshot,
+                &[
+                    update(ServiceChange::Constraint(pin.constraint)),
+                    Impact::RestartEngine
+                ]
+            ),
+            []
+        );
+    }
+}
+
+#[test]
+fn a_restart_names_what_would_not_come_back() {
+    type Edit = fn(&mut Snapshot);
+    let cases: [(Edit, LossKind); 8] = [
+        (
+            |swarm| database(swarm).restart = RestartCondition::None,
+            LossKind::Task,
+        ),
+        (
+            |swarm| {
+                seen(&mut swarm.nodes)
+                    .iter_mut()
+                    .for_each(|node| node.availability = Availability::Pause)
+            },
+            LossKind::Task,
+        ),
+        (
+            |swarm| {
+                seen(&mut swarm.hosts[0].inventory)
+                    .plain
+                    .push(PlainContainer {
+                        is_auto_removed: true,
+                        ..PlainContainer::default()
+                    })
+            },
+            LossKind::Container,
+        ),
+        (
+            |swarm| seen(&mut swarm.cluster).autolock = true,
+            LossKind::Locked,
+        ),
+        (
+            |swarm| write_daemon_json(swarm, r#"{"userns-remap": "default"}"#),
+            LossKind::PendingSetting,
+        ),
+        (
+            |swarm| write_daemon_json(swarm, r#"{"bip": "10.9.0.1/24"}"#),
+            LossKind::PendingSetting,
+        ),
+        (
+            |swarm| write_daemon_json(swarm, r#"{"live-restore": true}"#),
+            LossKind::EngineStaysDown,
+        ),
+        (
+            |swarm| {
+                drop(
+                    database(swarm)
+                        .labels
+                        .insert(NO_AUTO_FIX_LABEL.into(), "true".into()),
+                )
+            },
+            LossKind::Forbidden,
+        ),
+    ];
+
+    for (edit, kind) in cases {
+        let mut snapshot = swarm();
+        edit(&mut snapshot);
+        assert_eq!(
+            kinds(&snapshot, &[Impact::RestartEngine, Impact::StartContainers]),
+            [kind]
+        );
+    }
+}
+
+#[test]
+fn the_only_manager_neither_leaves_nor_is_demoted_unnoticed() {
+    let snapshot = swarm();
+    assert!(kinds(&snapshot, &[Impact::Leave]).contains(&LossKind::Swarm));
+    assert!(
+        losses(
+            &snapshot,
+            &[Impact::Demote(snapshot.hosts[0].own_id().unwrap())]
+        )
+        .iter()
+        .any(Loss::is_fatal)
+    );
+}
+
+/// A diagnosis whose first remedy is this command, as it would be printed for the swarm.
+fn printed(command: &str, snapshot: &Snapshot) -> swarm_diagnosis::judge::Diagnosis {
+    let mut diagnosis = Scenario::named("service/crash-loop/fires")
+        .diagnosis()
+        .clone();
+    let finding = &mut diagnosis.findings[0].finding;
+    let step = Step::manual(
+        Target::AnyManager,
+        Effect::RestartsTasks,
+        "update it",
+        [command.to_owned()],
+    );
+    finding.remedy = Some(Remedy::new("Update it", "", vec![step]));
+    review_remedies(std::slice::from_mut(finding), &CheckContext::new(snapshot));
+    diagnosis
+}
+
+#[test]
+fn a_constraint_that_contradicts_the_service_is_not_printed() {
+    let mut snapshot = swarm();
+    let command = "docker service update --constraint-add node.role==worker shop_db";
+    assert!(as_json(&printed(command, &snapshot)).contains(command));
+
+    database(&mut snapshot)
+        .placement
+        .constraints
+        .push("node.hostname==node1".into());
+    let report = as_json(&printed(command, &snapshot));
+    assert!(
+        !report.contains(command) && report.contains("no node satisfies"),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_loss_stands_above_its_command() {
+    let command = "docker service update --init=false shop_db";
+    let diagnosis = printed(command, &with_volume());
+    let script = swarm_fix::script(
+        &swarm_fix::Plan::all(&diagnosis, &"node1".into()),
+        swarm_fix::Level::Destructive,
+        "",
+    );
+
+    for text in [as_json(&diagnosis), script] {
+        assert!(
+            text.find("shop_db keeps its volume rows on node1").unwrap()
+                < text.find(command).unwrap(),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn no_printed_remedy_makes_a_new_error_or_escapes_the_forecast() {
+    let changes_swarm = regex::Regex::new(r"\bdocker (service (update|scale|rollback|rm)|node (update|demote|promote|rm)|swarm (leave|init)) ").unwrap();
+    let mut wrong = Vec::new();
+
+    for scenario in scenarios() {
+        let ctx = CheckContext::new(scenario.snapshot());
+        for remedy in scenario
+            .diagnosis()
+            .all_findings()
+            .flat_map(|finding| &finding.remedy)
+        {
+            for way in ways(remedy) {
+                let losses =
+                    forecast_steps(way.iter().map(|index| &remedy.steps[*index]), &ctx).losses;
+                let errors = losses
+                    .into_iter()
+                    .filter(|loss| loss.kind == LossKind::NewError);
+                wrong.extend(errors.map(|loss| format!("{}: {loss}", scenario.check)));
+            }
+
+            let commands = remedy
+                .steps
+                .iter()
+                .filter(|step| step.is_manual())
+                .flat_map(Step::commands);
+            wrong.extend(commands.filter(|line| {
+                changes_swarm.is_match(line) && SwarmChange::in_line(line).is_empty()
+            }));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+#[test]
+fn each_firewall_remedy_can_be_evaluated() {
+    for scenario in scenarios() {
+        let remedies = scenario
+            .diagnosis()
+            .all_findings()
+            .flat_map(|finding| &finding.remedy);
+        for step in remedies.flat_map(|remedy| &remedy.steps) {
+            let Step::ChangeFirewall { changes, .. } = step else {
+                continue;
+            };
+            assert!(
+                changes
+                    .iter()
+                    .all(|change| swarm_checks::forecast::RuleEdit::new(change).is_some()),
+                "{changes:?}"
+            );
+
+            let losses = forecast_steps([step], &CheckContext::new(scenario.snapshot())).losses;
+            assert!(
+                losses.iter().all(|loss| !loss.is_unknown),
+                "{}: {losses:?}",
+                scenario.folder.display()
+            );
+        }
+    }
+}

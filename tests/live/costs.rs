@@ -1,0 +1,336 @@
+//! A fix names what it will cost, prevents what it can, and refuses the rest unless somebody accepts it.
+
+use crate::doctor::install;
+use crate::harm::CREATE;
+use crate::moved::restart_with;
+use crate::needs_a_lab;
+use crate::terminal::Session;
+use std::time::Duration;
+use swarm_lab::{Lab, Node};
+
+const LIMIT: Duration = Duration::from_secs(300);
+const DOCTOR: &str = "swarm-doctor run --timeout 10s";
+const UNATTENDED: &str = "--fix=disruptive --yes";
+
+/// The remedy for this fault is a restart of dockerd.
+const FLUSH_NAT: &str = "iptables -t nat -F";
+
+fn swarm(managers: usize, workers: usize) -> Lab {
+    let lab = Lab::builder()
+        .managers(managers)
+        .workers(workers)
+        .up()
+        .unwrap();
+    for node in lab.nodes() {
+        install(node);
+        node.write_file(
+            "/etc/swarm-doctor.toml",
+            r#"checks = ["!host/ipvs-missing"]"#,
+        )
+        .unwrap();
+    }
+    shell(lab.node("node1"), "docker network create -d overlay app");
+    lab
+}
+
+#[track_caller]
+fn shell(node: &Node, script: &str) -> String {
+    node.shell(&format!("set -e\n{script}"), &[]).unwrap()
+}
+
+/// Starts a server with a row in /data on a node, and does not pin it there.
+fn start_database(lab: &Lab, node: &str, name: &str, options: &str) {
+    let manager = lab.node("node1");
+    shell(
+        manager,
+        &format!(
+            "{CREATE} --name {name} --network app --constraint node.hostname=={node} {options} lab/busybox:1 httpd -f -p 8000 -h /data"
+        ),
+    );
+    shell(
+        manager,
+        &format!(
+            "docker service update -d --no-resolve-image --constraint-rm node.hostname=={node} {name}"
+        ),
+    );
+    shell(
+        lab.node(node),
+        &format!("docker exec $(docker ps -q -f name={name}) sh -c 'echo kept > /data/row'"),
+    );
+}
+
+fn has_row(node: &Node, name: &str) -> bool {
+    node.shell(
+        "docker exec $(docker ps -q -f name=$1) grep kept /data/row",
+        &[name],
+    )
+    .is_ok()
+}
+
+/// Returns the exit code and the output, without wrapped lines.
+fn doctor(node: &Node, options: &str) -> (i32, String) {
+    let line = format!("COLUMNS=900 {DOCTOR} {options} 2>&1");
+    let output = node
+        .command(&["sh", "-c", &line])
+        .unwrap()
+        .timeout(LIMIT)
+        .run()
+        .unwrap();
+    (output.status.code().unwrap(), output.stdout)
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+fn expect(node: &Node, options: &str, exit: i32, words: &str) -> String {
+    let (code, said) = doctor(node, options);
+    println!("{} $ {options}\n{said}", node.name());
+    assert!(
+        code == exit && one_line(&said).contains(words),
+        "exit {code}, or no {words:?}"
+    );
+    said
+}
+
+#[track_caller]
+fn expect_refusal(node: &Node, options: &str, words: &str) -> String {
+    let history = shell(node, "swarm-doctor history");
+    let said = expect(node, &format!("{UNATTENDED} {options}"), 5, words);
+    assert_eq!(shell(node, "swarm-doctor history"), history);
+    said
+}
+
+#[track_caller]
+fn wait_for_report(lab: &Lab, node: &Node, words: &str) {
+    let mut report = String::new();
+    let waited = lab.wait(words, LIMIT / 2, || {
+        report = doctor(node, "-v").1;
+        Ok(one_line(&report).contains(words))
+    });
+    assert!(waited.is_ok(), "no {words:?} in {report}");
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_restart_brings_back_the_key_the_containers_and_the_data() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let manager = lab.node("node1");
+    start_database(
+        &lab,
+        "node1",
+        "orders",
+        "--mount src=rows,dst=/data -p mode=host,published=8000,target=8000",
+    );
+    shell(
+        manager,
+        "docker run -d --stop-timeout 1 --name wiki lab/busybox:1 sleep 9999",
+    );
+    shell(
+        manager,
+        "docker swarm update --autolock=true; docker swarm unlock-key -q > /root/key",
+    );
+    shell(manager, FLUSH_NAT);
+    wait_for_report(
+        &lab,
+        manager,
+        "the container wiki on node1 would stay stopped",
+    );
+
+    let with_key = "--key-stdin < /root/key";
+    expect_refusal(manager, "", "node1 would start locked");
+    expect_refusal(manager, "--key-stdin < /etc/hosts", "not the unlock key");
+
+    shell(
+        manager,
+        "docker node update --label-add swarm-doctor.no-auto-fix=true node1",
+    );
+    expect_refusal(manager, with_key, "forbids unattended fixes");
+    shell(
+        manager,
+        "docker node update --label-rm swarm-doctor.no-auto-fix node1",
+    );
+
+    expect(
+        manager,
+        &format!("{UNATTENDED} {with_key}"),
+        0,
+        "Fixed 1, 0 left",
+    );
+    shell(manager, "docker exec wiki true; docker node ls");
+    assert!(has_row(manager, "orders"));
+
+    // The pin is no reason to end a later drain.
+    shell(manager, "docker node update --availability drain node1");
+    wait_for_report(&lab, manager, "--availability active");
+    expect_refusal(manager, "", "--confirm service/unschedulable=node1");
+    expect(
+        manager,
+        "--fix=destructive --yes --confirm service/unschedulable=node1",
+        0,
+        "Fixed: ",
+    );
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn data_that_no_pin_protects_needs_a_decision() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    start_database(
+        &lab,
+        "node2",
+        "stock",
+        "--mount src=rows,dst=/data -p mode=host,published=8002,target=8000",
+    );
+    start_database(
+        &lab,
+        "node1",
+        "orders",
+        "--mount dst=/data -p mode=host,published=8000,target=8001",
+    );
+    wait_for_report(&lab, manager, "--publish-add");
+
+    let said = expect_refusal(manager, "", "orders keeps /data in an anonymous volume");
+    let commands = said
+        .lines()
+        .skip_while(|line| !line.contains("docker pause"))
+        .take(3);
+    shell(manager, &commands.collect::<Vec<_>>().join("\n"));
+    wait_for_report(&lab, manager, "--publish-add");
+    expect(manager, UNATTENDED, 0, "Fixed: ");
+    assert!(has_row(manager, "orders"));
+
+    shell(worker, FLUSH_NAT);
+    expect_refusal(worker, "", "stock keeps its volume rows on node2");
+    worker
+        .write_file("/etc/docker/daemon.json", r#"{"data-root": "/srv/docker"}"#)
+        .unwrap();
+    expect_refusal(worker, "", r#"would activate "data-root""#);
+    assert!(has_row(worker, "stock"));
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn policies_stay_and_another_deploy_is_not_blamed_on_the_fix() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let manager = lab.node("node1");
+    shell(
+        manager,
+        &format!("{CREATE} --name shop --mode global --network app lab/busybox:1 httpd -f -p 80"),
+    );
+    shell(
+        manager,
+        &format!(
+            "{CREATE} --name blog --network app --restart-delay 1s lab/busybox:1 httpd -f -p 80"
+        ),
+    );
+
+    let policy = shell(
+        manager,
+        "iptables -I DOCKER-USER -i docker_gwbridge -o eth0 -j REJECT
+         iptables -I DOCKER-USER -i docker_gwbridge -d 192.0.2.3 -p tcp --dport 3128 -j RETURN
+         iptables -S DOCKER-USER",
+    );
+    expect(manager, UNATTENDED, 0, "look like a policy");
+    assert_eq!(shell(manager, "iptables -S DOCKER-USER"), policy);
+
+    shell(
+        manager,
+        "iptables -A INPUT -s 192.0.2.7 -p udp --dport 4789 -j ACCEPT; iptables -A INPUT -p udp --dport 4789 -j DROP",
+    );
+    let mut session = Session::running(manager, &format!("{DOCTOR} --fix"));
+    session.sees("Apply this fix");
+    shell(
+        manager,
+        "docker service update -d --no-resolve-image --args false blog",
+    );
+    session.types("y\n");
+    while session.sees_one_of(&["Fixed until", "/q"]) == "/q" {
+        session.types("q\n");
+    }
+    assert_ne!(session.exit_code(), Some(5));
+
+    let rules = shell(manager, "iptables -S INPUT");
+    assert!(
+        rules.contains("-s 192.0.2.2/32") && !rules.contains("/24"),
+        "{rules}"
+    );
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_move_keeps_the_data_of_a_worker_and_can_be_resumed() {
+    needs_a_lab!();
+    let lab = swarm(1, 1);
+    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    lab.start_ssh().unwrap();
+    start_database(&lab, "node2", "orders", "--mount src=orders,dst=/data");
+    start_database(
+        &lab,
+        "node2",
+        "stock",
+        "--mount src=stock,dst=/data --constraint node.id==$(docker node inspect -f '{{.ID}}' node2)",
+    );
+
+    restart_with(&lab, &["192.0.2.11", "192.0.2.2"]);
+    shell(
+        manager,
+        "docker run -d --stop-timeout 1 --name wiki lab/busybox:1 sleep 9999",
+    );
+    lab.wait("swarm's empty copy", LIMIT, || {
+        Ok(shell(manager, "docker ps").contains("orders"))
+    })
+    .unwrap();
+
+    let options = "--all-nodes --via ssh --hosts /root/hosts --advertise-addr 192.0.2.11 \
+                   --fix=destructive --yes --confirm swarm/stale-advertise-addr=node1";
+    shell(worker, "iptables -I OUTPUT -p tcp --dport 2377 -j REJECT");
+    expect(
+        manager,
+        options,
+        5,
+        "orders keeps its volume orders on node2",
+    );
+    shell(worker, "iptables -D OUTPUT 1");
+    expect(manager, options, 0, "each worker has joined");
+
+    shell(manager, "docker exec wiki true");
+    assert!(has_row(worker, "orders") && has_row(worker, "stock"));
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_manager_counts_the_votes_and_the_data_of_the_others() {
+    needs_a_lab!();
+    let lab = swarm(3, 0);
+    let manager = lab.node("node1");
+    start_database(&lab, "node2", "orders", "--mount src=rows,dst=/data");
+    start_database(
+        &lab,
+        "node1",
+        "cache",
+        "--mount type=tmpfs,dst=/data -p mode=host,published=8000,target=8000",
+    );
+
+    lab.node("node3").stop_engine().unwrap();
+    shell(manager, FLUSH_NAT);
+    wait_for_report(&lab, manager, "1 of 3 managers would be left");
+    expect_refusal(manager, "", "1 of 3 managers would be left");
+
+    for other in ["node2", "node3"] {
+        shell(lab.node(other), "ip link set eth0 down");
+    }
+    shell(manager, "ip neigh flush dev eth0");
+    wait_for_report(&lab, manager, "does not have a leader");
+    let mut session = Session::running(manager, "COLUMNS=300 swarm-doctor fix swarm/lost-quorum");
+    session.sees("orders keeps its volume rows on the lost manager 192.0.2.2");
+    session.sees("is the one that is cut off");
+    session.sees("gone for good?");
+    session.types("q\n");
+    assert_eq!(session.exit_code(), Some(1));
+}
