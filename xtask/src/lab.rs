@@ -152,6 +152,11 @@ impl Up {
     }
 
     fn run(self) -> Result<()> {
+        // A later failure would leave the lab up.
+        for file in self.doctor.iter().chain(&self.program) {
+            ensure!(file.is_file(), "there is no file {}", file.display());
+        }
+
         let missing = swarm_lab::missing();
         let packages = swarm_lab::APT_PACKAGES.join(" ");
         ensure!(
