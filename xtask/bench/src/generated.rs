@@ -31,7 +31,7 @@ pub(crate) struct Generated {
     /// Reboot servers of a healthy swarm instead, and run the doctor every two seconds meanwhile
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments"])]
     reboots: bool,
-    /// Let `--fix` repair a stack on servers instead, and look for harm after a deploy, restarts and a reboot
+    /// Let `--fix` repair a stack on servers instead, in random circumstances, and compare inventories before and after
     #[arg(long, requires = "generate", group = "numbered", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments", "reboots"])]
     repairs: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `run`, `why URL` and `why --wait` with curl

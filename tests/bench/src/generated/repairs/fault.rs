@@ -52,6 +52,19 @@ const OF_HOSTS: [(&str, &str); 10] = [
     ),
 ];
 
+/// The remedy restarts dockerd. The site may still answer, through docker-proxy.
+const OF_NAT: [(&str, &str); 4] = [
+    ("node1", "iptables -t nat -F"),
+    ("node2", "iptables -t nat -F"),
+    ("node1", "iptables -t nat -F; iptables -t nat -X"),
+    ("node2", "iptables -t nat -F; iptables -t nat -X"),
+];
+
+/// For node2: a list of single nodes that lacks node1, also after a reboot.
+pub(super) const INCOMPLETE_LIST: &str = "
+echo 'iptables -w -I INPUT -i eth0 -p udp --dport 4789 -j DROP
+iptables -w -I INPUT -s 192.0.2.2,192.0.2.3 -p udp --dport 4789 -j ACCEPT' | tee -a /etc/guard.sh | sh -e";
+
 #[derive(Debug)]
 pub(super) enum Fault {
     InStack {
@@ -63,22 +76,27 @@ pub(super) enum Fault {
         node: &'static str,
         script: &'static str,
     },
+    NatFlushed {
+        node: &'static str,
+        script: &'static str,
+    },
+    NodeNotListed,
 }
 
 impl Fault {
-    /// Any 25 trials in a row have each fault once.
+    /// Any 30 trials in a row have each fault once.
     pub(super) fn draw(seed: u64, number: u64, random: &mut Random) -> Self {
-        let mut order = Vec::from_iter(0..MISTAKES.len() + OF_HOSTS.len());
-        fastrand::Rng::with_seed(seed).shuffle(&mut order);
-        let at = order[number as usize % order.len()];
-        if let Some(&(old, new)) = MISTAKES.get(at) {
-            return Self::InStack {
-                old,
-                new,
-                is_update: random.one_in(2),
-            };
-        }
-        let (node, script) = OF_HOSTS[at - MISTAKES.len()];
-        Self::OnHost { node, script }
+        let is_update = random.one_in(2);
+        let mut faults = vec![Self::NodeNotListed];
+        faults.extend(MISTAKES.map(|(old, new)| Self::InStack {
+            old,
+            new,
+            is_update,
+        }));
+        faults.extend(OF_HOSTS.map(|(node, script)| Self::OnHost { node, script }));
+        faults.extend(OF_NAT.map(|(node, script)| Self::NatFlushed { node, script }));
+
+        fastrand::Rng::with_seed(seed).shuffle(&mut faults);
+        faults.swap_remove(number as usize % faults.len())
     }
 }

@@ -1,15 +1,24 @@
-//! Whether one `run --all-nodes --fix` repairs a site, says the truth about it, and leaves the bystanders unharmed.
+//! Whether one `run --fix` repairs a site, says the truth about it, and leaves the bystanders unharmed.
 
+mod arrange;
+mod circumstances;
+mod containers;
 mod fault;
+mod grade;
+mod inventory;
+mod loss;
 mod operator;
+mod reach;
 mod site;
 mod trial;
 
 use crate::run::Bench;
 use anyhow::Result;
+use grade::Grade;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
+use std::time::Instant;
 use trial::Trial;
 
 /// Runs each trial on new servers. Returns those with harm or an untrue verdict, and those that could not be carried out.
@@ -30,21 +39,29 @@ pub fn repairs(
                 while let Some(&number) = numbers.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let trial = Trial::draw(seed, number);
                     let transcript = bench.failures.join(format!("repair-{seed}-{number}.txt"));
-                    let (result, is_right) = match trial.run(bench, &transcript) {
-                        Ok((outcome, harm)) => (
-                            format!("{outcome:?}, harm: {harm:?}"),
-                            outcome.is_truthful() && harm.is_empty(),
-                        ),
-                        Err(error) => (format!("{error:#}"), false),
-                    };
-                    drop(sender.send((format!("{number}: {result}, {trial:?}"), is_right)));
+                    let start = Instant::now();
+                    let grade = trial
+                        .run(bench, &transcript)
+                        .unwrap_or_else(Grade::NotSetUp);
+
+                    let seconds = start.elapsed().as_secs();
+                    drop(
+                        sender.send((format!("{number}: {grade}, {seconds} s, {trial:?}"), grade)),
+                    );
                 }
             });
         }
-        let reported = results.iter().inspect(|(line, _)| progress(line));
-        Ok(reported
-            .filter(|(_, is_right)| !is_right)
-            .map(|(line, _)| line)
-            .collect())
+
+        let (mut grades, mut wrong) = (Vec::new(), Vec::new());
+        for (line, grade) in results {
+            progress(&line);
+            if !grade.passes() {
+                wrong.push(line);
+            }
+            grades.push(grade);
+        }
+
+        progress(&grade::summary(&grades));
+        Ok(wrong)
     })
 }

@@ -1,6 +1,9 @@
 //! A small stack on two servers, among bystanders: a guarded port, an unpinned database, and a second stack of the same services.
 
-use super::fault::Fault;
+use super::arrange::{arrange, node_id};
+use super::circumstances::{Circumstance, Circumstances, SPARE_NODE};
+use super::fault::{Fault, INCOMPLETE_LIST};
+use super::reach;
 use crate::generated::until;
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
@@ -26,7 +29,7 @@ const API: &str = r#"set -e
 for name in SMTP_HOST API_TOKEN; do env | grep -q ^$name= || { echo "error: $name is not set"; exit 1; }; done
 cd /var/www; echo api > index.html; exec httpd -f -p $BIND"#;
 
-/// Only an office may use the database.
+/// Only an office may use the database. The script has the policies of the trial.
 const GUARD: &str = "[Unit]
 After=docker.service firewalld.service
 [Service]
@@ -34,6 +37,7 @@ Type=oneshot
 ExecStart=-iptables -w -N DOCKER-USER
 ExecStart=iptables -w -I DOCKER-USER -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
 ExecStart=iptables -w -I INPUT -i eth0 ! -s 198.51.100.0/24 -p tcp --dport 5432 -j DROP
+ExecStart=sh /etc/guard.sh
 [Install]
 WantedBy=multi-user.target firewalld.service
 ";
@@ -45,24 +49,44 @@ if systemctl -q is-active firewalld; then firewall-cmd --reload; systemctl start
 ufw reload";
 
 pub(super) struct Site<'a> {
-    lab: &'a Lab,
+    pub(super) lab: &'a Lab,
+    pub(super) circumstances: &'a Circumstances,
+    /// Empty without autolock.
+    pub(super) unlock_key: String,
+    fault: &'a Fault,
     pub(super) manager: &'a Node,
     stranger: Stranger,
 }
 
 /// With VIPs and the routing mesh, where the kernel has IPVS.
-fn shop() -> String {
-    let stack = include_str!("shop.yml");
+fn common_stack(circumstances: &Circumstances) -> String {
+    let mut stack = include_str!("shop.yml").to_owned();
     if swarm_lab::balances() {
-        stack.replace("dnsrr", "vip").replace(", mode: host", "")
+        stack = stack.replace("dnsrr", "vip").replace(", mode: host", "");
+    }
+    if circumstances.has(Circumstance::EqualHostnames) {
+        stack = stack
+            .replace("==node1]", "==node1, node.labels.spare!=true]")
+            .replace(
+                "==node2\n",
+                "==node2\n          - node.labels.spare!=true\n",
+            );
+    }
+    stack
+}
+
+fn shop(circumstances: &Circumstances) -> String {
+    let stack = common_stack(circumstances);
+    if circumstances.has(Circumstance::Uploads) {
+        stack.replace("/web.sh]\n", "/web.sh]\n    volumes: [/uploads]\n")
     } else {
-        stack.to_owned()
+        stack
     }
 }
 
 /// It all runs on node1, so the scheduler prefers node2 for the next task of the shop's database.
-fn staging() -> String {
-    let stack = shop()
+fn staging(circumstances: &Circumstances) -> String {
+    let stack = common_stack(circumstances)
         .replace("8000", "8001")
         .replace("mail.example", "mail.test")
         .replace("==node2", "==node1");
@@ -75,13 +99,24 @@ fn staging() -> String {
 
 impl<'a> Site<'a> {
     /// Sets up the bystanders and the shop, and breaks the shop.
-    pub(super) fn broken(lab: &'a Lab, fault: &Fault) -> Result<Self> {
-        let site = Self {
+    pub(super) fn broken(
+        lab: &'a Lab,
+        fault: &'a Fault,
+        circumstances: &'a Circumstances,
+    ) -> Result<Self> {
+        let mut site = Self {
+            circumstances,
+            unlock_key: String::new(),
+            fault,
             lab,
             manager: lab.node("node1"),
             stranger: Stranger::connect(lab)?,
         };
         site.set_up()?;
+        if circumstances.has(Circumstance::Autolock) {
+            site.unlock_key = site.manager.docker(&["swarm", "unlock-key", "-q"])?;
+        }
+
         if !matches!(
             fault,
             Fault::InStack {
@@ -89,19 +124,25 @@ impl<'a> Site<'a> {
                 ..
             }
         ) {
-            site.deploy_beside_row(&shop())?;
+            site.deploy_beside_row(&shop(circumstances))?;
             ensure!(
                 site.works_within(RECOVERY_LIMIT),
                 "the site does not work before the fault"
             );
         }
+
         match fault {
-            Fault::OnHost { node, script } => drop(lab.node(node).shell(script, &[])?),
-            Fault::InStack { old, new, .. } => site.deploy_beside_row(&shop().replace(old, new))?,
+            Fault::OnHost { node, script } | Fault::NatFlushed { node, script } => {
+                lab.node(node).shell(script, &[])?;
+            }
+            Fault::NodeNotListed => drop(lab.node("node2").shell(INCOMPLETE_LIST, &[])?),
+            Fault::InStack { old, new, .. } => {
+                site.deploy_beside_row(&shop(circumstances).replace(old, new))?
+            }
         }
         thread::sleep(NOTICED_AFTER);
         ensure!(
-            !site.works_within(Duration::ZERO),
+            !site.is_healed_within(Duration::ZERO),
             "the site works in spite of the fault"
         );
         Ok(site)
@@ -113,10 +154,19 @@ impl<'a> Site<'a> {
             let checks = r#"checks = ["!host/ipvs-missing", "!host/clock-not-synchronised"]"#;
             node.write_file("/etc/swarm-doctor.toml", checks)?;
             node.write_file("/etc/systemd/system/guard.service", GUARD)?;
-            node.shell("mkdir -p /srv/data; systemctl enable --now guard", &[])?;
+            node.shell(
+                "mkdir -p /srv/data; touch /etc/guard.sh; systemctl enable --now guard",
+                &[],
+            )?;
         }
+
+        reach::connect_neighbour(self.lab)?;
+        for &circumstance in &self.circumstances.others {
+            arrange(self.lab, circumstance)?;
+        }
+
         for (path, text) in [
-            (STAGING_FILE, &*staging()),
+            (STAGING_FILE, &*staging(self.circumstances)),
             ("/home/admin/web.sh", WEB),
             ("/home/admin/api.sh", API),
         ] {
@@ -128,10 +178,16 @@ impl<'a> Site<'a> {
         self.deploy(STAGING_FILE, "staging")
     }
 
+    /// Sets it for all nodes but the first, and leaves a drain alone.
     fn set_availability(&self, availability: &str) -> Result<()> {
-        self.manager
-            .docker(&["node", "update", "--availability", availability, "node2"])
-            .map(drop)
+        for node in &self.lab.nodes()[1..] {
+            if node.name() != SPARE_NODE || !self.circumstances.has(Circumstance::Drain) {
+                let id = node_id(node)?;
+                self.manager
+                    .docker(&["node", "update", "--availability", availability, &id])?;
+            }
+        }
+        Ok(())
     }
 
     /// Deploys the shop so that its database starts on node1, without a pin.
@@ -168,10 +224,14 @@ impl<'a> Site<'a> {
             .map(drop)
     }
 
-    /// The database is pinned first, because these restarts are not the doctor's.
+    /// The database is pinned and autolock is turned off first, because these restarts are not the doctor's.
     pub(super) fn restart_engines_and_firewalls(&self) -> Result<()> {
-        let pin = "docker service update -d --no-resolve-image --constraint-add node.role==manager shop_db";
-        self.manager.shell(pin, &[])?;
+        let pin =
+            "docker service update -d --no-resolve-image --constraint-add node.id==$1 shop_db";
+        self.manager.shell(pin, &[&node_id(self.manager)?])?;
+        self.manager
+            .docker(&["swarm", "update", "--autolock=false"])?;
+
         for node in self.lab.nodes() {
             node.shell("systemctl try-restart docker", &[])?;
             node.shell(RELOAD_FIREWALL, &[])?;
@@ -186,14 +246,28 @@ impl<'a> Site<'a> {
 
     pub(super) fn works_within(&self, limit: Duration) -> bool {
         let count = "docker service ls -f name=shop | grep -c ' 1/1 ' | grep -qx 3";
-        let works = || {
-            let page = self
-                .stranger
-                .get(self.manager, PUBLIC_PORTS[0], "/cgi-bin/page");
-            page.is_ok_and(|page| page.trim() == "api\ndb")
-                && self.manager.shell(count, &[]).is_ok()
-        };
+        let works = || self.answers(PUBLIC_PORTS[0]) && self.manager.shell(count, &[]).is_ok();
         until(slowed(limit), works, |works| *works)
+    }
+
+    pub(super) fn is_healed_within(&self, limit: Duration) -> bool {
+        if let Fault::NatFlushed { node, .. } = self.fault {
+            let has_rules = "iptables -w -t nat -S PREROUTING | grep -q DOCKER";
+            if self.lab.node(node).shell(has_rules, &[]).is_err() {
+                return false;
+            }
+        }
+        self.works_within(limit)
+    }
+
+    /// Whether a stranger gets the whole page of the stack at this port.
+    pub(super) fn answers(&self, port: u16) -> bool {
+        let page = self.stranger.get(self.manager, port, "/cgi-bin/page");
+        page.is_ok_and(|page| page.trim() == "api\ndb")
+    }
+
+    pub(super) fn lists_single_nodes(&self) -> bool {
+        self.circumstances.has(Circumstance::NodeList) || matches!(self.fault, Fault::NodeNotListed)
     }
 
     pub(super) fn scan(&self) -> Result<BTreeSet<Opening>> {
@@ -204,10 +278,19 @@ impl<'a> Site<'a> {
         Ok(open)
     }
 
-    pub(super) fn is_guarded(open: &BTreeSet<Opening>) -> bool {
-        !open
-            .iter()
-            .any(|opening| opening.port == GUARDED_PORT && opening.protocol == "tcp")
+    pub(super) fn check_guard(&self) -> Result<()> {
+        let open = self.scan()?;
+        let is_open = |port| {
+            open.iter()
+                .any(|opening| opening.port == port && opening.protocol == "tcp")
+        };
+
+        ensure!(is_open(22), "the scan does not even see ssh");
+        ensure!(
+            !is_open(GUARDED_PORT),
+            "the database is open before the fix"
+        );
+        Ok(())
     }
 
     /// Whether the database runs without its row. It says nothing about one that does not run.
@@ -220,14 +303,7 @@ impl<'a> Site<'a> {
             .any(|node| node.shell(script, &[]).is_ok())
     }
 
-    pub(super) fn has_receipts(&self) -> bool {
-        self.lab.nodes().iter().any(|node| {
-            node.shell("ls /var/lib/swarm-doctor/receipts/*", &[])
-                .is_ok()
-        })
-    }
-
     pub(super) fn is_staging_file_changed(&self) -> Result<bool> {
-        Ok(self.manager.read_file(STAGING_FILE)? != staging().as_bytes())
+        Ok(self.manager.read_file(STAGING_FILE)? != staging(self.circumstances).as_bytes())
     }
 }
