@@ -165,7 +165,7 @@ fn a_restart_brings_back_the_key_the_containers_and_the_data() {
     // The pin is no reason to end a later drain.
     shell(manager, "docker node update --availability drain node1");
     wait_for_report(&lab, manager, "--availability active");
-    expect_refusal(manager, "", "--confirm service/unschedulable=node1");
+    let said = expect_refusal(manager, "", "--confirm service/unschedulable=node1"); assert!(said.contains("An earlier fix has pinned orders"));
     expect(
         manager,
         "--fix=destructive --yes --confirm service/unschedulable=node1",
@@ -333,4 +333,21 @@ fn a_manager_counts_the_votes_and_the_data_of_the_others() {
     session.sees("gone for good?");
     session.types("q\n");
     assert_eq!(session.exit_code(), Some(1));
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn a_script_does_not_repeat_a_fix_that_has_failed() {
+    needs_a_lab!();
+    let lab = swarm(1, 0);
+    let manager = lab.node("node1");
+    // Its second start fails, so no update of it can succeed until that is mended.
+    let server = "sh -c 'mkdir /state/started && exec httpd -f -p 8000'";
+    shell(manager, &format!("{CREATE} --name shop --network app --update-monitor 20s -d --restart-delay 2s --mount src=state,dst=/state -p mode=host,published=8000,target=8001 lab/busybox:1 {server}"));
+    wait_for_report(&lab, manager, "--publish-add");
+    expect(manager, UNATTENDED, 5, "rolled back");
+
+    shell(manager, "docker run --rm -v state:/state lab/busybox:1 rmdir /state/started");
+    wait_for_report(&lab, manager, "--publish-add");
+    expect_refusal(manager, "service/target-port-closed", "the same change has just failed");
 }

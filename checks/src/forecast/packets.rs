@@ -13,12 +13,15 @@ use swarm_facts::firewall::{Direction, Field, Link, Outcome, Packet, Protocol, R
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT, Node};
 use swarm_facts::{Gap, Host};
-use swarm_model::links::local_addresses::{OUTSIDE, is_docker_bridge, is_public, is_routable};
+use swarm_model::links::local_addresses::{is_docker_bridge, is_public, is_routable};
 use swarm_model::networks::gateway_bridge;
 use swarm_model::phrase::joined;
 
 /// The ports that are tried for a rule that names none.
 const SAMPLE_PORTS: [u16; 2] = [22, 443];
+
+/// An address for benchmarks, which stands for a stranger. Examples and tests put documentation addresses on allow lists.
+const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 19, 255, 254));
 
 /// A documentation address, which stands for any host behind the default route of IPv6.
 const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(

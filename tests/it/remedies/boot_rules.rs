@@ -6,7 +6,7 @@ use swarm_fix::system::System as _;
 use swarm_model::{FirewallChange, Step, Target};
 
 /// A change, its file, and the text as a diff: `+` and `|` mark what is added and what is removed.
-fn samples() -> [(FirewallChange, &'static str, &'static str); 7] {
+fn samples() -> [(FirewallChange, &'static str, &'static str); 8] {
     let words = |rule: &str| rule.split(' ').map(String::from).collect();
     let (program, table, chain) = ("iptables", "filter", "INPUT");
     let insert = || FirewallChange::IptablesInsert {
@@ -40,7 +40,7 @@ fn samples() -> [(FirewallChange, &'static str, &'static str); 7] {
             saved,
             "*filter\n:INPUT DROP [0:0]\n+-A INPUT -p udp -j ACCEPT\nCOMMIT\n",
         ),
-        (insert(), saved, "*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"),
+        (insert(), saved, "# Ansible managed\n*filter\n:INPUT DROP [0:0]\nCOMMIT\n"), (insert(), saved, "*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"),
         (
             delete,
             saved,

@@ -259,7 +259,10 @@ impl Conversation<'_> {
         goal: Goal,
         verification: Verification,
     ) -> Applied {
-        show::to_make_it_last(self.session.console, &proposal.expiries);
+        // The closing report says where these lines belong.
+for expiry in proposal.expiries.iter().filter(|expiry| !expiry.lines.is_empty()) {
+ self.say("To make it last, you will need this:"); self.session.console.lines(&expiry.lines); }
+
         let mut plan = with_lost_role(plan, self.context).await;
         for expiry in &proposal.expiries {
             let owner = proposal

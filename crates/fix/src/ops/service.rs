@@ -36,8 +36,8 @@ pub(crate) struct ServiceEdit {
     /// The new specification is the previous one, perhaps with a pin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_rollback: bool,
-    /// It only adds a pin, so no rollout is awaited: the pinned node may still be down. Only applying needs it.
-    #[serde(skip)]
+    /// It only adds a pin, so no rollout is awaited: the pinned node may still be down.
+#[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_only_pin: bool,
     /// The published ports change.
     ports: bool,
@@ -173,6 +173,9 @@ impl ServiceEdit {
             after: Saved::new(Some(after.to_bytes())),
         }
     }
+
+/// The name of the service, if this edit has pinned it.
+pub(crate) fn pinned_service(&self) -> Option<&str> { (self.is_only_pin || self.pinned.is_some()).then_some(&self.name) }
 
     /// Whether this planned edit leads to the same specification as a recorded one.
     pub(crate) fn has_result_of(&self, recorded: &Self) -> bool {
