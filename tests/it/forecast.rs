@@ -134,7 +134,34 @@ fn a_pin_prevents_the_loss_also_between_nodes_of_one_name() {
 #[test]
 fn a_restart_names_what_would_not_come_back() {
     type Edit = fn(&mut Snapshot);
-    let cases: [(Edit, LossKind); 8] = [
+    let cases: [(Edit, LossKind); 11] = [
+        (
+            |swarm| {
+                database(swarm).replicas = None;
+                seen(&mut swarm.nodes)
+                    .iter_mut()
+                    .for_each(|node| node.availability = Availability::Pause);
+            },
+            LossKind::Task,
+        ),
+        (
+            |swarm| {
+                database(swarm).unplaced_template = Some(1);
+                database(swarm).update.get_or_insert_default().state = "paused".into();
+            },
+            LossKind::Start,
+        ),
+        (
+            |swarm| {
+                database(swarm).mounts.push(Mount {
+                    kind: "volume".into(),
+                    source: "site".into(),
+                    read_only: true,
+                    ..Mount::default()
+                })
+            },
+            LossKind::LocalData,
+        ),
         (
             |swarm| database(swarm).restart = RestartCondition::None,
             LossKind::Task,

@@ -130,6 +130,10 @@ fn a_restart_brings_back_the_key_the_containers_and_the_data() {
     );
     shell(
         manager,
+        "docker run -d --stop-timeout 1 --name import lab/busybox:1 sh -c '! mkdir /begun || sleep 9999'",
+    );
+    shell(
+        manager,
         "docker swarm update --autolock=true; docker swarm unlock-key -q > /root/key",
     );
     shell(manager, FLUSH_NAT);
@@ -165,7 +169,8 @@ fn a_restart_brings_back_the_key_the_containers_and_the_data() {
     // The pin is no reason to end a later drain.
     shell(manager, "docker node update --availability drain node1");
     wait_for_report(&lab, manager, "--availability active");
-    let said = expect_refusal(manager, "", "--confirm service/unschedulable=node1"); assert!(said.contains("An earlier fix has pinned orders"));
+    let said = expect_refusal(manager, "", "--confirm service/unschedulable=node1");
+    assert!(said.contains("An earlier fix has pinned orders"));
     expect(
         manager,
         "--fix=destructive --yes --confirm service/unschedulable=node1",
@@ -204,8 +209,40 @@ fn data_that_no_pin_protects_needs_a_decision() {
     expect(manager, UNATTENDED, 0, "Fixed: ");
     assert!(has_row(manager, "orders"));
 
-    shell(worker, FLUSH_NAT);
-    expect_refusal(worker, "", "stock keeps its volume rows on node2");
+    shell(
+        worker,
+        "mkdir /srv/conf; docker tag lab/busybox:1 own:1; docker run -d --restart always --name off own:1 sleep 9999; docker stop -t 0 off",
+    );
+    for options in [
+        "once --restart-condition none lab/busybox:1",
+        "untagged own:1",
+        "site --mount type=bind,src=/srv/conf,dst=/conf,ro lab/busybox:1",
+    ] {
+        shell(
+            manager,
+            &format!("{CREATE} --constraint node.hostname==node2 --name {options} sleep 9999"),
+        );
+    }
+    shell(
+        worker,
+        &format!("mv /srv/conf /srv/old; docker rmi -f own:1; {FLUSH_NAT}"),
+    );
+
+    let said = one_line(&expect_refusal(
+        worker,
+        "",
+        "stock keeps its volume rows on node2",
+    ));
+    for words in [
+        "restart policy of once",
+        "task of untagged on node2",
+        "/srv/conf no longer exists",
+        "stopped the container off",
+    ] {
+        assert!(said.contains(words), "{words}");
+    }
+    assert!(!said.contains("restart policy of stock"));
+
     worker
         .write_file("/etc/docker/daemon.json", r#"{"data-root": "/srv/docker"}"#)
         .unwrap();
@@ -343,11 +380,23 @@ fn a_script_does_not_repeat_a_fix_that_has_failed() {
     let manager = lab.node("node1");
     // Its second start fails, so no update of it can succeed until that is mended.
     let server = "sh -c 'mkdir /state/started && exec httpd -f -p 8000'";
-    shell(manager, &format!("{CREATE} --name shop --network app --update-monitor 20s -d --restart-delay 2s --mount src=state,dst=/state -p mode=host,published=8000,target=8001 lab/busybox:1 {server}"));
+    shell(
+        manager,
+        &format!(
+            "{CREATE} --name shop --network app --update-monitor 20s -d --restart-delay 2s --mount src=state,dst=/state -p mode=host,published=8000,target=8001 lab/busybox:1 {server}"
+        ),
+    );
     wait_for_report(&lab, manager, "--publish-add");
     expect(manager, UNATTENDED, 5, "rolled back");
 
-    shell(manager, "docker run --rm -v state:/state lab/busybox:1 rmdir /state/started");
+    shell(
+        manager,
+        "docker run --rm -v state:/state lab/busybox:1 rmdir /state/started",
+    );
     wait_for_report(&lab, manager, "--publish-add");
-    expect_refusal(manager, "service/target-port-closed", "the same change has just failed");
+    expect_refusal(
+        manager,
+        "service/target-port-closed",
+        "the same change has just failed",
+    );
 }

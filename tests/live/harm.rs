@@ -131,8 +131,12 @@ fn no_unattended_fix_opens_a_port_to_a_stranger() {
     load(
         "iptables -A INPUT -s 192.0.2.33 -p udp -j DROP; iptables -A INPUT -p udp --dport 4789 -j DROP",
     );
-    let (before, said) = (rules(), fix(manager, "safe", "host/firewall-drops-swarm"));
-    assert!(said.contains("192.0.2.33") && rules() == before, "{said}");
+    let said = fix(manager, "safe", "host/firewall-drops-swarm");
+    let input = manager.shell("iptables -S INPUT", &[]).unwrap();
+    assert!(
+        input.contains("-s 192.0.2.2/32") && !input.contains("/24"),
+        "{said}"
+    );
 
     load(
         "ufw default allow; ufw --force enable

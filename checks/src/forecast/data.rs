@@ -2,7 +2,7 @@
 
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site, StrandedData};
 use swarm_facts::TaskState;
-use swarm_facts::inventory::{MountKind, TaskContainer, WritableMount};
+use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::phrase::join_names;
@@ -111,20 +111,22 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
             .any(|old| !after.placement.constraints.contains(old));
         let summary = format!(
             "without the constraint, {name} may start on a node where {} is empty",
-            LocalData::written_by(service)?.source()
+            LocalData::kept_by(service)?.source()
         );
         return loses_constraint.then(|| Loss::new(LossKind::LocalData, name, summary));
     }
 
     let is_among = |node: &Node, nodes: &[&Node]| nodes.iter().any(|other| other.id == node.id);
     let must_move = !holders.iter().all(|holder| is_among(holder, &eligible));
-    // What a task only reads is usually copied to each node that may run it.
     let data = if must_move {
         used
     } else {
-        LocalData::written_by(service)?
+        LocalData::kept_by(service)?
     };
-    let may_swap_slots = eligible.len() > 1 && data.source().contains(".Task.Slot");
+    // While one node is away, its replica can join another one on that node's volume.
+    let may_share_node = after.placement.max_replicas != 1 && !outlook.emptied().is_empty();
+    let may_swap_slots =
+        eligible.len() > 1 && (may_share_node || data.source().contains(".Task.Slot"));
     let may_move = may_swap_slots || !eligible.iter().all(|node| is_among(node, &holders));
     if eligible.is_empty() || !must_move && !may_move {
         return None;
@@ -168,7 +170,7 @@ fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a 
 
 /// A sentence on the copy that swarm has started during the outage, if the plan returns to the earlier one.
 fn stopped_stand_in(service: &Service, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<String> {
-    let data = LocalData::written_by(service)?;
+    let data = LocalData::kept_by(service)?;
     let stand_in = *holders(service, outlook.ctx).first()?;
     let original = *holders_for_plan(service, outlook).first()?;
     let returns =
@@ -268,7 +270,7 @@ fn anonymous_volumes(
     site: &Site<'_>,
     outlook: &Outlook<'_>,
 ) -> Option<Loss> {
-    let volumes: Vec<&WritableMount> = container
+    let volumes: Vec<&DataMount> = container
         .mounts
         .iter()
         .filter(|mount| mount.kind == MountKind::Anonymous)
@@ -301,7 +303,7 @@ fn anonymous_volumes(
 /// The commands that copy anonymous volumes into named ones. Stopping the task instead of pausing it could delete them.
 fn move_to_named_volumes(
     container: &TaskContainer,
-    volumes: &[&WritableMount],
+    volumes: &[&DataMount],
     site: &Site<'_>,
     outlook: &Outlook<'_>,
 ) -> Vec<String> {

@@ -37,6 +37,17 @@ pub(super) fn whose_decision_is_undone(
                 );
                 forecast.add(Loss::new(LossKind::Decision, &site.name, summary));
             }
+            Impact::WakeContainer(name) => {
+                let summary = format!(
+                    "somebody has stopped the container {name}, and dockerd would start it because its restart policy is always"
+                );
+                forecast.add(
+                    Loss::new(LossKind::Decision, name, summary).avoided_by([format!(
+                        "docker update --restart unless-stopped {}",
+                        swarm_model::shell_quote(name)
+                    )]),
+                );
+            }
             Impact::Repeat { receipt } => {
                 let summary = format!(
                     "the same change has just failed on {} (receipt {receipt})",

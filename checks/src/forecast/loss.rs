@@ -28,6 +28,8 @@ pub struct Loss {
 pub enum LossKind {
     /// Swarm does not replace a task.
     Task,
+    /// A new task would not start as the running one did.
+    Start,
     /// A task moves to a node that may lack its image.
     Image,
     /// A plain container does not come back.

@@ -11,6 +11,7 @@ mod images;
 mod impact;
 mod loss;
 mod membership;
+mod next_task;
 mod outlook;
 mod packets;
 mod pending_settings;

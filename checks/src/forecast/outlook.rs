@@ -90,6 +90,8 @@ impl<'a> Outlook<'a> {
             | Impact::Unlock
             | Impact::StartContainers
             | Impact::StopContainer(_)
+            | Impact::WakeContainer(_)
+            | Impact::LimitedRestart(_)
             | Impact::RemoveNode(_)
             | Impact::HandOver
             | Impact::ForceCluster(_)

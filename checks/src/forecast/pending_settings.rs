@@ -6,7 +6,7 @@ use swarm_facts::engine::{Info, Process};
 use swarm_model::phrase::join_names;
 
 /// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check.
-const HARMLESS: [&str; 15] = [
+const HARMLESS: [&str; 14] = [
     "builder",
     "debug",
     "experimental",
@@ -18,7 +18,6 @@ const HARMLESS: [&str; 15] = [
     "max-concurrent-downloads",
     "max-concurrent-uploads",
     "max-download-attempts",
-    "metrics-addr",
     "raw-logs",
     "registry-mirrors",
     "shutdown-timeout",

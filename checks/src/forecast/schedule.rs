@@ -28,8 +28,8 @@ pub(crate) enum Obstacle {
     Reservations,
     /// The restart condition is none.
     NotRestarted,
-    /// The restart condition is on-failure, and a program that dockerd stops may exit with 0.
-    CleanExit,
+    /// Its node is paused, and takes no new task after its restart.
+    Paused,
     /// Its slot has no restart attempt left.
     AttemptsUsedUp,
     /// It is the last task of a global service.
@@ -68,6 +68,13 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
     let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
     for (fate, count) in &mut leaving {
         place(fate, *count, &mut candidates, &images);
+        if fate
+            .stopped
+            .iter()
+            .all(|task| is_on_paused_node(task, outlook))
+        {
+            fate.stranded.fill(Obstacle::Paused);
+        }
     }
     leaving.into_iter().map(|(fate, _)| fate).collect()
 }
@@ -109,6 +116,9 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
             own_node,
             restart_obstacle(present, &slot, task, stop),
         ) {
+            (None, None, _) if stop != Stop::Eviction && is_on_paused_node(task, outlook) => {
+                fate.stranded.push(Obstacle::Paused)
+            }
             (None, None, _) => fate.stranded.push(Obstacle::Global),
             (_, _, Some(obstacle)) => fate.stranded.push(obstacle),
             (None, Some(node), None) => fate.moved.push(node),
@@ -124,6 +134,11 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
     (!fate.stopped.is_empty()).then_some((fate, replaced))
 }
 
+fn is_on_paused_node(task: &Task, outlook: &Outlook<'_>) -> bool {
+    let node = task.node.as_ref().and_then(|id| outlook.node_after(id));
+    node.is_some_and(|node| node.availability == swarm_facts::Availability::Pause)
+}
+
 /// Why the restart policy does not replace a task.
 fn restart_obstacle(
     service: &Service,
@@ -135,7 +150,7 @@ fn restart_obstacle(
         (Stop::Update, _) => None,
         (_, RestartCondition::None) => Some(Obstacle::NotRestarted),
         _ if restarts::are_used_up(service, slot, task) => Some(Obstacle::AttemptsUsedUp),
-        (Stop::EngineRestart, RestartCondition::OnFailure) => Some(Obstacle::CleanExit),
+
         _ => None,
     }
 }
@@ -180,10 +195,7 @@ impl Obstacle {
             Self::HostPort(port) => format!("host port {port} is taken on the other nodes"),
             Self::Reservations => "no other node has room for its reservations".into(),
             Self::NotRestarted => "its restart condition is none".into(),
-            Self::CleanExit => {
-                "its restart condition is on-failure, and it may exit with 0 when dockerd stops it"
-                    .into()
-            }
+            Self::Paused => "its node is paused".into(),
             Self::AttemptsUsedUp => "its restart attempts are used up".into(),
             Self::Global => "it is global and runs on no other node".into(),
         }

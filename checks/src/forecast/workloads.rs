@@ -11,6 +11,10 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
         add_lost_tasks(fate, forecast);
     }
 
+    for loss in super::next_task::obstacles(outlook, fates) {
+        forecast.add(loss);
+    }
+
     for site in outlook.restarted() {
         match site.host.map(|host| host.inventory.get()) {
             Some(Ok(inventory)) => add_plain_containers(inventory, site, outlook, forecast),
@@ -30,6 +34,15 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
     for (site, impact) in outlook.plan {
         if let Some(summary) = why_unknown(impact, outlook) {
             forecast.add(Loss::unknown(LossKind::Task, &site.name, summary));
+        }
+        // With the lists of a manager, the scheduler's part of the forecast knows better.
+        if let Impact::LimitedRestart(service) = impact
+            && outlook.ctx.snapshot.tasks.peek().is_none()
+        {
+            let summary = format!(
+                "the restart policy of {service} may keep swarm from replacing its task. With --all-nodes, --fix checks that"
+            );
+            forecast.add(Loss::unknown(LossKind::Task, service, summary));
         }
         if let Impact::StopContainer(name) = impact {
             forecast.add(Loss::new(
@@ -110,6 +123,8 @@ fn add_plain_containers(
         let name = &container.name;
         let outcome = if container.is_auto_removed {
             "would be deleted because it was started with --rm"
+        } else if let Some(source) = container.missing_sources.first() {
+            &format!("would not get its files back, because {source} no longer exists")
         } else if container.is_paused {
             "is paused, and would lose its frozen processes"
         } else if container.starts_with_engine {

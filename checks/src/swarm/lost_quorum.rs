@@ -337,7 +337,7 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
         Ok(managers) => (
             Subject::Cluster,
             format!(
-                "the managers have no leader because only {}",
+                "this manager sees no leader because only {}",
                 managers.count()
             ),
         ),

@@ -69,7 +69,10 @@ pub(super) static GAP: Hazard = Hazard {
              task on another node does not answer meanwhile.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, None, gap),
+    run: |prediction, ctx, out| {
+        each(prediction, ctx, out, None, gap)?;
+        report_inventory(prediction, ctx, out, LossKind::Start, check_start)
+    },
 };
 
 pub(super) static CONTAINER: Hazard = Hazard {
@@ -123,6 +126,14 @@ fn report_inventory(
 
 fn keep_container(loss: &Loss, node: &Node) -> Remedy {
     remedy!("what-if/keep-container", &node.name, name = loss.object)
+}
+
+fn check_start(loss: &Loss, _: &Node) -> Remedy {
+    remedy!(
+        "what-if/check-start",
+        Target::AnyManager,
+        name = loss.object
+    )
 }
 
 fn name_volume(loss: &Loss, node: &Node) -> Remedy {
@@ -201,7 +212,9 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     };
 
     let remedy = match obstacle {
-        Obstacle::NoOtherNode => make_room("add a node, or set one active", None),
+        Obstacle::NoOtherNode | Obstacle::Paused => {
+            make_room("add a node, or set one active", None)
+        }
         Obstacle::Constraints => make_room(
             "give another node what the constraints require, and the data of the service",
             None,
@@ -219,9 +232,7 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
         }
         Obstacle::HostPort(_) => make_room("add a node", None),
         Obstacle::Reservations => make_room("reserve less, or add a node", None),
-        Obstacle::NotRestarted | Obstacle::CleanExit => {
-            allow_restart(fate, node, "--restart-condition any")
-        }
+        Obstacle::NotRestarted => allow_restart(fate, node, "--restart-condition any"),
         Obstacle::AttemptsUsedUp => allow_restart(fate, node, "--restart-max-attempts 0"),
         Obstacle::Global => make_room("let it run on a second node", None),
     };

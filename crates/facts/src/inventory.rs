@@ -35,8 +35,12 @@ pub struct TaskContainer {
     pub is_global: bool,
     /// Whether the container has [`NO_AUTO_FIX_LABEL`].
     pub forbids_auto_fix: bool,
-    /// Its writable mounts on the disks of this node.
-    pub mounts: Vec<WritableMount>,
+    /// What has become of its image on this node.
+    pub image: ImageState,
+    /// The sources of its bind mounts that no longer exist.
+    pub missing_sources: Vec<String>,
+    /// Its local volumes and its writable bind mounts.
+    pub mounts: Vec<DataMount>,
 }
 
 /// A container that `docker run` or Compose has started.
@@ -49,6 +53,8 @@ pub struct PlainContainer {
     pub starts_with_engine: bool,
     /// Whether dockerd deletes it when it stops (`--rm`).
     pub is_auto_removed: bool,
+    /// The sources of its bind mounts that no longer exist.
+    pub missing_sources: Vec<String>,
     /// Whether `docker pause` has frozen it.
     pub is_paused: bool,
     /// Whether the container has [`NO_AUTO_FIX_LABEL`].
@@ -57,7 +63,7 @@ pub struct PlainContainer {
 
 /// A place where a container can keep files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct WritableMount {
+pub struct DataMount {
     /// What is behind the mount.
     pub kind: MountKind,
     /// The name of the volume, or the path on the node.
@@ -66,7 +72,7 @@ pub struct WritableMount {
     pub target: String,
 }
 
-/// What is behind a writable mount.
+/// What is behind a mount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MountKind {
@@ -76,4 +82,17 @@ pub enum MountKind {
     Volume,
     /// A volume without a name, unless it was seen to be empty. Each task gets a new one.
     Anonymous,
+}
+
+/// What the name of a container's image stands for now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ImageState {
+    /// The image that the container runs.
+    #[default]
+    Same,
+    /// Another image, after a pull or a build.
+    Replaced,
+    /// No image on this node.
+    Removed,
 }

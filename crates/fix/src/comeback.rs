@@ -7,7 +7,6 @@ use crate::raft::node_key;
 use hyper::Method;
 use serde_json::{Value, json};
 use std::time::Duration;
-use swarm_checks::forecast::Impact;
 use swarm_collect::Secret;
 use swarm_terminal::{Console, MessageKind};
 
@@ -15,24 +14,7 @@ use swarm_terminal::{Console, MessageKind};
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Adds what follows a restart on this host, if the impacts have one.
-pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
-    if !impacts.contains(&Impact::RestartEngine) {
-        return;
-    }
-    impacts.push(Impact::StartContainers);
-    if read_node_key(context)
-        .await
-        .is_some_and(|file| node_key::is_locked(&file))
-    {
-        impacts.push(Impact::Lock);
-    }
-    if context.restart_key.get().is_some() {
-        impacts.push(Impact::Unlock);
-    }
-}
-
-async fn read_node_key(context: &FixContext<'_>) -> Option<Vec<u8>> {
+pub(crate) async fn read_node_key(context: &FixContext<'_>) -> Option<Vec<u8>> {
     let info = context.get("/info").await.unwrap_or_default();
     context
         .system

@@ -5,11 +5,24 @@ use std::collections::BTreeSet;
 use swarm_checks::forecast::{Forecast, Impact, LossKind};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::service::Service;
+use swarm_facts::service::Task;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, NodeName, Snapshot, UpdateState};
+use swarm_facts::{TaskState, Timestamp};
 use swarm_model::tasks::local_data::{LocalData, holders};
+use swarm_model::tasks::purpose::{Purpose, purpose};
+use swarm_model::tasks::state::Phase;
+use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::vitals::{Part, Vital};
 use swarm_model::{CheckContext, Subject};
+
+/// The losses after which a workload is not expected to run.
+const STAYS_DOWN: [LossKind; 4] = [
+    LossKind::Task,
+    LossKind::Start,
+    LossKind::Container,
+    LossKind::Image,
+];
 
 /// The state on which a plan was made. The default knows none, and takes everything to be in reach.
 #[derive(Default)]
@@ -22,6 +35,8 @@ pub(crate) struct Comparison {
     /// The services that the plan has pinned, so that they run with their data or not at all.
     pinned: BTreeSet<String>,
     accepted: Forecast,
+    /// The plain containers that came back, and have done their work since.
+    pub(crate) finished: BTreeSet<String>,
 }
 
 impl Comparison {
@@ -57,10 +72,7 @@ impl Comparison {
             return true;
         };
         let is_excused = |name: &str| {
-            self.has_accepted(
-                name,
-                &[LossKind::Task, LossKind::Container, LossKind::Image],
-            ) || self.is_deployed_by_others(name, facts)
+            self.has_accepted(name, &STAYS_DOWN) || self.is_deployed_by_others(name, facts)
         };
 
         let mut subjects = vec![vital.part.subject()];
@@ -117,11 +129,10 @@ impl Comparison {
         }
 
         let contexts = [before, after].map(CheckContext::new);
-        before
-            .services
-            .items()
-            .iter()
-            .find_map(|service| self.lost_data(service, &contexts))
+        before.services.items().iter().find_map(|service| {
+            self.lost_data(service, &contexts)
+                .or_else(|| self.lost_tasks(service, &contexts))
+        })
     }
 
     fn lost_membership(&self, old: &Host, new: &Host) -> Option<String> {
@@ -150,6 +161,7 @@ impl Comparison {
             .map(|container| &container.name);
         let lost = names.find(|name| {
             running.iter().all(|container| container.name != **name)
+                && !self.finished.contains(*name)
                 && !self.has_accepted(name, &[LossKind::Container])
         })?;
         Some(format!(
@@ -164,7 +176,7 @@ impl Comparison {
         [before, after]: &[CheckContext<'a>; 2],
     ) -> Option<String> {
         let name = &old.name;
-        let data = LocalData::written_by(old).filter(|_| old.replicas == Some(1) && !old.job)?;
+        let data = LocalData::kept_by(old).filter(|_| old.replicas == Some(1) && !old.job)?;
         if self.pinned.contains(name)
             || self.has_accepted(name, &[LossKind::LocalData])
             || self.is_deployed_by_others(name, after.snapshot)
@@ -180,6 +192,67 @@ impl Comparison {
                 .any(|node| self.restarted.contains(&node.name));
         let has_moved = !earlier.is_empty() && earlier.iter().all(|node| node.name != now.name);
         (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
+    }
+
+    /// Counts the tasks itself, because the vital of a service may have been broken or not selected before.
+    fn lost_tasks<'a>(
+        &self,
+        old: &'a Service,
+        [before, after]: &[CheckContext<'a>; 2],
+    ) -> Option<String> {
+        let name = &old.name;
+        let state = before.state_of(old);
+        let nodes = nodes_of(
+            state.running.iter().filter_map(|id| before.task(id)),
+            before,
+        );
+        let was_stopped = nodes.iter().any(|node| self.restarted.contains(node));
+        let was_steady = state.phase != Phase::AfterCrash && purpose(old, before) == Purpose::Run;
+        let waits_for_worker = self.pinned.contains(name) && self.impacts.contains(&Impact::Move);
+        if !was_stopped
+            || !was_steady
+            || waits_for_worker
+            || self.has_accepted(name, &STAYS_DOWN)
+            || self.is_deployed_by_others(name, after.snapshot)
+        {
+            return None;
+        }
+
+        after.snapshot.tasks.peek()?;
+        let new = find_service(name, after.snapshot)?;
+        let is_up = |task: &&Task| {
+            task.desired == TaskState::Running
+                && matches!(task.state, TaskState::Running | TaskState::Starting)
+        };
+        let up = after.tasks_of(new).filter(is_up).count();
+        // A global service has no other node to take over, so only the restarted ones count.
+        let expected = match old.replicas {
+            Some(wanted) => state.running.len().min(wanted as usize),
+            None => 0,
+        };
+        let up_on = nodes_of(after.tasks_of(new).filter(is_up), after);
+        let lacks_node = old.replicas.is_none()
+            && nodes
+                .iter()
+                .any(|node| self.restarted.contains(node) && !up_on.contains(node));
+        (up < expected || lacks_node).then(|| {
+            format!(
+                "{name} runs {up} of the {} tasks that it had",
+                state.running.len()
+            )
+        })
+    }
+
+    /// When the facts of a node were taken, by its own clock.
+    pub(crate) fn measured_at(&self, node: &NodeName) -> Option<Timestamp> {
+        Some(
+            self.before
+                .as_ref()?
+                .hosts
+                .iter()
+                .find(|host| host.name == *node)?
+                .taken,
+        )
     }
 
     fn has_accepted(&self, object: &str, kinds: &[LossKind]) -> bool {

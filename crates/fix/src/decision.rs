@@ -132,9 +132,14 @@ impl Assessment {
     }
 
     /// For an undo. Whoever asks for it asks for the earlier settings, so their faults are warnings.
-    pub(crate) fn expecting_the_old_problem(mut self) -> Self {
+    pub(crate) fn expecting_the_old_problem(
+        mut self,
+        is_its_object: impl Fn(&str) -> bool,
+    ) -> Self {
         let is_old_problem = |loss: &mut Loss| {
-            !loss.is_unknown && matches!(loss.kind, LossKind::NewError | LossKind::Task)
+            !loss.is_unknown
+                && (loss.kind == LossKind::NewError
+                    || loss.kind == LossKind::Task && is_its_object(&loss.object))
         };
         for loss in self.forecast.losses.extract_if(.., is_old_problem) {
             self.forecast

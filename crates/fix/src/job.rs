@@ -122,6 +122,18 @@ impl Job {
         }
     }
 
+    /// The plain containers on its node that have run to their end since then.
+    pub(crate) async fn finished_containers(
+        &self,
+        since: swarm_facts::Timestamp,
+        context: &FixContext<'_>,
+    ) -> Result<Vec<String>> {
+        match &self.reach {
+            Reach::Here => crate::restart::finished_containers(since, context).await,
+            Reach::Ssh(login) => Order::FinishedContainers(since).send(login).await,
+        }
+    }
+
     pub(crate) fn how_to_undo(&self, session: &Session<'_>) -> Option<String> {
         let id = self.receipt.as_ref()?;
         Some(match (self.preview.undo, &self.reach) {

@@ -23,6 +23,7 @@ mod plan;
 mod preview;
 mod problem;
 mod raft;
+mod restart;
 mod run;
 mod script;
 pub mod sequence;

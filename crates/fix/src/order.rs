@@ -51,6 +51,8 @@ pub(crate) enum Order {
         #[serde(default)]
         is_interrupted: bool,
     },
+    /// The answer is the names of the plain containers that have run to their end since then.
+    FinishedContainers(swarm_facts::Timestamp),
     /// The answer is what the newest receipt has shown. Only 1.0.0 asks for it.
     Recall,
 }
@@ -123,6 +125,9 @@ impl Order {
                         .await?
                 ))
             }
+            Self::FinishedContainers(since) => Ok(json!(
+                crate::restart::finished_containers(since, worker.context).await?
+            )),
             Self::Recall => {
                 let newest = journal::records(worker.receipts, worker.context.system)?.pop();
                 let newest = newest.map(|(_, record)| record).transpose()?;

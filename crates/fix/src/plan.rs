@@ -153,7 +153,10 @@ impl Plan {
                 "its fix was declined, or needs a higher level; see above".to_owned()
             }
             (Some(why), ..) => why.to_string(),
-            (_, Some(step), _) => format!("its fix is on {}, which this run has not reached; run it there, or over ssh with --all-nodes", step.target()),
+            (_, Some(step), _) => format!(
+                "its fix is on {}, which this run has not reached; run it there, or over ssh with --all-nodes",
+                step.target()
+            ),
             (.., Some(step)) if !step.repairs().is_empty() && is_unattended => {
                 "it needs your decision; --fix without --yes asks for it".to_owned()
             }

@@ -5,7 +5,7 @@ use crate::journal::{Record, StepState};
 use crate::lasting::Expiry;
 use crate::ops::{Operation, Planned, Reversal};
 use crate::spec::diff::ServiceDiff;
-use crate::{FixContext, Level, comeback};
+use crate::{FixContext, Level, restart};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
@@ -54,7 +54,7 @@ impl Preview {
         for operation in &planned.operations {
             impacts.extend(operation.impacts(context).await?);
         }
-        comeback::add_impacts(&mut impacts, context).await;
+        restart::add_impacts(&mut impacts, context).await;
         Ok(Self::with_impacts(planned, impacts))
     }
 
@@ -78,7 +78,7 @@ impl Preview {
                 }
             }
         }
-        comeback::add_impacts(&mut impacts, context).await;
+        restart::add_impacts(&mut impacts, context).await;
         Ok(Self {
             impacts,
             digest: record.id.clone(),

@@ -149,9 +149,13 @@ impl<'a> Sequence<'a> {
 
     async fn fail(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {
         let record = receipt.record()?;
+        // Trying again does no harm if the change was never made.
         if !matches!(
             error,
-            FixError::Interrupted(_)
+            FixError::Io { .. }
+                | FixError::NoEngine(_)
+                | FixError::Protected { .. }
+                | FixError::Interrupted(_)
                 | FixError::Declined
                 | FixError::Refused(_)
                 | FixError::Changed { .. }

@@ -187,7 +187,10 @@ impl Session<'_> {
                     self.reach_out(swarm).await;
                 }
                 Turn::Tried => {
-                    let mut after = self.settled(swarm, tally, context).await?; if !tally.resolved().is_empty() { after.forget_cured_errors(&swarm.diagnosis); }
+                    let mut after = self.settled(swarm, tally, context).await?;
+                    if !tally.resolved().is_empty() {
+                        after.forget_cured_errors(&swarm.diagnosis);
+                    }
                     let lost = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
                     *swarm = after;
                     context.renew(&swarm.diagnosis).await;

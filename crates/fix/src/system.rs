@@ -45,6 +45,9 @@ pub trait System {
     /// Where it cannot be read.
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>>;
 
+    /// The size of a file in bytes; none where there is no such file.
+    fn size(&self, path: &Path) -> Option<u64>;
+
     /// Whether there is such a directory.
     fn is_directory(&self, path: &Path) -> bool;
 

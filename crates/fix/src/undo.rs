@@ -10,8 +10,11 @@ use crate::comeback;
 use crate::consent::ask_at_terminal;
 use crate::decision::{Assessment, Cleared, Terms};
 use crate::preview::Preview;
+use crate::problem::Problem;
 use std::io::IsTerminal as _;
 use std::path::Path;
+use swarm_checks::forecast::Impact;
+use swarm_model::Subject;
 use swarm_options::Confirmation;
 use swarm_terminal::Console;
 
@@ -104,9 +107,17 @@ pub(super) async fn assess(
     context: &FixContext<'_>,
 ) -> Result<Assessment> {
     let preview = Preview::of_undo(record, receipts, context).await?;
+    let subject = Problem::of_receipt(record).subject;
+    let is_its_object = |name: &str| {
+        subject == Subject::workload(name)
+            || preview.updated_services().any(|service| service == name)
+            || preview
+                .impacts
+                .contains(&Impact::StopContainer(name.to_owned()))
+    };
     Ok(Assessment::of_this_host(&preview, context)
         .await?
-        .expecting_the_old_problem())
+        .expecting_the_old_problem(is_its_object))
 }
 
 /// Gets the consent to an undo. `None` if the user declines.

@@ -1,12 +1,12 @@
 //! One node's part in a fix.
 
-use crate::ops::Operation;
 use crate::FixContext;
 use crate::comeback;
 use crate::decision::Cleared;
 use crate::error::{FixError, Result};
 use crate::journal::failures;
 use crate::journal::{self, Outcome};
+use crate::ops::Operation;
 use crate::ops::Planned;
 use crate::sequence::{Heading, Sequence};
 use crate::spec::diff::ServiceDiff;
@@ -97,20 +97,37 @@ impl Worker<'_> {
         }
         planned.put_other_pins_first(context).await?;
 
-        if planned.operations.iter().any(|operation| matches!(operation, Operation::Availability(_))) { planned.notes.extend(self.earlier_pins()?); } planned.ensure_room(self.receipts, context)?;
+        if planned
+            .operations
+            .iter()
+            .any(|operation| matches!(operation, Operation::Availability(_)))
+        {
+            planned.notes.extend(self.earlier_pins()?);
+        }
+        planned.ensure_room(self.receipts, context)?;
         if let Some(receipt) = failures::recent_failure_of(&planned, self.receipts, context)? {
             planned.further_impacts.push(Impact::Repeat { receipt });
         }
         Ok(planned)
     }
 
-/// A sentence on each pin of an earlier fix. It may be why a service waits for a drained node.
-fn earlier_pins(&self) -> Result<Vec<String>> {
- let mut notes = Vec::new();
- for (id, record) in journal::records(self.receipts, self.context.system)? { for step in record?.steps {
-  if let (Operation::Service(edit), journal::StepState::Applied) = (&step.operation, step.state) && let Some(service) = edit.pinned_service() {
-   notes.push(format!("An earlier fix has pinned {service} to its data (receipt {id}).")); } } }
- Ok(notes) }
+    /// A sentence on each pin of an earlier fix. It may be why a service waits for a drained node.
+    fn earlier_pins(&self) -> Result<Vec<String>> {
+        let mut notes = Vec::new();
+        for (id, record) in journal::records(self.receipts, self.context.system)? {
+            for step in record?.steps {
+                if let (Operation::Service(edit), journal::StepState::Applied) =
+                    (&step.operation, step.state)
+                    && let Some(service) = edit.pinned_service()
+                {
+                    notes.push(format!(
+                        "An earlier fix has pinned {service} to its data (receipt {id})."
+                    ));
+                }
+            }
+        }
+        Ok(notes)
+    }
 
     /// Returns the id of a receipt that is still open.
     pub(crate) async fn apply(

@@ -40,7 +40,12 @@ fn samples() -> [(FirewallChange, &'static str, &'static str); 8] {
             saved,
             "*filter\n:INPUT DROP [0:0]\n+-A INPUT -p udp -j ACCEPT\nCOMMIT\n",
         ),
-        (insert(), saved, "# Ansible managed\n*filter\n:INPUT DROP [0:0]\nCOMMIT\n"), (insert(), saved, "*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"),
+        (
+            insert(),
+            saved,
+            "# Ansible managed\n*filter\n:INPUT DROP [0:0]\nCOMMIT\n",
+        ),
+        (insert(), saved, "*filter\n:INPUT ACCEPT [0:0]\nCOMMIT\n"),
         (
             delete,
             saved,

@@ -1,6 +1,6 @@
 //! Reports required flows that the firewall of a node blocks or redirects.
 
-use super::policy::admits_single_hosts;
+use super::policy::{admits_single_hosts, banned_hosts};
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
@@ -45,16 +45,15 @@ struct Blocked<'a> {
     lost: Vec<Evidence>,
 }
 
-/// Where the rules list single hosts, the remedy adds the missing node and not its subnet.
-fn sender_to_admit(flow: &RequiredFlow, ruleset: &Ruleset) -> Sender {
-    match flow.sender {
-        Sender::Subnet(addr, prefix)
-            if admits_single_hosts(ruleset, &flow.packet, Address { addr, prefix }) =>
-        {
-            Sender::Node(flow.peer.addr)
-        }
-        sender => sender,
-    }
+/// Whether the rules list or ban single hosts. The remedy then admits the missing node and not its subnet.
+fn tells_hosts_apart(flow: &RequiredFlow, flows: &[RequiredFlow], ruleset: &Ruleset) -> bool {
+    let Sender::Subnet(addr, prefix) = flow.sender else {
+        return false;
+    };
+    let subnet = Address { addr, prefix };
+    let bans_neighbour =
+        banned_hosts(ruleset, subnet).any(|host| flows.iter().all(|other| other.peer.addr != host));
+    bans_neighbour || admits_single_hosts(ruleset, &flow.packet, subnet)
 }
 
 /// Evaluates the firewall for each flow, and reports the rules that block or redirect one.
@@ -71,6 +70,7 @@ pub(in crate::host) fn report_blocked(
     let firewall = host.firewall.get()?;
     let mut by_owner: BTreeMap<(RuleOwner, Effect), Blocked<'_>> = BTreeMap::new();
     let mut undetermined = None;
+    let mut lists_hosts = BTreeMap::new();
     for flow in flows {
         let mut lost = None;
         let (location, rejected, effect) = match evaluate(&firewall.value, &flow.packet) {
@@ -115,8 +115,19 @@ pub(in crate::host) fn report_blocked(
             .entry((flow.kind, flow.port))
             .or_default()
             .insert(&flow.peer);
-        let inbound = (flow.kind == FlowKind::InboundRequest)
-            .then(|| (flow.port, sender_to_admit(flow, firewall)));
+        let inbound = (flow.kind == FlowKind::InboundRequest).then(|| {
+            let is_listed = *lists_hosts
+                .entry((flow.port, flow.sender))
+                .or_insert_with(|| tells_hosts_apart(flow, flows, firewall));
+            (
+                flow.port,
+                if is_listed {
+                    Sender::Node(flow.peer.addr)
+                } else {
+                    flow.sender
+                },
+            )
+        });
         let same = |one: &&mut BlockingRule<'_>| {
             one.location.chain == location.chain && one.location.rule == location.rule
         };

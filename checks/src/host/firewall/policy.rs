@@ -72,6 +72,15 @@ pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> 
     hosts.into_iter().take(MAX_TRIALS).collect()
 }
 
+/// The single hosts of a subnet that a rule which drops packets names, or that a set has.
+pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<Item = IpAddr> {
+    let bans = all_rules(ruleset).filter(|(table, rule)| super::remedy::turns_away(table, rule));
+    let named = bans
+        .flat_map(|(table, rule)| named_in(table, rule, &Field::Source))
+        .chain(set_members(ruleset));
+    named.filter(move |addr| subnet.covers(*addr) && *addr != subnet.network())
+}
+
 /// A host of the subnet that is none of the known ones, from the end of its range.
 pub(crate) fn stranger_in(subnet: Address, known: &BTreeSet<IpAddr>) -> Option<IpAddr> {
     let prefix = u32::from(subnet.prefix);

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::NodeName;
 use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, Table, conditions};
-use swarm_facts::host::{Address, Protocol};
+use swarm_facts::host::Protocol;
 use swarm_model::links::senders::{Sender, iptables_accept};
 use swarm_model::remedy::shell_quote;
 use swarm_model::{Effect, FirewallChange, Step};
@@ -111,44 +111,7 @@ pub(in crate::host) fn firewall_remedy(
             .text
             .push_str(". Each further node needs the same rules for its address");
     }
-    if matches!(
-        owner,
-        RuleOwner::Iptables { .. } | RuleOwner::Nft | RuleOwner::Ufw
-    ) && let Some(banned) = blocking.iter().find_map(banned_neighbour)
-    {
-        remedy.text += &format!(
-            ". Another rule bans {banned}, which is in the same subnet: keep that ban in front of the new rules"
-        );
-        for change in &mut remedy.changes {
-            if let Change::Automatic(automatic) = change {
-                *change = Change::Manual(automatic.command());
-            }
-        }
-    }
     remedy
-}
-
-/// A host that the same chain bans, and that a new rule for the subnet of the nodes would let in.
-fn banned_neighbour(one: &BlockingRule<'_>) -> Option<IpAddr> {
-    let is_admitted = |host: &IpAddr| {
-        let covers = |(_, sender): &(Port, Sender)| matches!(*sender, Sender::Subnet(addr, prefix) if Address { addr, prefix }.covers(*host));
-        !is_specific(one) && !one.peers.contains(host) && one.inbound.iter().any(covers)
-    };
-    one.location
-        .chain
-        .rules
-        .iter()
-        .filter(|rule| turns_away(one.location.table, rule))
-        .find_map(|rule| {
-            let (matches, _) = conditions(one.location.table, rule);
-            let sources = matches
-                .iter()
-                .filter(|condition| condition.field == Field::Source && !condition.negated);
-            sources
-                .flat_map(|condition| &condition.values)
-                .filter_map(|value| value.parse().ok())
-                .find(is_admitted)
-        })
 }
 
 /// The program that banned a node has to lift the ban, and to leave the nodes alone from now on.

@@ -1,13 +1,13 @@
 //! Lists the running containers of this node, with what a stop would cost each of them.
 
-use super::inspected::{Inspected, Mount};
+use super::inspected::{Inspected, Mount, existing_tag, inspected, is_image_id};
 use super::listed::RunningContainer;
 use crate::concurrency::{join_at_most, spawn_detached};
 use crate::engine_api::running;
 use crate::{Artifact, ArtifactLocation, Session, millis};
 use std::path::Path;
 use swarm_facts::inventory::{
-    Inventory, MountKind, PlainContainer, TaskContainer, WritableMount, forbids_auto_fix,
+    DataMount, ImageState, Inventory, MountKind, PlainContainer, TaskContainer, forbids_auto_fix,
 };
 use swarm_facts::{GapReason, artifact};
 
@@ -73,6 +73,7 @@ async fn read_plain(
         ),
         is_auto_removed: host_config.auto_remove,
         is_paused: state.paused,
+        missing_sources: missing_sources(session, container).await,
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
     })
 }
@@ -83,20 +84,15 @@ async fn read_task(
     service: &str,
 ) -> TaskContainer {
     let mut mounts = Vec::new();
-    for mount in container
-        .mounts
-        .iter()
-        .flatten()
-        .filter(|mount| mount.is_writable)
-    {
+    for mount in container.mounts.iter().flatten() {
         let (kind, source) = match mount.r#type.as_str() {
-            "bind" => (MountKind::Bind, &mount.source),
+            "bind" if mount.is_writable => (MountKind::Bind, &mount.source),
             "volume" if is_anonymous(mount) => (MountKind::Anonymous, &mount.name),
             "volume" if mount.driver == "local" => (MountKind::Volume, &mount.name),
             _ => continue,
         };
         if kind != MountKind::Anonymous || !is_seen_empty(session, mount).await {
-            mounts.push(WritableMount {
+            mounts.push(DataMount {
                 kind,
                 source: source.clone(),
                 target: mount.destination.clone(),
@@ -110,10 +106,62 @@ async fn read_task(
     TaskContainer {
         id: container.id.clone(),
         service: service.to_owned(),
+        image: image_state(session, container).await,
+        missing_sources: missing_sources(session, container).await,
         is_global: slot.is_some_and(|slot| slot.parse::<u64>().is_err()),
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
         mounts,
     }
+}
+
+/// The engine lists the ID of the image once its name stands for another one, or for none.
+async fn image_state(session: &Session, container: &RunningContainer) -> ImageState {
+    if !is_image_id(&container.image) {
+        return ImageState::Same;
+    }
+
+    let name = inspected(session, &container.id)
+        .await
+        .unwrap_or_default()
+        .config
+        .image;
+    if name.is_empty() || name.contains('@') || is_image_id(&name) {
+        ImageState::Same
+    } else if existing_tag(session, &name).await.is_some() {
+        ImageState::Replaced
+    } else {
+        ImageState::Removed
+    }
+}
+
+/// A running container keeps a folder that was renamed or deleted, but cannot mount it again.
+async fn missing_sources(session: &Session, container: &RunningContainer) -> Vec<String> {
+    let binds = container
+        .mounts
+        .iter()
+        .flatten()
+        .filter(|mount| mount.r#type == "bind");
+    let mut sources: Vec<String> = binds.map(|mount| mount.source.clone()).collect();
+    if sources.is_empty() || session.elsewhere().is_some() {
+        return Vec::new();
+    }
+
+    // dockerd resolves the paths, and this process may have a /tmp or /home of its own.
+    let engine = session.fact::<artifact::EngineProcess>().await.peek();
+    let Some(dockerd) = engine.and_then(|engine| engine.running()) else {
+        return Vec::new();
+    };
+    let root = format!("/proc/{}/root", dockerd.pid);
+    let is_missing = move |source: &String| {
+        [source.clone(), format!("{root}{source}")]
+            .iter()
+            .all(|path| matches!(Path::new(path).try_exists(), Ok(false)))
+    };
+
+    sources.sort();
+    spawn_detached(move || Ok(sources.into_iter().filter(is_missing).collect()))
+        .await
+        .unwrap_or_default()
 }
 
 fn is_anonymous(volume: &Mount) -> bool {

@@ -9,7 +9,7 @@ use crate::goal::{Goal, Verification};
 use crate::sequence::{Heading, Shown};
 use crate::session::{Applied, Tally};
 use crate::work::fate;
-use crate::{FixContext, Plan, show};
+use crate::{FixContext, Plan};
 use std::time::Duration;
 use swarm_facts::Snapshot;
 use swarm_model::remedies::rejoin::promote_again;
@@ -162,7 +162,9 @@ impl Conversation<'_> {
             .await?;
 
         if verification.outcome().is_ok() && goal.comparison.stops_anything() {
-            goal.vanished = goal.comparison.vanished(&session.survey(context).await?);
+            goal.vanished = session
+                .find_vanished(&mut goal.comparison, &proposal.jobs, context)
+                .await?;
         }
         Ok(match (&goal.vanished, verification) {
             // A rollback brings back neither what has vanished nor what a restart has stopped.
@@ -260,8 +262,14 @@ impl Conversation<'_> {
         verification: Verification,
     ) -> Applied {
         // The closing report says where these lines belong.
-for expiry in proposal.expiries.iter().filter(|expiry| !expiry.lines.is_empty()) {
- self.say("To make it last, you will need this:"); self.session.console.lines(&expiry.lines); }
+        for expiry in proposal
+            .expiries
+            .iter()
+            .filter(|expiry| !expiry.lines.is_empty())
+        {
+            self.say("To make it last, you will need this:");
+            self.session.console.lines(&expiry.lines);
+        }
 
         let mut plan = with_lost_role(plan, self.context).await;
         for expiry in &proposal.expiries {

@@ -26,7 +26,7 @@ pub(super) const DOCKER_STATE: &str = "docker-state.json";
 /// The certificate of the node, below the swarm state.
 const CERTIFICATE: &str = "certificates/swarm-node.crt";
 /// A database that a worker's engine writes all the time and creates where it is missing.
-const TASKS: &str = "worker/tasks.db";
+pub(crate) const TASKS: &str = "worker/tasks.db";
 /// How long an engine that left may hold the gossip port before it is restarted.
 const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The default listen address of an engine.

@@ -39,7 +39,7 @@ mod unversioned;
 pub(super) use aftermath::show_aftermath;
 pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::{start as start_engine, stop as stop_engine};
-pub(super) use membership::COPY;
+pub(super) use membership::{COPY, TASKS};
 pub(super) use new_cluster::settle as settle_new_cluster;
 pub(super) use revival::Revival;
 pub(super) use unversioned::Unversioned;

@@ -37,7 +37,7 @@ pub(crate) struct ServiceEdit {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_rollback: bool,
     /// It only adds a pin, so no rollout is awaited: the pinned node may still be down.
-#[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_only_pin: bool,
     /// The published ports change.
     ports: bool,
@@ -174,8 +174,10 @@ impl ServiceEdit {
         }
     }
 
-/// The name of the service, if this edit has pinned it.
-pub(crate) fn pinned_service(&self) -> Option<&str> { (self.is_only_pin || self.pinned.is_some()).then_some(&self.name) }
+    /// The name of the service, if this edit has pinned it.
+    pub(crate) fn pinned_service(&self) -> Option<&str> {
+        (self.is_only_pin || self.pinned.is_some()).then_some(&self.name)
+    }
 
     /// Whether this planned edit leads to the same specification as a recorded one.
     pub(crate) fn has_result_of(&self, recorded: &Self) -> bool {

@@ -15,6 +15,7 @@ pub(super) use cipher::RaftKeys;
 pub(super) use log::Log;
 pub(super) use manager::SavedManager;
 pub(super) use store::{ObjectKind, Store};
+pub(super) use tasks::is_always_restarted;
 
 use std::io;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The tasks in a raft log. Without a leader, nothing else says which data is on which manager.
+//! Tasks as swarm stores them: in the raft log, and in the database of a worker. These answer where no leader can be asked.
 
 use super::Store;
 use super::messages::Annotations;
@@ -8,6 +8,7 @@ use swarm_checks::forecast::StrandedData;
 use swarm_model::tasks::local_data::LocalData;
 
 const RUNNING: u64 = 512;
+const RESTART_NEVER: u64 = 0;
 const BIND: u64 = 0;
 const VOLUME: u64 = 1;
 
@@ -38,6 +39,16 @@ struct TaskStatus {
 struct TaskSpec {
     #[prost(message, required, tag = 1)]
     container: ContainerSpec,
+    #[prost(message, optional, tag = 4)]
+    restart: Option<RestartPolicy>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct RestartPolicy {
+    #[prost(uint64, tag = 1)]
+    condition: u64,
+    #[prost(uint64, tag = 3)]
+    max_attempts: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -130,4 +141,28 @@ impl Store {
         }
         stranded
     }
+}
+
+/// Whether a worker's database shows that the restart policy of this task has no limit.
+///
+/// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
+/// the record will do, and the pages of the database need not be read.
+pub(crate) fn is_always_restarted(task_id: &str, database: &[u8]) -> bool {
+    let start = task_id.to_owned().encode_to_vec();
+    let spec = memchr::memmem::find_iter(database, &start)
+        .find_map(|at| spec_after_id(&database[at + start.len()..]));
+    spec.is_some_and(|spec| {
+        spec.restart
+            .is_none_or(|policy| policy.condition != RESTART_NEVER && policy.max_attempts == 0)
+    })
+}
+
+/// Skips field 2 of a task, and decodes field 3.
+fn spec_after_id(record: &[u8]) -> Option<TaskSpec> {
+    const META_KEY: u8 = 0x12;
+    const SPEC_KEY: u8 = 0x1a;
+
+    let mut rest = record.strip_prefix(&[META_KEY])?;
+    let length = prost::decode_length_delimiter(&mut rest).ok()?;
+    TaskSpec::decode_length_delimited(rest.get(length..)?.strip_prefix(&[SPEC_KEY])?).ok()
 }

@@ -239,10 +239,16 @@ impl Session<'_> {
             self.examine().await?
         }
         .diagnosis;
-        let facts = self.survey(context).await?;
-        let vanished = comparisons
-            .iter()
-            .find_map(|comparison| comparison.vanished(&facts));
+        let nodes = Vec::from_iter(
+            swarm
+                .places
+                .iter()
+                .map(|place| Job::new(place.clone(), Work::default())),
+        );
+        let mut vanished = None;
+        for comparison in &mut comparisons {
+            vanished = vanished.or(self.find_vanished(comparison, &nodes, context).await?);
+        }
         let all_works = diagnosis.is_settled()
             && diagnosis
                 .vitals

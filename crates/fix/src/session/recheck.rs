@@ -2,8 +2,10 @@
 
 use super::{Expected, SETTLE_TIMEOUT, Session, Swarm, Tally};
 use crate::FixContext;
+use crate::comparison::Comparison;
 use crate::error::{FixError, Result};
 use crate::goal::{Goal, STARTING_GRACE, Verification};
+use crate::job::Job;
 use crate::problem::Problem;
 use crate::unsettled::vanished;
 use std::time::Duration;
@@ -16,6 +18,8 @@ use swarm_terminal::MessageKind;
 
 /// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
 const WARM_UP_TIME: Duration = Duration::from_secs(30);
+/// How long a task or a container may take to come back once the fix has had its effect.
+const RETURN_TIMEOUT: Duration = Duration::from_secs(45);
 /// The pause between two examinations.
 const POLL_INTERVAL: Duration = Duration::from_millis(700);
 /// The same once a fix has taken longer than usual.
@@ -116,6 +120,35 @@ impl Session<'_> {
             }
             self.interrupts
                 .unless_caught(context.system.sleep(pause))
+                .await?;
+        }
+    }
+
+    /// What is gone since these jobs, and does not come back in time.
+    pub(crate) async fn find_vanished(
+        &self,
+        comparison: &mut Comparison,
+        jobs: &[Job],
+        context: &FixContext<'_>,
+    ) -> Result<Option<String>> {
+        let deadline = context.system.uptime() + RETURN_TIMEOUT;
+        loop {
+            let vanished = comparison.vanished(&self.survey(context).await?);
+            if vanished.is_none() || context.system.uptime() >= deadline {
+                return Ok(vanished);
+            }
+
+            for job in jobs {
+                if let Some(since) = comparison.measured_at(&job.node) {
+                    comparison.finished.extend(
+                        job.finished_containers(since, context)
+                            .await
+                            .unwrap_or_default(),
+                    );
+                }
+            }
+            self.interrupts
+                .unless_caught(context.system.sleep(SLOW_POLL_INTERVAL))
                 .await?;
         }
     }

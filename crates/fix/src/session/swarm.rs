@@ -1,12 +1,12 @@
 //! One examination, with the nodes on which a fix can be made. There may be only this one.
 
 use crate::problem::Problem;
-use swarm_model::Severity;
 use crate::{Level, Plan};
 use swarm_diagnosis::judge::{Diagnosis, MapNode, Role};
 use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeName, Snapshot};
+use swarm_model::Severity;
 use swarm_model::{Finding, Step, Subject, Target};
 
 const UNEXPLAINED_ERRORS: &str = "engine/unexplained-errors";
@@ -81,10 +81,15 @@ impl Swarm {
             .or_else(|| self.find(&examined))
     }
 
-/// Drops the note on log lines that no check explains, if they had an explanation until a fix cured their cause.
-pub(crate) fn forget_cured_errors(&mut self, before: &Diagnosis) {
- let is_explained_before = |finding: &Finding| finding.severity == Severity::Info && Problem::of(finding).find(before).is_none();
- self.diagnosis.findings.retain(|cause| cause.finding.check != UNEXPLAINED_ERRORS || !is_explained_before(&cause.finding)); }
+    /// Drops the note on log lines that no check explains, if they had an explanation until a fix cured their cause.
+    pub(crate) fn forget_cured_errors(&mut self, before: &Diagnosis) {
+        let is_explained_before = |finding: &Finding| {
+            finding.severity == Severity::Info && Problem::of(finding).find(before).is_none()
+        };
+        self.diagnosis.findings.retain(|cause| {
+            cause.finding.check != UNEXPLAINED_ERRORS || !is_explained_before(&cause.finding)
+        });
+    }
 
     /// A node that the remedy sends the user to, and that was not examined.
     pub(crate) fn unexamined_node<'f>(&self, finding: &'f Finding) -> Option<&'f Target> {

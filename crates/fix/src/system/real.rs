@@ -102,6 +102,10 @@ impl System for RealSystem {
         }
     }
 
+    fn size(&self, path: &Path) -> Option<u64> {
+        Some(path.metadata().ok()?.len())
+    }
+
     fn is_directory(&self, path: &Path) -> bool {
         path.is_dir()
     }

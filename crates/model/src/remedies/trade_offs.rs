@@ -32,7 +32,7 @@ pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
 
 fn kept_migration(service: &Service) -> Option<String> {
     let may_have_data =
-        LocalData::written_by(service).is_some() || !service.named_servers().is_empty();
+        LocalData::kept_by(service).is_some() || !service.named_servers().is_empty();
     (service.changed.contains(&Changed::Image) && may_have_data).then(|| {
         "If the new image has migrated any data, the rollback does not undo that.".to_owned()
     })

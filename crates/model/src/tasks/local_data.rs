@@ -41,12 +41,12 @@ impl<'a> LocalData<'a> {
         service.mounts.iter().filter_map(Self::behind).max()
     }
 
-    /// The same among the writable mounts.
-    pub fn written_by(service: &'a Service) -> Option<Self> {
+    /// The same without read-only bind mounts. A node that lacks such a path rejects the task, but creates a missing volume empty.
+    pub fn kept_by(service: &'a Service) -> Option<Self> {
         service
             .mounts
             .iter()
-            .filter(|mount| !mount.read_only)
+            .filter(|mount| !mount.read_only || mount.kind == "volume")
             .filter_map(Self::behind)
             .max()
     }

@@ -392,6 +392,10 @@ impl System for FakeSystem {
         self.config(path)
     }
 
+    fn size(&self, path: &Path) -> Option<u64> {
+        Some(self.state.borrow().files.get(path)?.len() as u64)
+    }
+
     fn is_directory(&self, path: &Path) -> bool {
         let state = self.state.borrow();
         state.directories.contains(path)
