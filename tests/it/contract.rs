@@ -1,7 +1,5 @@
 //! The invariants of the design that every check must satisfy, one test each.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_checks::built_in;

@@ -1,13 +1,13 @@
 //! The forecast on recorded swarms. The live tests in `costs` make the changes themselves.
 
-#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
-
 use crate::harm::seen;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_checks::forecast::printed::{forecast_steps, review_remedies, ways};
 use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
+use swarm_facts::TaskState;
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
+use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
 use swarm_facts::{Availability, Snapshot};
 use swarm_model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
@@ -350,4 +350,62 @@ fn each_firewall_remedy_can_be_evaluated() {
             );
         }
     }
+}
+
+#[test]
+fn an_update_that_starts_first_needs_room_for_two_tasks() {
+    let mut snapshot = swarm();
+    let service = database(&mut snapshot);
+    service
+        .placement
+        .constraints
+        .push("node.hostname==node1".into());
+    service.placement.max_replicas = 1;
+    service.update_config.start_first = true;
+
+    assert_eq!(
+        kinds(&snapshot, &[update(ServiceChange::Force)]),
+        [LossKind::Start]
+    );
+    assert_eq!(
+        kinds(
+            &snapshot,
+            &[
+                update(ServiceChange::StopFirst),
+                update(ServiceChange::Force)
+            ]
+        ),
+        []
+    );
+}
+
+#[test]
+fn a_failed_update_to_another_node_has_not_moved_the_data() {
+    let mut snapshot = with_volume();
+    let id = database(&mut snapshot).id.clone();
+    let bad_pin = "node.hostname==node2".to_owned();
+    database(&mut snapshot)
+        .placement
+        .constraints
+        .push(bad_pin.clone());
+
+    let node = seen(&mut snapshot.nodes)
+        .iter()
+        .find(|node| node.manager.is_none())
+        .map(|node| node.id.clone());
+    let tasks = seen(&mut snapshot.tasks);
+    tasks.retain(|task| task.service == id && task.state == TaskState::Running);
+    (tasks[0].state, tasks[0].desired) = (TaskState::Shutdown, TaskState::Shutdown);
+    tasks.push(Task {
+        id: "crashed".into(),
+        node,
+        state: TaskState::Failed,
+        error: "task: non-zero exit (1)".into(),
+        ..tasks[0].clone()
+    });
+
+    let loss = losses(&snapshot, &[update(ServiceChange::ConstraintGone(bad_pin))]).remove(0);
+    assert!(
+        matches!(loss.prevention, Some(Prevention::Pin(pin)) if pin.constraint == "node.hostname==node1")
+    );
 }

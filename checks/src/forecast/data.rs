@@ -1,15 +1,18 @@
 //! Does each task come back with its data?
 
+use super::anonymous_volumes;
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site, StrandedData};
 use swarm_facts::TaskState;
-use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
+use swarm_facts::inventory::{MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::placement::has_to_run;
 use swarm_model::service_change::update_command;
 use swarm_model::tasks::local_data::{LocalData, holders, holders_before_outage};
-use swarm_model::{ServiceChange, shell_quote};
+use swarm_model::tasks::state::Phase;
+use swarm_model::tasks::task_slots::nodes_of;
 
 pub(super) fn what_loses_its_data(
     outlook: &Outlook<'_>,
@@ -18,7 +21,7 @@ pub(super) fn what_loses_its_data(
 ) {
     for fate in fates {
         for task in &fate.stopped {
-            if let Some(loss) = anonymous_volumes_of_task(task, fate.service, outlook) {
+            if let Some(loss) = anonymous_volumes::lost_with_task(task, fate.service, outlook) {
                 forecast.add(loss);
             }
         }
@@ -34,7 +37,7 @@ pub(super) fn what_loses_its_data(
             } else {
                 data_with_unknown_placement(container, site)
             };
-            for loss in anonymous_volumes(container, site, outlook)
+            for loss in anonymous_volumes::lost_with_container(container, site, outlook)
                 .into_iter()
                 .chain(unplaced)
             {
@@ -73,7 +76,7 @@ pub(super) fn what_loses_its_data(
     }
 }
 
-fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]> {
+pub(super) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]> {
     Some(&site.host?.inventory.peek()?.tasks)
 }
 
@@ -101,19 +104,21 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let after = outlook.after(service);
     let used = LocalData::used_by(service)?;
 
+    if let Some(loss) =
+        dropped_mount(service, outlook).or_else(|| copies_on_two_nodes(service, outlook))
+    {
+        return Some(loss);
+    }
+
     let eligible = outlook.eligible_nodes(service);
     let holders = holders_for_plan(service, outlook);
     if holders.is_empty() {
-        let loses_constraint = service
-            .placement
-            .constraints
-            .iter()
-            .any(|old| !after.placement.constraints.contains(old));
         let summary = format!(
             "without the constraint, {name} may start on a node where {} is empty",
             LocalData::kept_by(service)?.source()
         );
-        return loses_constraint.then(|| Loss::new(LossKind::LocalData, name, summary));
+        return loses_constraint(service, after)
+            .then(|| Loss::new(LossKind::LocalData, name, summary));
     }
 
     let is_among = |node: &Node, nodes: &[&Node]| nodes.iter().any(|other| other.id == node.id);
@@ -157,6 +162,58 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     )
 }
 
+fn loses_constraint(before: &Service, after: &Service) -> bool {
+    before
+        .placement
+        .constraints
+        .iter()
+        .any(|old| !after.placement.constraints.contains(old))
+}
+
+fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
+    let state = outlook.ctx.state_of(service);
+    !state.running.is_empty() && state.phase != Phase::AfterCrash
+}
+
+/// A rollback can take away a volume that the service has been writing to.
+fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+    let data = LocalData::kept_by(service)?;
+    let is_kept = outlook
+        .after(service)
+        .mounts
+        .iter()
+        .any(|mount| LocalData::behind(mount) == Some(data));
+    let has_used_it = outlook.ctx.tasks_of(service).any(|task| {
+        task.state == TaskState::Running && task.unplaced_template == service.unplaced_template
+    });
+
+    let summary = format!("{} would no longer mount {data}", service.name);
+    (!is_kept && has_used_it && runs_steadily(service, outlook))
+        .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
+}
+
+/// If the constraint that goes has moved the service, only a person knows which copy of its data counts.
+fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+    let data = LocalData::kept_by(service)?;
+    let has_worked = |task: &&Task| {
+        task.container.is_some() && matches!(task.state, TaskState::Running | TaskState::Shutdown)
+    };
+    let nodes = nodes_of(
+        outlook.ctx.tasks_of(service).filter(has_worked),
+        outlook.ctx,
+    );
+    let is_set_free = loses_constraint(service, outlook.after(service))
+        && outlook.eligible_nodes(service).len() > 1;
+
+    let summary = format!(
+        "{} has copies of {data} on {}, and a new task may start with the wrong one",
+        service.name,
+        join_names(&nodes)
+    );
+    (is_set_free && nodes.len() > 1 && runs_steadily(service, outlook))
+        .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
+}
+
 /// A move brings back the workers that the outage has cut off, and their data with them.
 fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a Node> {
     if outlook.has(|impact| *impact == Impact::Move) {
@@ -184,7 +241,7 @@ fn stopped_stand_in(service: &Service, fate: &Fate<'_>, outlook: &Outlook<'_>) -
 }
 
 /// A hostname outlasts a rejoin, but only the ID tells two nodes of one name apart.
-fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
+pub(super) fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
     let is_namesake = |node: &Node| {
         node.id != holder.id
             && node.state != NodeState::Down
@@ -216,135 +273,4 @@ fn data_with_unknown_placement(container: &TaskContainer, site: &Site<'_>) -> Op
         container.service, site.name
     );
     (!container.is_global).then(|| Loss::new(LossKind::LocalData, &container.service, summary))
-}
-
-fn anonymous_volumes_of_task(
-    task: &Task,
-    service: &Service,
-    outlook: &Outlook<'_>,
-) -> Option<Loss> {
-    // A task that has not come up yet has only what its image has brought.
-    if task.state != TaskState::Running {
-        return None;
-    }
-    let site = Site::of_node(outlook.ctx.node(task.node.as_ref()?).ok()??, outlook.ctx);
-    if let Some(containers) = task_containers(&site) {
-        let container = containers
-            .iter()
-            .find(|container| Some(&container.id) == task.container.as_ref())?;
-        return anonymous_volumes(container, &site, outlook);
-    }
-
-    let name = &service.name;
-    let present = outlook.present_service(name)?;
-    let declared = outlook
-        .updates()
-        .filter(|update| update.service == *name)
-        .find_map(|update| update.image_volumes.as_ref());
-    let is_mounted = |path: &String| {
-        present
-            .mounts
-            .iter()
-            .any(|mount| mount.target.trim_end_matches('/') == path.trim_end_matches('/'))
-    };
-    let has_none = declared.is_some_and(|paths| paths.iter().all(is_mounted))
-        && !present
-            .mounts
-            .iter()
-            .any(|mount| mount.kind == "volume" && mount.source.is_empty());
-
-    let hint = if site.host.is_none() {
-        ". Add --all-nodes to look there"
-    } else {
-        ""
-    };
-    let summary = format!(
-        "{name} may have files in an anonymous volume on {}, which a new task would not get{hint}",
-        site.name
-    );
-    (!has_none).then(|| Loss::unknown(LossKind::AnonymousVolume, name, summary))
-}
-
-fn anonymous_volumes(
-    container: &TaskContainer,
-    site: &Site<'_>,
-    outlook: &Outlook<'_>,
-) -> Option<Loss> {
-    let volumes: Vec<&DataMount> = container
-        .mounts
-        .iter()
-        .filter(|mount| mount.kind == MountKind::Anonymous)
-        .collect();
-    if volumes.is_empty() {
-        return None;
-    }
-
-    let service = &container.service;
-    let paths: Vec<_> = volumes.iter().map(|volume| &volume.target).collect();
-    let summary = format!(
-        "{service} keeps {} in an anonymous volume on {}, and a new task would start without those files",
-        join_names(&paths),
-        site.name
-    );
-    let loss = Loss::new(LossKind::AnonymousVolume, service, summary);
-
-    // Replicas would all get the copy of this one.
-    let has_replicas = container.is_global
-        || outlook
-            .present_service(service)
-            .is_some_and(|listed| listed.replicas != Some(1));
-    Some(if has_replicas {
-        loss
-    } else {
-        loss.avoided_by(move_to_named_volumes(container, &volumes, site, outlook))
-    })
-}
-
-/// The commands that copy anonymous volumes into named ones. Stopping the task instead of pausing it could delete them.
-fn move_to_named_volumes(
-    container: &TaskContainer,
-    volumes: &[&DataMount],
-    site: &Site<'_>,
-    outlook: &Outlook<'_>,
-) -> Vec<String> {
-    let id = shell_quote(&format!("{:.12}", container.id.as_str()));
-    let mut commands = vec![format!(
-        "docker pause {id}  # on {}",
-        shell_quote(site.name.as_str())
-    )];
-    let mut options = Vec::new();
-
-    for volume in volumes {
-        let named = format!(
-            "{}{}",
-            container.service,
-            volume
-                .target
-                .replace(|letter: char| !letter.is_ascii_alphanumeric(), "-")
-        );
-        let folder = format!(
-            "$(docker volume inspect -f '{{{{.Mountpoint}}}}' \"$(docker volume create {})\")",
-            shell_quote(&named)
-        );
-        let old_folder = format!(
-            "$(docker volume inspect -f '{{{{.Mountpoint}}}}' {})",
-            shell_quote(&volume.source)
-        );
-        commands.push(format!("cp -aT \"{old_folder}\" \"{folder}\""));
-        options.push(format!(
-            "--mount-add {}",
-            shell_quote(&format!("source={named},target={}", volume.target))
-        ));
-    }
-
-    let constraint = site.node.map_or_else(
-        || format!("node.hostname=={}", site.name),
-        |node| pin_constraint(node, outlook),
-    );
-    options.push(ServiceChange::Constraint(constraint).flag());
-    commands.push(format!(
-        "{}  # on a manager",
-        update_command(options.join(" "), &container.service)
-    ));
-    commands
 }

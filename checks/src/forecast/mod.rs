@@ -4,6 +4,7 @@
 //! and asks six questions, each in a module of its own. `--fix`, `undo`, `preflight` and the
 //! [printed remedies](printed) all get their answers here.
 
+mod anonymous_volumes;
 mod control;
 mod data;
 mod decisions;

@@ -2,6 +2,7 @@
 
 use super::{Fate, Loss, LossKind, Outlook};
 use swarm_facts::inventory::{ImageState, TaskContainer};
+use swarm_facts::service::Task;
 use swarm_facts::{TaskState, UpdateState};
 
 pub(super) fn obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>]) -> Vec<Loss> {
@@ -33,10 +34,15 @@ pub(super) fn obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>]) -> Vec<Loss> 
 fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &fate.service.name;
     let present = outlook.present_service(name)?;
-    let is_unfinished = matches!(
-        present.update_state(),
-        UpdateState::Updating | UpdateState::Paused | UpdateState::RollbackPaused
-    );
+    let has_failed = |task: &Task| {
+        task.unplaced_template == present.unplaced_template
+            && matches!(task.state, TaskState::Failed | TaskState::Rejected)
+    };
+    let is_unfinished = match present.update_state() {
+        UpdateState::Paused | UpdateState::RollbackPaused => true,
+        UpdateState::Updating => outlook.ctx.tasks_of(present).any(has_failed),
+        _ => false,
+    };
     let stops_old_version = fate.stopped.iter().any(|task| {
         task.state == TaskState::Running && task.unplaced_template != present.unplaced_template
     });

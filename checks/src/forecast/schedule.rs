@@ -64,7 +64,9 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
         return Vec::new();
     }
 
-    let mut candidates = candidates(outlook);
+    let mut candidates = candidates(outlook, |task, service| {
+        service.replicas.is_none() || outlook.stop_of(task, service).is_none()
+    });
     let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
     for (fate, count) in &mut leaving {
         place(fate, *count, &mut candidates, &images);
@@ -155,8 +157,26 @@ fn restart_obstacle(
     }
 }
 
+/// Whether an update starts its first new task before the old one stops, and no node has room for both.
+pub(super) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> bool {
+    let service = fate.service;
+    let is_running = |task: &Task| task.state == TaskState::Running;
+    if !service.update_config.start_first
+        || !outlook.replaces_tasks_of(&service.name)
+        || fate.moved.is_empty()
+    {
+        return false;
+    }
+    candidates(outlook, |task, _| is_running(task))
+        .values()
+        .all(|candidate| candidate.obstacle(service).is_some())
+}
+
 /// The nodes that accept tasks afterwards, with the tasks that stay on them.
-fn candidates<'a>(outlook: &'a Outlook<'a>) -> Candidates<'a> {
+fn candidates<'a>(
+    outlook: &'a Outlook<'a>,
+    stays: impl Fn(&Task, &Service) -> bool,
+) -> Candidates<'a> {
     let open = outlook.nodes.iter().filter(|node| is_open(node));
     let mut candidates: Candidates<'a> =
         open.map(|node| (&node.id, Candidate::new(node))).collect();
@@ -170,7 +190,7 @@ fn candidates<'a>(outlook: &'a Outlook<'a>) -> Candidates<'a> {
             else {
                 continue;
             };
-            if service.replicas.is_none() || outlook.stop_of(task, service).is_none() {
+            if stays(task, service) {
                 candidate.add(service, task.reserved);
             }
         }

@@ -4,11 +4,16 @@ use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::Inventory;
 use swarm_facts::service::name_and_tag;
+use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
+use swarm_model::service_change::update_command;
 
 pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
+        if super::schedule::blocks_its_own_update(fate, outlook) {
+            forecast.add(hanging_update(&fate.service.name));
+        }
     }
 
     for loss in super::next_task::obstacles(outlook, fates) {
@@ -84,6 +89,14 @@ fn why_unknown(impact: &Impact, outlook: &Outlook<'_>) -> Option<String> {
         .and(snapshot.tasks.get())
         .err()?;
     needs_lists.then(|| format!("the tasks of the swarm could not be listed ({})", gap.why))
+}
+
+fn hanging_update(service: &str) -> Loss {
+    let summary = format!(
+        "an update of {service} would hang, because it starts the new task first and no node has room for both"
+    );
+    Loss::new(LossKind::Start, service, summary)
+        .avoided_by([update_command(ServiceChange::StopFirst.flag(), service)])
 }
 
 fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {

@@ -4,7 +4,6 @@ use swarm_facts::{Host, NodeName};
 use swarm_model::members::node_entries::{is_promoted, replacement};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::remove_node::remove_node;
-use swarm_model::remedy::shell_quote;
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Step, Subject, Target,
 };
@@ -66,7 +65,6 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .first()
             .map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
         let labels = lost_labels(node, present);
-        let mut steps = Vec::new();
         let finding = out
             .report(subject, summary, first)
             .severity(Severity::Warning)
@@ -79,18 +77,9 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 labels.join(", ")
             );
             finding.with(Evidence::value(nodes, shown));
-            let flags: Vec<_> = labels
-                .iter()
-                .map(|label| format!("--label-add {}", shell_quote(label)))
-                .collect();
-            steps.push(step!(
-                "swarm/copy-labels",
-                here.clone(),
-                shell_flags = flags.join(" "),
-                id = present.id
-            ));
         }
-        steps.push(remove_node(here, node, present));
+        // The forecast of the removal hands the labels over.
+        let mut steps = vec![remove_node(here, node, present)];
         steps.extend(read_logs_by_task(node, ctx));
         finding.remedy(remedy!("swarm/remove-stale-entry", &node.name).then(steps));
         return Ok(());

@@ -4,6 +4,8 @@ use crate::job::Job;
 use std::collections::BTreeSet;
 use swarm_checks::forecast::{Forecast, Impact, LossKind};
 use swarm_diagnosis::judge::Diagnosis;
+use swarm_facts::inventory::MountKind;
+use swarm_facts::service::RestartCondition;
 use swarm_facts::service::Service;
 use swarm_facts::service::Task;
 use swarm_facts::swarm::LocalState;
@@ -132,6 +134,7 @@ impl Comparison {
         before.services.items().iter().find_map(|service| {
             self.lost_data(service, &contexts)
                 .or_else(|| self.lost_tasks(service, &contexts))
+                .or_else(|| self.lost_anonymous_volume(service, &contexts))
         })
     }
 
@@ -194,6 +197,67 @@ impl Comparison {
         (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
     }
 
+    /// Whether a service ran steadily until the fix restarted its node, or a server that it may use.
+    fn was_disturbed<'a>(
+        &self,
+        service: &'a Service,
+        before: &CheckContext<'a>,
+        after: &Snapshot,
+    ) -> bool {
+        let state = before.state_of(service);
+        let nodes = nodes_of(
+            state.running.iter().filter_map(|id| before.task(id)),
+            before,
+        );
+        let uses = |server: &String| {
+            *server != service.name
+                && may_use(&Subject::workload(&service.name), server, before.snapshot)
+        };
+
+        let is_in_reach =
+            nodes.iter().any(|node| self.restarted.contains(node)) || self.updated.iter().any(uses);
+        is_in_reach
+            && state.phase != Phase::AfterCrash
+            && !self.is_deployed_by_others(&service.name, after)
+    }
+
+    /// A client that crashes while its server restarts comes back with new anonymous volumes.
+    fn lost_anonymous_volume<'a>(
+        &self,
+        old: &'a Service,
+        [before, after]: &[CheckContext<'a>; 2],
+    ) -> Option<String> {
+        let name = &old.name;
+        if !self.was_disturbed(old, before, after.snapshot)
+            || self.has_accepted(name, &[LossKind::AnonymousVolume])
+        {
+            return None;
+        }
+
+        let state = before.state_of(old);
+        let failed = state
+            .running
+            .iter()
+            .filter_map(|id| after.task(id))
+            .filter(|task| task.state == TaskState::Failed);
+        let failed: Vec<_> = failed.filter_map(|task| task.container.as_ref()).collect();
+
+        let containers = before
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.inventory.peek())
+            .flat_map(|inventory| &inventory.tasks);
+        let mut mounts = containers
+            .filter(|container| failed.contains(&&container.id))
+            .flat_map(|container| &container.mounts);
+        let volume = mounts.find(|mount| mount.kind == MountKind::Anonymous)?;
+        Some(format!(
+            "a task of {name} has failed, and its files in {} stayed in the anonymous volume {}",
+            volume.target, volume.source
+        ))
+    }
+
     /// Counts the tasks itself, because the vital of a service may have been broken or not selected before.
     fn lost_tasks<'a>(
         &self,
@@ -206,14 +270,19 @@ impl Comparison {
             state.running.iter().filter_map(|id| before.task(id)),
             before,
         );
-        let was_stopped = nodes.iter().any(|node| self.restarted.contains(node));
-        let was_steady = state.phase != Phase::AfterCrash && purpose(old, before) == Purpose::Run;
+        // A task that is meant to finish is lost only if it has failed.
+        let has_failed = state
+            .running
+            .iter()
+            .filter_map(|id| after.task(id))
+            .any(|task| task.state == TaskState::Failed);
+        let is_meant_to_run = purpose(old, before) == Purpose::Run
+            || has_failed && old.restart == RestartCondition::None;
         let waits_for_worker = self.pinned.contains(name) && self.impacts.contains(&Impact::Move);
-        if !was_stopped
-            || !was_steady
+        if !self.was_disturbed(old, before, after.snapshot)
+            || !is_meant_to_run
             || waits_for_worker
             || self.has_accepted(name, &STAYS_DOWN)
-            || self.is_deployed_by_others(name, after.snapshot)
         {
             return None;
         }

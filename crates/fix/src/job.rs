@@ -81,7 +81,7 @@ impl Job {
                     work: self.work.clone(),
                     digest: self.preview.digest.clone(),
                     clearance: Some(clearance.clone()),
-                    heading,
+                    heading: Box::new(heading),
                 }
                 .send(login)
                 .await?

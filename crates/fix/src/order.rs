@@ -41,7 +41,7 @@ pub(crate) enum Order {
         /// The decision on its forecast. Releases before 1.2 send none.
         clearance: Option<Clearance>,
         #[serde(flatten)]
-        heading: Heading,
+        heading: Box<Heading>,
     },
     /// Closes that receipt, or rolls it back. The answer is the [`Outcome`]. 1.0.0 sends only `is_fixed`.
     Close {
@@ -102,7 +102,7 @@ impl Order {
                     None => decide_alone(&planned, &heading.check, worker.context).await?,
                 };
                 Ok(worker
-                    .apply(&clearance.admit(planned)?, heading)
+                    .apply(&clearance.admit(planned)?, *heading)
                     .await?
                     .into())
             }

@@ -170,7 +170,7 @@ impl Plan {
                 "it needs a value or a decision from you".to_owned()
             }
             (.., Some(_)) => "its commands need your review, and have no automatic undo".to_owned(),
-            (.., None) => "no remedy is known".to_owned(),
+            (.., None) if self.rest.first().is_some_and(|step| !step.is_manual()) => "several nodes have this hostname, so run the fix on the node itself, without --all-nodes".to_owned(), (.., None) => "no remedy is known".to_owned(),
         }
     }
 

@@ -163,6 +163,7 @@ fn service_changes((option, value): (String, String)) -> Option<Vec<ServiceChang
         "--constraint-add" => ServiceChange::Constraint(value),
         "--constraint-rm" => ServiceChange::ConstraintGone(value),
         "--replicas" => ServiceChange::Replicas(value.parse().ok()?),
+        "--update-order" if value == "stop-first" => ServiceChange::StopFirst,
         "--hostname" => ServiceChange::Hostname(value),
         "--image" => ServiceChange::Image(value),
         "--detach"

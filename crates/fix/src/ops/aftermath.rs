@@ -8,6 +8,7 @@ use super::{COPY, Operation, engine, items, swarm_state, text};
 use crate::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
+use crate::spec::ServiceSpec;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -106,6 +107,14 @@ async fn other_nodes(moved: bool, context: &FixContext<'_>) -> Result<Vec<Advice
         outside_raft.partition(|node| node["Spec"]["Role"] == "manager");
     if moved {
         all.extend(after_move(&managers, &workers, raft, here));
+        for spec in items(&context.get("/services").await?).map(ServiceSpec::current) {
+            all.extend(
+                managers
+                    .iter()
+                    .chain(&workers)
+                    .filter_map(|node| rewrite_pin(&spec, node, here)),
+            );
+        }
     } else {
         all.extend(
             (!workers.is_empty()).then(|| "Workers reconnect by themselves.".to_owned().into()),
@@ -191,6 +200,35 @@ fn after_move(managers: &[&Value], workers: &[&Value], addr: &str, here: &NodeNa
         all.push(Advice { text, commands });
     }
     all
+}
+
+/// For a service whose constraint names the old ID of a node that joins again.
+fn rewrite_pin(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
+    let id = text(&node["ID"]);
+    let (old, start) = spec
+        .constraints()
+        .find_map(|old| Some((old, old.strip_suffix(id)?)))?;
+
+    let new_id = format!(
+        "\"$(docker node inspect -f '{{{{.ID}}}}' {})\"",
+        shell_quote(hostname(node))
+    );
+    let options = format!(
+        "--constraint-rm {} --constraint-add {}{new_id}",
+        shell_quote(old),
+        shell_quote(start)
+    );
+    Some(Advice {
+        text: format!(
+            "Once {} has joined, give {} its new ID:",
+            hostname(node),
+            spec.name()
+        ),
+        commands: vec![format!(
+            "on {here}: {}",
+            swarm_model::service_change::update_command(options, spec.name())
+        )],
+    })
 }
 
 /// Writes the script that replaces the swarm state with its copy, and says where it is.

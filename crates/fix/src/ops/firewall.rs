@@ -25,7 +25,7 @@ pub(crate) struct FirewallEdit {
     pub(super) store: Option<RuleStore>,
     /// The change as the forecast evaluates it. Only a plan needs it, so no receipt has it.
     #[serde(skip)]
-    pub(super) rule_edit: Option<RuleEdit>,
+    pub(super) rule_edit: Option<Box<RuleEdit>>,
 }
 
 /// A command that shows whether a change is in effect.
@@ -262,7 +262,7 @@ impl FirewallEdit {
             }
         };
         Ok(Self {
-            rule_edit: RuleEdit::new(change),
+            rule_edit: RuleEdit::new(change).map(Box::new),
             argv,
             applied,
             inverse,

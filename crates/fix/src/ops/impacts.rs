@@ -32,7 +32,8 @@ impl Operation {
             Self::File(edit) => of_file_edit(edit),
             Self::Firewall(edit) => vec![
                 edit.rule_edit
-                    .clone()
+                    .as_deref()
+                    .cloned()
                     .map_or_else(unknown, Impact::EditFirewall),
             ],
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],

@@ -229,7 +229,7 @@ impl Session<'_> {
                 has_failed = true;
             }
             lines.push(format!(
-                "Left: {name} has to join again. The same command with --all-nodes goes on with it."
+                "Left: {name} has to join again. Once ssh reaches it, the same command goes on with that; with --yes it needs --all-nodes."
             ));
         }
 

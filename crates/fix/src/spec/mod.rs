@@ -63,6 +63,10 @@ impl ServiceSpec {
         self.0["Labels"][name].as_str()
     }
 
+    pub(crate) fn constraints(&self) -> impl Iterator<Item = &str> {
+        items(&self.0["TaskTemplate"]["Placement"]["Constraints"]).map(text)
+    }
+
     pub(crate) fn is_job(&self) -> bool {
         ["ReplicatedJob", "GlobalJob"]
             .iter()

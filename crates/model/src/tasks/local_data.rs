@@ -173,12 +173,15 @@ fn writers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
         .tasks_of(service)
         .filter(|task| task.container.is_some() && !never_started(task))
         .collect();
-    // Whoever has pinned the service has said which copy counts.
-    let is_allowed = |task: &&Task| {
-        node_of(task, ctx).is_some_and(|node| satisfies(&service.placement.constraints, node))
+    // A task that was cut off while it ran has the data, if the service is still waiting for its node.
+    let is_awaited = |task: &&Task| {
+        matches!(task.state, TaskState::Running | TaskState::Orphaned)
+            && task.desired != TaskState::Running
+            && node_of(task, ctx)
+                .is_some_and(|node| satisfies(&service.placement.constraints, node))
     };
-    if started.iter().any(is_allowed) {
-        started.retain(is_allowed);
+    if started.iter().any(is_awaited) {
+        started.retain(is_awaited);
     }
 
     let stopped = started
