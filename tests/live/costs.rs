@@ -282,6 +282,7 @@ fn policies_stay_and_another_deploy_is_not_blamed_on_the_fix() {
     );
     let mut session = Session::running(manager, &format!("{DOCTOR} --fix"));
     session.sees("Apply this fix");
+    session.sees("/q");
     shell(
         manager,
         "docker service update -d --no-resolve-image --args false blog",

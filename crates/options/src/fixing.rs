@@ -132,7 +132,7 @@ pub struct Fixing {
     /// Write the steps as a script and change nothing
     #[arg(long, value_name = "PATH", hide_short_help = true)]
     pub emit_script: Option<PathBuf>,
-    /// Accept a loss or a destructive remedy with --yes (repeatable)
+    /// Accept a loss or a destructive fix with --yes (repeatable)
     ///
     /// NAME is the node or the cluster that it affects.
     #[arg(long, value_name = "CHECK=NAME", hide_short_help = true)]
