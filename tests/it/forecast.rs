@@ -409,3 +409,45 @@ fn a_failed_update_to_another_node_has_not_moved_the_data() {
         matches!(loss.prevention, Some(Prevention::Pin(pin)) if pin.constraint == "node.hostname==node1")
     );
 }
+
+fn end_tasks(snapshot: &mut Snapshot, state: swarm_facts::TaskState) {
+    for task in seen(&mut snapshot.tasks) {
+        task.state = state.clone();
+        task.desired = swarm_facts::TaskState::Shutdown;
+        task.exit_code = Some(1);
+    }
+}
+
+#[test]
+fn a_task_that_has_ended_still_has_its_anonymous_volume() {
+    let mut snapshot = with_volume();
+    database(&mut snapshot).mounts[0].source.clear();
+    end_tasks(&mut snapshot, swarm_facts::TaskState::Complete);
+
+    assert!(
+        kinds(&snapshot, &[update(ServiceChange::RestartAny)]).contains(&LossKind::AnonymousVolume)
+    );
+}
+
+#[test]
+fn crashed_tasks_do_not_show_where_the_data_was_before_a_move() {
+    let (mut snapshot, constraint) = (with_volume(), "node.hostname==node1".to_owned());
+    database(&mut snapshot)
+        .placement
+        .constraints
+        .push(constraint.clone());
+    database(&mut snapshot)
+        .changed_parts
+        .push(swarm_facts::service::SpecPart::Placement);
+    end_tasks(&mut snapshot, swarm_facts::TaskState::Failed);
+
+    let loss = losses(
+        &snapshot,
+        &[update(ServiceChange::ConstraintGone(constraint))],
+    )
+    .remove(0);
+    assert!(
+        loss.kind == LossKind::LocalData && loss.prevention.is_none(),
+        "{loss:?}"
+    );
+}

@@ -7,6 +7,9 @@ use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
+use swarm_model::tasks::task_slots::never_started;
+use swarm_model::tasks::task_slots::not_replaced;
+use swarm_model::tasks::task_slots::slots;
 use swarm_model::{ServiceChange, shell_quote};
 
 pub(super) fn lost_with_task(
@@ -26,6 +29,31 @@ pub(super) fn lost_with_task(
         return lost_with_container(container, &site, outlook);
     }
 
+    lost_if_declared(service, &site, outlook)
+}
+
+/// The container of a task that has ended keeps its volumes, until swarm removes it from the history.
+pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+    if !outlook.replaces_tasks_of(&service.name) {
+        return None;
+    }
+
+    // Where swarm goes on creating tasks, the plan takes nothing that they would have kept.
+    let slots = slots(service, outlook.ctx);
+    let given_up = slots
+        .iter()
+        .filter(|slot| slot.running().is_none() && slot.current().is_none());
+    let task = given_up
+        .filter_map(|slot| slot.ended().next())
+        .chain(not_replaced(service, outlook.ctx))
+        .find(|task| task.container.is_some() && !never_started(task))?;
+
+    let site = Site::of_node(outlook.ctx.node(task.node.as_ref()?).ok()??, outlook.ctx);
+    lost_if_declared(service, &site, outlook)
+}
+
+/// Judges by the specification and the image, where the container itself was not seen.
+fn lost_if_declared(service: &Service, site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &service.name;
     let present = outlook.present_service(name)?;
     let declared = outlook

@@ -4,6 +4,7 @@ use super::anonymous_volumes;
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site, StrandedData};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
+use swarm_facts::service::SpecPart;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::ServiceChange;
@@ -51,6 +52,9 @@ pub(super) fn what_loses_its_data(
         forecast
             .notes
             .extend(fate.and_then(|fate| stopped_stand_in(service, fate, outlook)));
+        if let Some(loss) = anonymous_volumes::lost_with_ended_task(service, outlook) {
+            forecast.add(loss);
+        }
         if gets_new_task(service, fate, outlook)
             && let Some(loss) = data_left_behind(service, outlook)
         {
@@ -104,8 +108,9 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let after = outlook.after(service);
     let used = LocalData::used_by(service)?;
 
-    if let Some(loss) =
-        dropped_mount(service, outlook).or_else(|| copies_on_two_nodes(service, outlook))
+    if let Some(loss) = dropped_mount(service, outlook)
+        .or_else(|| copies_on_two_nodes(service, outlook))
+        .or_else(|| forgotten_home(service, outlook))
     {
         return Some(loss);
     }
@@ -162,12 +167,17 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     )
 }
 
+/// A pin by ID that follows its node through a rejoin is the same pin.
 fn loses_constraint(before: &Service, after: &Service) -> bool {
-    before
-        .placement
-        .constraints
-        .iter()
-        .any(|old| !after.placement.constraints.contains(old))
+    let is_by_id = |constraint: &String| constraint.replace(' ', "").starts_with("node.id==");
+    let is_kept = |old: &String| {
+        after
+            .placement
+            .constraints
+            .iter()
+            .any(|new| new == old || is_by_id(new) && is_by_id(old))
+    };
+    !before.placement.constraints.iter().all(is_kept)
 }
 
 fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
@@ -211,6 +221,25 @@ fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss>
         join_names(&nodes)
     );
     (is_set_free && nodes.len() > 1 && runs_steadily(service, outlook))
+        .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
+}
+
+/// An update has moved the service, and its crashes have pushed the last task that worked out of swarm's history.
+fn forgotten_home(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+    let data = LocalData::kept_by(service)?;
+    let was_moved = service.changed_parts.contains(&SpecPart::Placement);
+    let is_set_free = loses_constraint(service, outlook.after(service))
+        && outlook.eligible_nodes(service).len() > 1;
+    let is_remembered = outlook
+        .ctx
+        .tasks_of(service)
+        .any(|task| task.container.is_some() && task.template != service.template);
+
+    let summary = format!(
+        "swarm no longer lists the node on which {} kept {data} before its last update, so a new task may start without that data",
+        service.name
+    );
+    (was_moved && is_set_free && !is_remembered && !runs_steadily(service, outlook))
         .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
 }
 

@@ -115,6 +115,11 @@ async fn plan_spec(
         pinned = add_pin(constraint, &before, &mut after)?;
     }
 
+    // Swarm keeps a task whose template differs only in its placement, without comparing the ports (`IsTaskDirty`).
+    if !is_rollback && !after.has_endpoint_of(&before) {
+        after.apply(&ServiceChange::Force)?;
+    }
+
     let services = context.get("/services").await?;
     let networks = context.get("/networks").await?;
     let diff = ServiceDiff::new(
