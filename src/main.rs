@@ -68,6 +68,9 @@ fn main() -> process::ExitCode {
     // A report says so itself.
     let lacks_root = command.output().is_none()
         && command.is_about_this_host()
+        && command
+            .live_source()
+            .is_none_or(swarm_doctor::request::names_default_engine)
         && !rustix::process::geteuid().is_root();
     let code = execute(command, began).unwrap_or_else(|error| {
         notice(&error.to_string());

@@ -1,6 +1,7 @@
 //! Preflight: what would fail when a node joins or a stack is deployed, and otherwise the command to run.
 
 use crate::cli::{self, Preflight};
+use crate::judge::Extent;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,6 +12,8 @@ use swarm_diagnosis::judged;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::{self, ExtraFacts};
 use swarm_examine::{live, offline};
+use swarm_facts::Vantage;
+use swarm_facts::bundle::Manifest;
 use swarm_facts::join::Resolution;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{FactGroup, GapReason, Host, Snapshot};
@@ -123,13 +126,13 @@ async fn examine(
     if !preflight.bundle.is_empty() {
         return offline(&preflight.bundle, policy);
     }
-    let (is_for_stack, is_offline) = (asked.stack.is_some(), asked.is_offline());
     let save = preflight.save.as_deref();
-    let Member { snapshot, manifest } = if is_offline {
-        files_alone(preflight, policy, asked).await?
-    } else {
-        live(&preflight.source, save, policy, asked).await?
-    };
+    if let Some(stack) = asked.stack.as_ref().filter(|stack| stack.offline) {
+        return stack_alone(stack.clone(), save, policy).await;
+    }
+
+    let is_for_stack = asked.stack.is_some();
+    let Member { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
     if !is_for_stack || snapshot.hosts.iter().any(is_node) {
         let mut diagnosis = judged(&snapshot, &manifest, policy);
         if is_for_stack {
@@ -138,30 +141,9 @@ async fn examine(
         return Ok((snapshot, diagnosis));
     }
     // What is wrong with this host does not matter to a stack that is deployed elsewhere.
-    let by = if is_offline {
-        "--offline"
-    } else {
-        "preflight, because this host is in no swarm"
-    };
-    let of_files = policy.clone().asking_only("stack", by)?;
-    let mut diagnosis = judged(&snapshot, &manifest, &of_files);
-    let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
-    if !rules.is_empty() {
-        diagnosis.notes.push(format!(
-            "rules judge a running swarm, so these did not run: {}",
-            rules.join(", ")
-        ));
-    }
-    if is_offline {
-        let selected = of_files.selection.note();
-        diagnosis
-            .notes
-            .retain(|note| Some(note) != selected.as_ref());
-        diagnosis
-            .notes
-            .push("nodes, ports in use and external resources are not checked offline".into());
-        note_unread(&mut diagnosis);
-    } else if diagnosis.open().next().is_some() {
+    let by = "preflight, because this host is in no swarm";
+    let mut diagnosis = judge_stack(&snapshot, &manifest, policy, by)?;
+    if diagnosis.open().next().is_some() {
         diagnosis
             .notes
             .push("to check the files alone, without a swarm, add --offline".into());
@@ -169,16 +151,62 @@ async fn examine(
     Ok((snapshot, diagnosis))
 }
 
-async fn files_alone(
-    preflight: &Preflight,
+/// Runs only the checks of stacks; `by` says why.
+fn judge_stack(
+    snapshot: &Snapshot,
+    manifest: &Manifest,
     policy: &Policy,
-    asked: ExtraFacts,
-) -> Result<Member, ExpectedError> {
-    let bundle = request::collect(&preflight.source, policy, asked).await?;
-    if let Some(path) = &preflight.save {
+    by: &str,
+) -> Result<Diagnosis, ExpectedError> {
+    let mut diagnosis = judged(
+        snapshot,
+        manifest,
+        &policy.clone().asking_only("stack", by)?,
+    );
+
+    let rules = Vec::from_iter(policy.catalogue.rules().map(|rule| rule.meta().id.as_ref()));
+    if !rules.is_empty() {
+        diagnosis.notes.push(format!(
+            "rules judge a running swarm, so these did not run: {}",
+            rules.join(", ")
+        ));
+    }
+    Ok(diagnosis)
+}
+
+/// Examines the files of a stack without an engine.
+pub(crate) async fn stack_alone(
+    stack: StackFile,
+    save: Option<&Path>,
+    policy: &Policy,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    let paths = stack
+        .all()
+        .map(|(path, _)| path.display().to_string())
+        .collect();
+    let asked = ExtraFacts {
+        stack: Some(stack),
+        ..ExtraFacts::default()
+    };
+    let bundle = request::collect(&cli::Source::default(), policy, asked).await?;
+    if let Some(path) = save {
         swarm_bundle::write(&bundle, path)?;
     }
-    Ok(Member::collected(bundle))
+
+    let Member { snapshot, manifest } = Member::collected(bundle);
+    let policy = policy.clone().covering(cli::Coverage::default());
+    let mut diagnosis = judge_stack(&snapshot, &manifest, &policy, "--offline")?;
+    diagnosis.extent = Extent::Files(paths);
+    diagnosis.header.vantage = Vantage::File;
+
+    diagnosis
+        .notes
+        .retain(|note| Some(note) != diagnosis.selection.as_ref());
+    diagnosis
+        .notes
+        .push("nodes, ports in use and external resources are not checked offline".into());
+    note_unread(&mut diagnosis);
+    Ok((snapshot, diagnosis))
 }
 
 /// Whether the engine or its state files show that a host is a node. A container without an engine shows neither.

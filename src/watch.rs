@@ -1,5 +1,6 @@
 //! Running more than once: until a run passes, or until it is interrupted.
 
+use crate::judge::Outcome;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::{Diagnosis, Sighting};
@@ -34,8 +35,11 @@ pub async fn wait(
         } else {
             Some(fails(&diagnosis))
         };
+        let is_hopeless = !policy.allow_unknown
+            && diagnosis.outcome() == Outcome::Incomplete
+            && diagnosis.lacks_access();
         let why = match why {
-            Some(why) if !left.is_zero() => why,
+            Some(why) if !left.is_zero() && !is_hopeless => why,
             _ => {
                 diagnosis.give_up_waiting();
                 return Ok(diagnosis);
@@ -56,7 +60,7 @@ pub async fn wait(
 fn fails(diagnosis: &Diagnosis) -> String {
     let mut worst = diagnosis.findings.iter().map(|cause| &cause.finding);
     if let Some(first) = worst.next()
-        && worst_of(diagnosis) > Some(Severity::Info)
+        && diagnosis.worst_severity() > Some(Severity::Info)
     {
         let more = diagnosis.all_findings().count() - 1;
         let more = if more > 0 {
@@ -73,13 +77,6 @@ fn fails(diagnosis: &Diagnosis) -> String {
     open.next()
         .map(|(verdict, gap)| format!("{} is incomplete: {}", verdict.check, gap.why))
         .unwrap_or_default()
-}
-
-fn worst_of(diagnosis: &Diagnosis) -> Option<Severity> {
-    diagnosis
-        .all_findings()
-        .map(|finding| finding.severity)
-        .max()
 }
 
 /// Runs at an interval. `report` gets every run but the first, with the changes since the one before.

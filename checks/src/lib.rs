@@ -6,6 +6,7 @@ extern crate swarm_model;
 pub mod apps;
 pub mod dns;
 pub mod engine;
+pub mod files;
 pub mod forecast;
 pub mod host;
 pub mod interrupted_fix;

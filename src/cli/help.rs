@@ -34,9 +34,10 @@ Examines this node, and names the root causes. Only --fix changes anything.
 
 Usage: sudo swarm-doctor run [OPTIONS] [CHECK]...
 
-A CHECK is an id, a category or a topic, such as firewall. '!ID' excludes one.
+A CHECK is a topic such as ports, an id, or a file such as ./daemon.json.
 
   --all-nodes         Examine every node of the swarm
+  --api-only          Ask only a manager's API; needs no root
   --sites             Also request the start page of each site
   --bundle PATH       Examine saved facts instead of this node
   --fix               Apply the remedies, asking before each one

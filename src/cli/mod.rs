@@ -58,6 +58,7 @@ Environment:
   SWARM_DOCTOR_SINCE, _TIMEOUT, _CHECK_TIMEOUT, _LISTEN     source options
   SWARM_DOCTOR_OUTPUT, _COLOR                               output options
   SWARM_DOCTOR_FAIL_ON, _ALLOW_UNKNOWN, _BASELINE, _CONFIG  gate options
+  SWARM_DOCTOR_REQUIRE_SWARM                                gate options
   SWARM_DOCTOR_STATE_DIR                                    receipts of fixes
   SWARM_DOCTOR_NOTIFY                                       notifications
   NO_COLOR, CLICOLOR_FORCE, FORCE_COLOR, COLUMNS, PAGER"
@@ -144,7 +145,7 @@ pub enum Command {
     /// Save what a run would collect as a bundle
     ///
     /// Known secrets are removed. The output of applications can have others; --anonymize keeps only its known words.
-    Collect(Collect),
+    Collect(CollectCommand),
     /// Compare two bundles: findings and facts
     Diff(Diff),
     /// Judge bundles as one swarm, or merge them into one
@@ -246,8 +247,8 @@ impl Command {
         }
     }
 
-    /// Whether it examines or changes the host that it runs on, and not bundles or a directory.
-    pub fn is_about_this_host(&self) -> bool {
+    /// The options that name its engine, unless it examines only bundles, files or a directory.
+    pub fn live_source(&self) -> Option<&Source> {
         let source = match self {
             Self::Run(chosen) if chosen.run.bundle.is_empty() => &chosen.run.source,
             Self::Matrix(matrix) if matrix.bundle.is_empty() => &matrix.source,
@@ -259,17 +260,32 @@ impl Command {
             Self::Undo { source, .. } => source,
             Self::Backup(backup) => &backup.source,
             Self::Restore(restore) => &restore.source,
-            // A stack file needs no right on the host.
             Self::Preflight(preflight)
-                if preflight.bundle.is_empty() && preflight.stack.files.is_empty() =>
+                if preflight.bundle.is_empty() && !preflight.stack.offline =>
             {
                 &preflight.source
             }
-            Self::Collect(collect) => &collect.source,
+            Self::Collect(command) => &command.collect.source,
             Self::Serve(serve) => &serve.source,
-            _ => return matches!(self, Self::History(_)),
+            _ => return None,
         };
-        source.root == Path::new("/")
+        (source.root == Path::new("/")).then_some(source)
+    }
+
+    /// Whether it examines or changes the host that it runs on.
+    pub fn is_about_this_host(&self) -> bool {
+        let needs_host = match self {
+            Self::History(_) => return true,
+            Self::Run(chosen) => !chosen.coverage.api_only,
+            Self::Why(why) => !why.coverage.api_only,
+            Self::Collect(collect) => !collect.api_only,
+            // A stack file needs no right on the host.
+            Self::Preflight(preflight) => {
+                !preflight.coverage.api_only && preflight.stack.files.is_empty()
+            }
+            _ => true,
+        };
+        needs_host && self.live_source().is_some()
     }
 }
 
@@ -289,7 +305,7 @@ pub enum Rules {
     ///
     /// Files that name each other's rules as causes are checked together.
     Lint {
-        /// Rule files
+        /// Rule files, or folders of them
         #[arg(value_name = "FILE", required = true)]
         files: Vec<PathBuf>,
     },

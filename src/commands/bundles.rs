@@ -2,6 +2,7 @@
 
 use super::{interruptible, print};
 use crate::cli::{Collect, Diff, Layout, Matrix};
+use crate::cli::{CollectCommand, Coverage};
 use crate::report::{self, Progress};
 use std::io;
 use std::path::Path;
@@ -33,7 +34,19 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
     })
 }
 
-pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
+pub(super) fn collect(command: &CollectCommand) -> Result<ExitCode, ExpectedError> {
+    let collect = &command.collect;
+    if command.stored_objects {
+        return interruptible(async {
+            let listed = fleet::stored_objects_as_json(&collect.source).await?;
+            print(|out| out.write_all(listed.as_bytes()))
+        });
+    }
+
+    let coverage = Coverage {
+        api_only: command.api_only,
+        ..Coverage::default()
+    };
     let asked = ExtraFacts {
         clocks: collect.clocks || collect.fleet.all_nodes,
         ..ExtraFacts::default()
@@ -43,7 +56,8 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
             return collect_all(collect, asked).await;
         }
         // The answers of programs that are checks are facts, too.
-        let policy = Policy::of_checks(Catalogue::load(&[])?, Selection::default());
+        let policy =
+            Policy::of_checks(Catalogue::load(&[])?, Selection::default()).covering(coverage);
         let progress = Progress::start(true, "collecting");
         let collected = fleet::collect(&collect.source, &policy, asked).await;
         drop(progress);
@@ -51,7 +65,7 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
         if let Some(lines) = collect.log_lines {
             swarm_bundle::shorten_logs(&mut collected, lines);
         }
-        if collect.for_run {
+        if collect.for_run && !command.api_only {
             swarm_fix::note_interrupted_fixes(&mut collected, &collect.source);
         }
         swarm_bundle::fit(&mut collected);

@@ -1,13 +1,16 @@
 //! The command `explain`: whether its argument is a check, a file or a text, and the answer for a text.
 
+use super::files;
 use super::{info, print};
 use crate::cli::When;
+use crate::policy::Policy;
 use crate::report;
+use crate::report::{Format as _, Human, Page};
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use swarm_catalogue::KnownErrors;
 use swarm_diagnosis::explain::{self, Explained};
-use swarm_os::input;
+use swarm_diagnosis::files::FileKind;
 use swarm_terminal::Terminal;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -42,11 +45,7 @@ pub(super) fn explain(
     };
     let path = Path::new(text);
     if text == "-" {
-        return of_bytes(
-            input::PASTE.read(io::stdin().lock()),
-            "standard input",
-            errors,
-        );
+        return explain_file(text, errors);
     }
     let is_path = is_word
         && (text.starts_with(['/', '.'])
@@ -54,7 +53,7 @@ pub(super) fn explain(
                 .extension()
                 .is_some_and(|it| it == "log" || it == "txt"));
     if is_path || path.exists() && !(path.is_dir() && no_check.is_some()) {
-        return of_bytes(input::PASTE.bytes(path), text, errors);
+        return explain_file(text, errors);
     }
     match (explain::explain(text.as_bytes(), errors), no_check) {
         (Ok(explained), _) if !explained.answers.is_empty() => show(&explained),
@@ -63,21 +62,25 @@ pub(super) fn explain(
     }
 }
 
-fn of_bytes(
-    read: io::Result<Vec<u8>>,
-    source: &str,
-    errors: KnownErrors,
-) -> Result<ExitCode, ExpectedError> {
-    let bytes = read.map_err(|error| {
-        // An error without a number is that of the limit.
-        let hint = if error.raw_os_error().is_none() {
-            "; pass its end, as with tail -n 20000"
-        } else {
-            ""
-        };
-        ExpectedError::usage(format!("cannot read {source}: {error}{hint}"))
-    })?;
-    show(&explain::explain(&bytes, errors)?)
+/// A configuration gets the report of `run FILE`. Like every answer of `explain`, it ends with 0.
+fn explain_file(path: &str, errors: KnownErrors) -> Result<ExitCode, ExpectedError> {
+    let content = files::read(path)?;
+    let is_configuration = FileKind::recognise(Path::new(path), &content).is_some();
+
+    // A paste often has a configuration, and below it the error that it caused.
+    if !is_configuration || path == "-" {
+        let explained = explain::explain(&content, errors)?;
+        if !is_configuration || !explained.answers.is_empty() {
+            return show(&explained);
+        }
+    }
+
+    let diagnosis = super::to_the_end(files::examine(path, content, &Policy::default()))?;
+    let page = Page {
+        terminal: Terminal::stdout(When::Auto),
+        ..Page::PLAIN
+    };
+    print(|out| Human { page }.render(&diagnosis, out))
 }
 
 fn show(explained: &Explained) -> Result<ExitCode, ExpectedError> {

@@ -32,6 +32,14 @@ pub(super) fn list(
         && let Some(topic) = category
     {
         checks.extend(check_id::about(topic, &catalogue));
+        if policy::Topic::named(topic).is_some() {
+            let selection = policy::Selection::of(&[topic.to_owned()], "list", &catalogue)
+                .map_err(ExpectedError::usage)?;
+            let by_title = std::mem::take(&mut checks);
+            checks.extend(catalogue.metas().filter(|check| {
+                selection.asks(check) || by_title.iter().any(|other| other.id == check.id)
+            }));
+        }
         if checks.is_empty() {
             return Err(ExpectedError::usage(format!(
                 "no check is about {topic:?}; `swarm-doctor list` shows all"

@@ -4,6 +4,7 @@ mod bundles;
 mod complete;
 mod demo;
 mod explain;
+mod files;
 mod info;
 pub mod output;
 mod report;
@@ -29,12 +30,22 @@ use swarm_terminal::{Console, Stream, Terminal};
 
 /// Runs a command and returns its exit code. `began` is when the process started.
 pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedError> {
+    if let Command::Run(chosen) = &command
+        && let Some(files) = files::NamedFiles::find(chosen)?
+    {
+        return files.run(chosen, began);
+    }
+
     if command.is_about_this_host() {
         container::use_host();
         reserve_descriptors();
     }
+    if let Some(source) = command.live_source() {
+        to_the_end(swarm_examine::sudo::ensure_same_engine(source))?;
+    }
+
     match command {
-        Command::Run(chosen) => report::run(&chosen.run, &chosen.checks, began),
+        Command::Run(chosen) => report::run(&chosen, began),
         Command::Why(question) => why::why(&question),
         Command::Show(asked) => show::show(&asked),
         Command::Mcp(scope) => interruptible(swarm_mcp::serve(&scope)),
@@ -133,9 +144,7 @@ fn interruptible_with(
 }
 
 /// Waits for the end of some work that handles signals itself.
-fn to_the_end(
-    work: impl Future<Output = Result<ExitCode, ExpectedError>>,
-) -> Result<ExitCode, ExpectedError> {
+fn to_the_end<T>(work: impl Future<Output = Result<T, ExpectedError>>) -> Result<T, ExpectedError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

@@ -13,6 +13,7 @@ use swarm_diagnosis::demo as recorded;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::ExtraFacts;
+use swarm_facts::Vantage;
 use swarm_fix::{self as fixes, Level, Plan};
 use swarm_notify::Notifier;
 use swarm_rules::check_id;
@@ -21,7 +22,8 @@ use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind, Stream, Terminal};
 use tokio::signal::unix::{SignalKind, signal};
 
-pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCode, ExpectedError> {
+pub(super) fn run(chosen: &crate::cli::Chosen, began: Instant) -> Result<ExitCode, ExpectedError> {
+    let (run, checks) = (&chosen.run, chosen.checks.as_slice());
     if let [level] = checks
         && run.fix == Some(None)
         && <Level as clap::ValueEnum>::from_str(level, false).is_ok()
@@ -40,7 +42,7 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         }
         _ => error,
     })?;
-    let policy = policy.with_sites(run.sites);
+    let policy = policy.with_sites(run.sites).covering(chosen.coverage);
     if run.watch.is_none() && (run.notify.notify_test || !run.notify.urls.is_empty()) {
         return Err(ExpectedError::usage(
             "--notify needs --watch, such as --watch 30s",
@@ -96,6 +98,7 @@ async fn examine_and_report(
         drop(progress);
         let (snapshot, mut diagnosis) = examined?;
         if run.bundle.is_empty()
+            && diagnosis.header.vantage != Vantage::Api
             && let Some(findings) = fixes::interrupted_fixes_on(
                 &snapshot.hosts,
                 &run.source,
@@ -116,7 +119,7 @@ async fn examine_and_report(
         &diagnosis,
         policy,
         &run.output,
-        swarm_examine::is_live(run),
+        swarm_examine::is_live(run) && diagnosis.header.vantage == Vantage::Node,
         began,
     )?;
     if run.fix.is_some() {
@@ -311,7 +314,9 @@ pub(super) fn history(receipts: &Receipts) -> Result<ExitCode, ExpectedError> {
 }
 
 pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCode, ExpectedError> {
-    let policy = Policy::of(&preflight.gate, &[])?.asking_all();
+    let policy = Policy::of(&preflight.gate, &[])?
+        .asking_all()
+        .covering(preflight.coverage);
     if preflight.fix.is_some() || preflight.fixing.emit_script.is_some() {
         notice("preflight changes nothing; --fix and --emit-script have no effect");
     }
@@ -381,7 +386,7 @@ fn console(output: &Output) -> Console {
     Console::new(Terminal::stdout(output.color), stream)
 }
 
-fn show(
+pub(super) fn show(
     diagnosis: &Diagnosis,
     policy: &Policy,
     output: &Output,

@@ -12,7 +12,11 @@ use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
 
 pub(super) fn why(
-    WhyCommand { question, reports }: &WhyCommand,
+    WhyCommand {
+        question,
+        coverage,
+        reports,
+    }: &WhyCommand,
 ) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(question.output.color);
     let gate = Gate {
@@ -20,7 +24,7 @@ pub(super) fn why(
         rules: question.rules.clone(),
         ..Gate::default()
     };
-    let policy = Policy::of(&gate, &[])?;
+    let policy = Policy::of(&gate, &[])?.covering(*coverage);
     interruptible(async {
         let (answer, diagnosis) = match (&question.subject, question.wait) {
             (Some(stack), Some(limit)) => {
@@ -40,7 +44,7 @@ pub(super) fn why(
             Layout::Json => report::why_json(&answer, out),
             Layout::Table => report::why(&answer, terminal, out),
         })?;
-        for finding in interrupted_fixes(question)
+        for finding in interrupted_fixes(question, &diagnosis)
             .iter()
             .flat_map(|findings| &findings.found)
         {
@@ -66,7 +70,7 @@ async fn what_is_broken(
         swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy)
             .await?
             .diagnosis;
-    if let Some(findings) = interrupted_fixes(question) {
+    if let Some(findings) = interrupted_fixes(question, &diagnosis) {
         diagnosis.add_first(findings, policy);
     }
     print(|out| match question.output.format {
@@ -87,8 +91,8 @@ fn save(reports: &[Wanted], diagnosis: &Diagnosis, policy: &Policy) -> Result<()
     output::save_all(reports, Page::PLAIN, diagnosis, policy).map_err(ExpectedError::usage)
 }
 
-fn interrupted_fixes(question: &WhyArgs) -> Option<Findings<'static>> {
-    if !question.scope.bundle.is_empty() {
+fn interrupted_fixes(question: &WhyArgs, diagnosis: &Diagnosis) -> Option<Findings<'static>> {
+    if !question.scope.bundle.is_empty() || diagnosis.header.vantage == swarm_facts::Vantage::Api {
         return None;
     }
     swarm_fix::interrupted_fixes(

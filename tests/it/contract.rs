@@ -10,6 +10,7 @@ use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
 use swarm_facts::{FactGroup, NodeName, Snapshot};
 use swarm_harness::sweep;
+use swarm_model::Severity;
 use swarm_model::{Check, CheckContext, Findings, Target};
 use swarm_support::{
     Scenario, as_json, first_scenarios, fixtures, healthy, hide, report, report_by, scenarios,
@@ -52,7 +53,8 @@ fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
 
 #[test]
 fn no_check_is_silent_when_it_is_blind() {
-    for scenario in swept_scenarios()
+    let mut silent = Vec::new();
+    for scenario in sweep::select(scenarios())
         .into_iter()
         .filter(|scenario| scenario.kind.starts_with("fires"))
     {
@@ -63,14 +65,15 @@ fn no_check_is_silent_when_it_is_blind() {
                 &Snapshot::from_bundle(&hide(&scenario.bundle, *need)),
             );
             let open = out.unknown.iter().any(|(_, gap)| gap.why.is_inconclusive());
-            assert!(
-                !out.found.is_empty() || open,
-                "{} falls silent on {} without {need:?}",
-                scenario.check,
-                scenario.folder.display()
-            );
+            if out.found.is_empty() && !open {
+                silent.push(format!(
+                    "{}/{} without {need:?}",
+                    scenario.check, scenario.kind
+                ));
+            }
         }
     }
+    assert!(silent.is_empty(), "{silent:#?}");
 }
 
 #[test]
@@ -354,4 +357,89 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
 fn no_id_is_used_twice() {
     let ids: Vec<&str> = built_in().map(|check| check.meta.id.as_ref()).collect();
     assert_eq!(ids.len(), ids.iter().collect::<BTreeSet<_>>().len());
+}
+
+#[test]
+fn a_check_that_can_raise_an_error_says_how_it_knows() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    for check in built_in().filter(|check| check.grounds.is_none()) {
+        let source = std::fs::read_to_string(root.join(check.file)).unwrap();
+        let own = scenarios()
+            .iter()
+            .filter(|scenario| scenario.check == check.meta.id);
+        let mut found = own.flat_map(|scenario| &scenario.own_findings().found);
+
+        let raises_error = check.meta.severity == Severity::Error
+            || source.contains("Severity::Error")
+            || found.any(|finding| finding.severity == Severity::Error);
+        assert!(
+            !raises_error,
+            "{} needs `it measures`, `it infers` or `it predicts`",
+            check.meta.id
+        );
+    }
+}
+
+#[test]
+fn an_untested_engine_weakens_only_inferences() {
+    for (path, engine, expected) in [
+        (
+            "network/vxlan-device-missing/fires",
+            "17.03.1-ce",
+            Severity::Warning,
+        ),
+        (
+            "network/vxlan-device-missing/fires",
+            "99.0.0",
+            Severity::Warning,
+        ),
+        ("network/vxlan-blocked/fires", "99.0.0", Severity::Error),
+        ("engine/live-restore/fires", "17.03.1-ce", Severity::Error),
+        (
+            "host/firewall-drops-swarm/fires-iptables",
+            "17.03.1-ce",
+            Severity::Error,
+        ),
+    ] {
+        let scenario = Scenario::named(path);
+        let mut snapshot = scenario.snapshot().clone();
+        let swarm_facts::Fact::Seen(version) = &mut snapshot.hosts[0].version else {
+            panic!("{path} has no version");
+        };
+        version.value.engine = engine.to_owned();
+
+        let diagnosis =
+            swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Policy::default());
+        let finding = diagnosis
+            .all_findings()
+            .find(|finding| finding.check == scenario.check)
+            .unwrap();
+        assert_eq!(finding.severity, expected, "{path} on {engine}");
+    }
+}
+
+/// A fact that could not be read is not an empty one.
+#[test]
+fn no_check_takes_what_it_could_not_read_for_missing() {
+    let mut wrong = BTreeSet::new();
+    for (name, bundle) in sweep::select(healthy()) {
+        for need in FactGroup::ALL {
+            let snapshot = Snapshot::from_bundle(&hide(&bundle, need));
+            for check in built_in().filter(|check| check.meta.needs.contains(&need)) {
+                // A denied ping is the finding of the one, and the kernel of the recordings has no IPVS.
+                let is_right =
+                    ["engine/unreachable", "host/ipvs-missing"].contains(&&*check.meta.id);
+                let (out, _) = judge(check, &snapshot);
+                if !is_right
+                    && out
+                        .found
+                        .iter()
+                        .any(|finding| finding.severity == Severity::Error)
+                {
+                    wrong.insert(format!("{} on {name} without {need:?}", check.meta.id));
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
 }

@@ -48,6 +48,22 @@ fn said(finding: &Finding) -> String {
 fn the_true_cause_comes_first() {
     for (name, right) in [
         (
+            "join-to-wrong-host",
+            "nothing shows that this host is a manager.*join-token.*TOKEN MANAGER:2377",
+        ),
+        (
+            "nat-address-on-manager",
+            r"node1 advertises 10\.0\.2\.15.*--advertise-addr 192\.0\.2\.1 ",
+        ),
+        (
+            "nat-address-on-worker",
+            r"node2 dials itself.*--advertise-addr 192\.0\.2\.1 ",
+        ),
+        (
+            "release-drops-route",
+            r"removed the only route for front\.example.*--label-add",
+        ),
+        (
             "container-ports-unserved",
             r"target-port-closed.*publishes 18080:18080.*listens on 80, 443",
         ),
@@ -461,5 +477,26 @@ fn a_small_mtu_that_stops_only_some_clients_is_named() {
     assert!(
         said(&answer.causes[0].finding).contains("MTU 600"),
         "{answer:#?}"
+    );
+}
+
+#[test]
+fn a_task_whose_container_has_just_exited_is_not_missed_in_discovery() {
+    let scenario = swarm_support::Scenario::named("network/endpoint-missing/fires");
+    let mut snapshot = scenario.snapshot().clone();
+    let own = snapshot.hosts[0].own_id();
+    if let swarm_facts::Fact::Seen(tasks) = &mut snapshot.tasks {
+        tasks
+            .value
+            .iter_mut()
+            .for_each(|task| task.node.clone_from(&own));
+    }
+
+    let diagnosis =
+        swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Policy::default());
+    assert!(
+        diagnosis
+            .all_findings()
+            .all(|finding| finding.check != scenario.check)
     );
 }

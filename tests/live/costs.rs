@@ -34,7 +34,7 @@ fn swarm(managers: usize, workers: usize) -> Lab {
 }
 
 #[track_caller]
-fn shell(node: &Node, script: &str) -> String {
+pub(super) fn shell(node: &Node, script: &str) -> String {
     node.shell(&format!("set -e\n{script}"), &[]).unwrap()
 }
 

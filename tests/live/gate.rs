@@ -264,7 +264,7 @@ fn a_single_check_collects_only_what_it_needs() {
         node,
         &["run", "host/disk-full"],
         0,
-        "Healthy: 1 check passed",
+        "host/disk-full: 1 check passed",
     );
     ends(
         node,

@@ -46,6 +46,7 @@ mod stack_files;
 mod terminal;
 mod unchanged;
 mod unprivileged;
+mod vantages;
 mod verdicts;
 mod vip_without_ipvs;
 

@@ -14,8 +14,9 @@ use std::{env, fs, thread};
 const PROGRAMS: [(&str, &str); 2] = [("live", ""), ("lifecycle", "live::")];
 
 /// The tests that take minutes. They start first, so that none of them runs alone at the end.
-const LONGEST: [&str; 10] = [
+const LONGEST: [&str; 11] = [
     "faults::",
+    "vantages::",
     "harm::",
     "crash::",
     "costs::",

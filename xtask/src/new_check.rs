@@ -23,6 +23,7 @@ check! {
     "ID": Warning, "todo: the problem as a statement";
     healthy "todo: what holds when the check passes";
     needs Nodes;
+    it measures;
     for each Cluster: run
 }
 

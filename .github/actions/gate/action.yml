@@ -4,6 +4,9 @@ inputs:
   command:
     description: How the installed swarm-doctor is started; by default with sudo, and for a stack without, to keep its variables.
     default: ""
+  api-only:
+    description: Whether only a manager's API is asked, as with deploy credentials in DOCKER_HOST. It needs no sudo.
+    default: "false"
   stack:
     description: The files of one stack, one on each line. With them the action runs `preflight --offline` instead of `run`.
     default: ""
@@ -27,10 +30,15 @@ runs:
       env:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
+        API_ONLY: ${{ inputs.api-only }}
         STACK_FILES: ${{ inputs.stack }}
         DEPLOYED: ${{ inputs.deployed }}
         WAIT: ${{ inputs.wait }}
       run: |
+        if [ "${API_ONLY:-}" = true ] && [ -z "$STACK_FILES" ]; then
+          COMMAND=${COMMAND:-swarm-doctor}
+          ARGUMENTS="--api-only $ARGUMENTS"
+        fi
         if [ -n "${DEPLOYED:-}" ]; then
           read -r -d '' -a words <<<"${COMMAND:-sudo swarm-doctor} why $ARGUMENTS" || true
           # The answer quotes logs, which must not become commands of the workflow.
@@ -42,7 +50,7 @@ runs:
           exit "$code"
         fi
         if [ -z "$STACK_FILES" ]; then
-          read -r -d '' -a words <<<"${COMMAND:-sudo swarm-doctor} run $ARGUMENTS" || true
+          read -r -d '' -a words <<<"${COMMAND:-sudo swarm-doctor} run --require-swarm $ARGUMENTS" || true
         else
           read -r -d '' -a words <<<"${COMMAND:-swarm-doctor} preflight --offline $ARGUMENTS" || true
           while IFS= read -r file; do

@@ -27,6 +27,7 @@ check! {
     healthy "every clustered application advertises an address that it holds";
     needs Services, Apps, Info;
     shows Advertise;
+    it infers;
     for each Cluster: run
 }
 

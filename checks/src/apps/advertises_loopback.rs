@@ -25,6 +25,7 @@ check! {
     healthy "no clustered application advertises localhost";
     needs Services, Apps, Containers, Info;
     shows Advertise;
+    it infers;
     for each Cluster: run
 }
 

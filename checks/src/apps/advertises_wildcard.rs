@@ -25,6 +25,7 @@ check! {
     healthy "no clustered application advertises 0.0.0.0";
     needs Services, Apps, Info;
     shows Advertise;
+    it infers;
     for each Cluster: run
 }
 

@@ -27,6 +27,7 @@ check! {
     healthy "no clustered application picks its address from several networks";
     needs Services, Apps;
     explains AppPeers;
+    it infers;
     for each Cluster: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "no Redis replica is known by the address of the load balancer";
     needs Services, Apps;
     explains AppCluster;
+    it infers;
     for each Cluster: run
 }
 

@@ -28,6 +28,7 @@ check! {
     healthy "every clustered application listens at an address of its container";
     needs Services, Apps, Info;
     shows Bind;
+    it infers;
     for each Cluster: run
 }
 

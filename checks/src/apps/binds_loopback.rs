@@ -27,6 +27,7 @@ check! {
     healthy "no clustered application listens on loopback only";
     needs Services, Apps, Containers, TaskNetns, Info;
     explains Advertise, Listening;
+    it infers;
     for each Cluster: run
 }
 

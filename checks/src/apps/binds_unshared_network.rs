@@ -26,6 +26,7 @@ check! {
     healthy "clustered applications listen on networks that they share";
     needs Services, Apps, Containers, TaskNetns, Networks;
     explains AppPeers, Listening;
+    it infers;
     for each Cluster: run
 }
 

@@ -25,6 +25,7 @@ check! {
     healthy "no clustered application reports that it has no cluster";
     needs Services, Apps;
     shows AppCluster;
+    it measures;
     for each Cluster: run
 }
 

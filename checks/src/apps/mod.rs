@@ -1,12 +1,12 @@
 //! Applications that form their own cluster, such as NiFi, ZooKeeper and Kafka.
 
 mod advertises_foreign_address;
-mod advertises_loopback;
-mod advertises_wildcard;
+pub(crate) mod advertises_loopback;
+pub(crate) mod advertises_wildcard;
 mod ambiguous_address;
 mod balancer_address;
-mod binds_foreign_address;
-mod binds_loopback;
+pub(crate) mod binds_foreign_address;
+pub(crate) mod binds_loopback;
 mod binds_unshared_network;
 mod changing_hostname;
 mod cluster_not_formed;
@@ -16,7 +16,7 @@ mod peers_behind_vip;
 mod port_disagrees;
 mod request_refused;
 mod session_affinity_missing;
-mod setting_malformed;
+pub(crate) mod setting_malformed;
 mod shared_identity;
 mod short_hostname;
 mod unshared_peer_address;

@@ -21,6 +21,7 @@ check! {
     healthy "no clustered application looks for its peers by multicast";
     needs Services, Apps;
     explains AppCluster;
+    it infers;
     for each Cluster: run
 }
 

@@ -32,6 +32,7 @@ check! {
     healthy "every NiFi node is connected to its cluster";
     needs Services, Apps;
     shows AppCluster;
+    it measures;
     for each Cluster: run
 }
 

@@ -24,6 +24,7 @@ check! {
     healthy "no clustered application lists its members by a VIP";
     needs Services, Apps;
     explains AppCluster;
+    it infers;
     for each Cluster: run
 }
 

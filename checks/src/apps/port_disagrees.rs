@@ -25,6 +25,7 @@ check! {
     healthy "every clustered application listens on the ports that its service publishes";
     needs Services, Apps, Containers, TaskNetns;
     shows Listening;
+    it measures;
     for each Cluster: run
 }
 

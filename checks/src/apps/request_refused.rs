@@ -25,6 +25,7 @@ check! {
     healthy "NiFi accepts requests for its address and published ports";
     needs Services, Apps;
     explains AppCluster;
+    it infers;
     for each Cluster: run
 }
 

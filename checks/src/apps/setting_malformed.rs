@@ -21,6 +21,7 @@ check! {
     healthy "the settings of the clustered applications have valid values";
     needs Services, Apps;
     explains Settings;
+    it infers;
     for each Cluster: run
 }
 

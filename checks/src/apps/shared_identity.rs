@@ -23,6 +23,7 @@ check! {
     healthy "every cluster member has a unique identity";
     needs Services, Apps;
     explains Advertise;
+    it infers;
     for each Cluster: run
 }
 

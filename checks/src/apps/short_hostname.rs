@@ -24,6 +24,7 @@ check! {
     healthy "the node names of RabbitMQ fit its hostnames";
     needs Services, Apps;
     explains AppCluster;
+    it infers;
     for each Cluster: run
 }
 

@@ -31,6 +31,7 @@ check! {
     healthy "clustered applications connect to their peers on networks that they share";
     needs Services, Apps, Tasks, Networks;
     shows AppPeers;
+    it measures;
     for each Cluster: run
 }
 

@@ -27,6 +27,7 @@ check! {
     healthy "the embedded DNS server answers containers";
     needs Containers, TaskNetns, Networks, Tasks;
     shows Resolver;
+    it measures;
     for each Host: run
 }
 

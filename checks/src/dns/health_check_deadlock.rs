@@ -35,6 +35,7 @@ check! {
     healthy "no health check waits for a name that depends on it";
     needs Services, Tasks, Apps, Connections;
     explains Name, Healthy;
+    it infers;
     for each Cluster: run
 }
 

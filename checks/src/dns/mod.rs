@@ -10,7 +10,7 @@ mod search_domain_first;
 mod server_unreachable;
 mod stale_record;
 mod upstream_unreachable;
-mod vip_pinned_in_hosts;
+pub(crate) mod vip_pinned_in_hosts;
 
 use swarm_facts::NetworkId;
 use swarm_facts::container::Container;

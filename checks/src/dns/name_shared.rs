@@ -33,6 +33,7 @@ check! {
     healthy "every alias belongs to one service on each network";
     needs Services, Networks, Connections, Nodes, Containers, TaskNetns;
     explains Name;
+    it infers;
     for each Cluster: run
 }
 

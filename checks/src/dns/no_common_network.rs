@@ -25,6 +25,7 @@ check! {
     healthy "services share a network with every service they are configured with";
     needs Services, Networks;
     explains Name;
+    it infers;
     for each Cluster: run
 }
 

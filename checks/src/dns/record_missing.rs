@@ -24,6 +24,7 @@ check! {
     healthy "DNS returns every running task";
     needs Containers, TaskNetns, Tasks, Services, Nodes;
     shows Records;
+    it measures;
     for each Cluster: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "containers use the embedded DNS server 127.0.0.11";
     needs Containers, TaskNetns, Networks, Services;
     explains Name;
+    it infers;
     for each Host: run
 }
 

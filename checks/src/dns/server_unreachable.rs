@@ -23,6 +23,7 @@ check! {
     needs Containers, TaskNetns;
     shows Egress;
     explains Name, Upstream;
+    it measures;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "DNS returns only addresses of existing tasks";
     needs Containers, TaskNetns, Tasks, Services, Nodes;
     shows Records;
+    it measures;
     for each Cluster: run
 }
 

@@ -222,7 +222,7 @@ fn drops_questions(
     ) {
         return Ok(());
     }
-    let containers = host.containers.items();
+    let containers = host.containers.listed()?;
     let holds = |container: &&Container, addr: IpAddr| {
         container.netns.get().is_ok_and(|netns| {
             netns

@@ -33,6 +33,7 @@ check! {
     healthy "the engine accepts the API versions of all services";
     needs Version, Services, DaemonJson, Connections;
     explains Proxy, Working;
+    it infers;
     for each Host: run
 }
 

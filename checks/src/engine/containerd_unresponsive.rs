@@ -30,6 +30,7 @@ check! {
     healthy "containerd is running";
     needs EngineProcess, Info, EngineLog;
     shows Runtime;
+    it measures;
     for each Host: run
 }
 

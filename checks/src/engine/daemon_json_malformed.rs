@@ -21,6 +21,7 @@ check! {
     healthy "daemon.json is valid JSON";
     needs DaemonJson, EngineProcess;
     explains ConfigSyntax, SwarmOptions;
+    it predicts;
     for each Host: run
 }
 

@@ -30,6 +30,7 @@ check! {
     needs DaemonJson, EngineProcess, EngineLog, Version;
     shows ConfigOptions;
     explains SwarmOptions;
+    it predicts;
     for each Host: run
 }
 
@@ -146,6 +147,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         finding.remedy(correct_all(&refusals, file, host, process.is_some()));
         return Ok(());
     }
+    if host.vantage() == swarm_facts::Vantage::File {
+        return Ok(());
+    }
+
     // Errors that no table has, such as an unknown log level, are in the last message of dockerd.
     if let Some((log, line)) = exited
         && !is_outdated(line, host)

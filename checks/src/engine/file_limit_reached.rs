@@ -23,6 +23,7 @@ check! {
     healthy "dockerd is below its open-file and process limits";
     needs EngineLog, EngineProcess;
     explains Engine, Component, Quorum, Session;
+    it measures;
     for each Host: run
 }
 

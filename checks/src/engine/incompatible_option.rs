@@ -23,7 +23,8 @@ pub(super) fn member(host: &Host) -> Result<bool, Gap> {
     if let Ok(info) = host.info.get() {
         return Ok(info.swarm.state != LocalState::Inactive);
     }
-    Ok(host.swarm_state.get()?.is_some())
+    // Whoever asks about a file means it for a swarm.
+    Ok(host.vantage() == swarm_facts::Vantage::File || host.swarm_state.get()?.is_some())
 }
 
 /// Removes the flag of an option, or sets its key to a value in JSON.

@@ -1,6 +1,7 @@
 use super::exit_reason::is_outdated;
 use super::incompatible_option::{change, loaded, member, quote};
 use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::Vantage;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Gap, Host};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
@@ -26,6 +27,7 @@ check! {
     healthy "live restore is off";
     needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join, Version;
     shows SwarmOptions;
+    it predicts;
     for each Host: run
 }
 
@@ -47,7 +49,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         set.push(Evidence::value(engine, shown));
         by_flag = true;
     }
-    let persistent = !set.is_empty();
+    // Only a file and flags that were read show that the next start will be without it.
+    let is_unread = file.is_err() || process.is_err();
+    let persistent = !set.is_empty() || is_unread;
     if let Ok(info) = &info
         && info.live_restore
     {
@@ -56,9 +60,13 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let running = process
         .as_ref()
         .is_ok_and(|engine| engine.running().is_some());
-    if set.is_empty() && !running && info.is_err() {
+    let is_file = host.vantage() == Vantage::File;
+    if set.is_empty() && !running && info.is_err() && !(is_file && file.is_ok()) {
         // The flags of an engine that does not run are unknown; its log has the error.
-        let log = host.log.get()?;
+        let log = host
+            .log
+            .get()
+            .map_err(|gap| file.clone().err().unwrap_or(gap))?;
         set.extend(
             refused_start(log)
                 .filter(|line| !is_outdated(line, host))
@@ -85,6 +93,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let member = member(host).or_else(|gap| if is_refused { Ok(true) } else { Err(gap) })?;
     let running = info.is_ok() || running;
     let summary = match (member, running) {
+        _ if is_file => "live restore is on, so dockerd cannot start on a swarm node",
         (true, true) if !persistent => {
             "live restore is on in the running engine, although neither daemon.json nor a flag turns it on"
         }

@@ -34,6 +34,14 @@ pub use directives::known as is_daemon_option;
 pub use known_errors::{Known, known_line};
 pub use known_regression::{name_in_effects, regressions_behind};
 
+/// The checks that can judge a daemon.json without its host.
+pub const OF_DAEMON_JSON: &[&BuiltIn] = &[
+    &daemon_json_malformed::CHECK,
+    &daemon_json_refused::CHECK,
+    &live_restore::CHECK,
+    &nftables_backend::CHECK,
+];
+
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &unit_refused::CHECK,

@@ -4,6 +4,7 @@ use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::engine::Process;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
+use swarm_model::engine::tested::is_newer_than_tested;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
@@ -27,6 +28,7 @@ check! {
     healthy "the firewall backend is compatible with swarm mode";
     needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join, Version;
     shows SwarmOptions;
+    it predicts;
     for each Host: run
 }
 
@@ -35,7 +37,7 @@ const MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mo
 /// The feature that allows nftables in a swarm.
 const FEATURE: &str = "swarm-nftables";
 
-fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
     let engine = host.engine.get();
     let process = engine
@@ -76,6 +78,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .and_then(|info| info.firewall_backend.as_deref());
     let driver = driver.filter(|driver| driver.starts_with("nftables"));
     let in_use = driver.is_some();
+    // A later engine may lift the ban (moby#53125). A member that runs with nftables shows that.
+    if in_use && is_newer_than_tested(&host.name, ctx.snapshot) && member(host)? {
+        return Ok(());
+    }
     // A member that runs with it has started without a conflict, so the driver alone says nothing against it.
     if let (Ok(info), Some(driver)) = (&info, driver)
         && (!evidence.is_empty() || (exempt.is_ok() && info.swarm.state == LocalState::Inactive))
@@ -90,6 +96,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let member = member(host)?;
     let summary = match (member, running) {
+        _ if host.vantage() == swarm_facts::Vantage::File => {
+            "the firewall backend is nftables, so dockerd cannot start on a swarm node"
+        }
         (true, true) => {
             "the firewall backend is set to nftables and the node is in a swarm: the engine will fail at its next start"
         }

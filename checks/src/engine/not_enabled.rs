@@ -24,6 +24,7 @@ check! {
     healthy "the engine is not disabled in systemd";
     needs EngineProcess, SwarmState, EngineLog;
     shows Unit;
+    it predicts;
     for each Host: run
 }
 

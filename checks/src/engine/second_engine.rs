@@ -24,6 +24,7 @@ check! {
     healthy "one engine runs on this host";
     needs EngineProcess, EngineLog, Ping, Info;
     explains Engine, Membership, Component;
+    it measures;
     for each Host: run
 }
 

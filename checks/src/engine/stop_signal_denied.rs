@@ -25,6 +25,7 @@ check! {
     healthy "the engine may send signals to containers";
     needs EngineLog;
     explains Stopped;
+    it measures;
     for each Host: run
 }
 

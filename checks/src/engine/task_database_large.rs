@@ -22,6 +22,7 @@ check! {
     healthy "the task database of the node is small";
     needs Disk, Info;
     explains TaskDatabase;
+    it predicts;
     for each Host: run
 }
 

@@ -34,6 +34,7 @@ check! {
     "engine/unexplained-errors": Info, "dockerd logged errors that no check explains";
     healthy "every error in the engine log is explained";
     needs EngineLog, Tasks, Nodes, Probes;
+    it measures;
     for each Remaining: run
 }
 

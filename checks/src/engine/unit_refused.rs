@@ -21,6 +21,7 @@ check! {
     healthy "the unit of the engine has one start command";
     needs EngineProcess;
     shows Unit;
+    it predicts;
     for each Host: run
 }
 

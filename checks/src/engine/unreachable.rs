@@ -35,6 +35,7 @@ check! {
     needs Ping, EngineProcess, EngineLog, OsRelease;
     shows Engine;
     may rest on Modules, Component, Identity;
+    it measures;
     for each Host: run
 }
 
@@ -115,7 +116,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         GapReason::Unreachable { .. } => match &engine {
             Ok(engine) if process.is_some() => no_endpoint(host, &gap, engine, out),
-            Ok(engine) if engine.program.is_none() && engine.socket.is_none() => {
+            Ok(engine) if engine.program.is_none() && engine.socket.is_none() && !is_snap(host) => {
                 not_installed(host, &gap, engine, out)
             }
             Ok(engine) => not_running(host, &gap, Some(*engine), ctx, out),
@@ -135,4 +136,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     Ok(())
+}
+
+fn is_snap(host: &Host) -> bool {
+    host.engine_service().manager == swarm_facts::engine::ServiceManager::Snap
 }

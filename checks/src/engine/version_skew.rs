@@ -25,6 +25,7 @@ check! {
     "engine/version-skew": Warning, "the engine versions of the nodes are far apart";
     healthy "the engine versions of the nodes are close";
     needs Nodes;
+    it predicts;
     for each Cluster: run
 }
 

@@ -90,7 +90,7 @@ impl<'a> Comparison<'a> {
         let mut after = before.value.clone();
         let mut ports = BTreeSet::new();
         let mut nodes: BTreeSet<IpAddr> = outlook.nodes.iter().flat_map(Node::addresses).collect();
-        nodes.extend(host.probes.items().iter().map(|probe| probe.peer.addr));
+        nodes.extend(host.probes.listed()?.iter().map(|probe| probe.peer.addr));
 
         for impact in outlook.impacts_on(site) {
             let Impact::EditFirewall(edit) = impact else {
@@ -117,7 +117,7 @@ impl<'a> Comparison<'a> {
         ]);
         swarm_ports.extend(
             host.remembered_managers
-                .items()
+                .listed()?
                 .iter()
                 .map(|manager| manager.addr.port()),
         );

@@ -25,6 +25,7 @@ check! {
     healthy "bridged packets pass iptables";
     needs Sysctls, Modules, EngineLog, Info;
     shows Vxlan;
+    it infers;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "the bridges of the engine have their gateway addresses";
     needs Networks, Interfaces, Info;
     shows Bridge;
+    it infers;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     healthy "the node has a route to docker_gwbridge";
     needs Interfaces, Routes, Networks;
     explains Egress;
+    it infers;
     for each Host: run
 }
 

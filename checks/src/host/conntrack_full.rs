@@ -22,6 +22,7 @@ check! {
     healthy "the conntrack table has room";
     needs Sysctls, EngineLog;
     explains Session;
+    it measures;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "host/data-root-file-system": Warning, "the engine's data root is on a network file system or in memory";
     healthy "the engine's data root is on a local disk";
     needs Disk, Info;
+    it predicts;
     for each Host: run
 }
 

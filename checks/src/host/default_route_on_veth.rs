@@ -21,6 +21,7 @@ check! {
     healthy "the default route leads into no container";
     needs Routes, Interfaces;
     explains Egress;
+    it infers;
     for each Host: run
 }
 

@@ -31,6 +31,7 @@ check! {
     needs EngineLog, Disk;
     explains DiskIo;
     may rest on DiskIo;
+    it measures;
     for each Host: run
 }
 

@@ -32,6 +32,7 @@ check! {
     needs Disk, EngineLog, Containers;
     explains DiskSpace;
     may rest on TaskDatabase;
+    it measures;
     for each Host: run
 }
 

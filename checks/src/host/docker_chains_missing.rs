@@ -30,6 +30,7 @@ check! {
     healthy "the firewall rules of the engine are in place";
     needs Firewall, Info, DaemonJson, EngineProcess, Networks;
     shows Chains;
+    it infers;
     for each Host: run
 }
 

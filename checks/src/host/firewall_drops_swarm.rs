@@ -32,6 +32,7 @@ check! {
     needs Firewall, Probes, Neighbours, Info, SwarmState, Interfaces, Routes, Nodes, Networks, Overlays, Certificates, EngineLog,
         Services;
     explains Firewall, ManagerPort, GossipPort, DataPort, Encryption;
+    it infers;
     for each Host: run
 }
 

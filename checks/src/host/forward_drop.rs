@@ -3,6 +3,7 @@ use super::firewall::forwarding::{Forwarding, on_bridge};
 use super::firewall::policy::is_egress_policy;
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::rule_owner::{RuleOwner, render};
+use crate::host::firewall::rule_owner::removal;
 use std::collections::BTreeSet;
 use swarm_facts::firewall::{Direction, Flow, Outcome, Ruleset, evaluate, evaluate_on_bridge};
 use swarm_facts::{Host, Sourced};
@@ -37,6 +38,7 @@ check! {
     healthy "the firewall of the node forwards container traffic";
     needs Firewall, Interfaces, Routes, Networks, EngineProcess, Services, Containers, TaskNetns;
     shows ForwardRules;
+    it infers;
     for each Host: run
 }
 
@@ -277,13 +279,18 @@ fn inward(
             rejects,
             lacks_engine_rule,
             for_all,
+            diverts,
         },
         ports,
     ) in blocked
     {
         let (owner, rule, node) = (RuleOwner::of(&location), render(&location), &host.name);
         let listed = joined(ports.iter().map(Published::describe));
-        let verb = if rejects { "rejects" } else { "drops" };
+        let verb = match (diverts, rejects) {
+            (true, _) => "diverts",
+            (_, true) => "rejects",
+            _ => "drops",
+        };
         let summary = if lacks_engine_rule {
             format!("dockerd's firewall rule for the published port {listed} is missing on {node}")
         } else {
@@ -299,6 +306,8 @@ fn inward(
         };
         let remedy = if lacks_engine_rule {
             publish_again(&ports, host)
+        } else if diverts {
+            remedy!("host/remove-redirect", host).running([removal(&location, firewall)])
         } else {
             obstacle.let_in(&ports)
         };

@@ -41,6 +41,7 @@ check! {
     healthy "the firewall rules of the ingress routing mesh are in place";
     needs Firewall, Networks, Modules, EngineLog, Info, DaemonJson, EngineProcess, Interfaces, Routes, Sysctls, Sockets;
     shows MeshRules;
+    it infers;
     for each Host: run
 }
 
@@ -130,7 +131,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     port: port.published,
                 },
             );
-            finding.predicts(match cause {
+            finding.infers(match cause {
                 Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh {
                     node,
                     port: Some(port),

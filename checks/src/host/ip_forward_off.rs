@@ -22,6 +22,7 @@ check! {
     healthy "IPv4 forwarding is enabled";
     needs Sysctls, Info, SwarmState, Interfaces, Routes;
     shows Forwarding;
+    it infers;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "the kernel supports encrypted overlay networks";
     needs Networks, EngineLog, OsRelease;
     shows Ipsec;
+    it infers;
     for each Host: run
 }
 

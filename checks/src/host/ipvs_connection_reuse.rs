@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
-use swarm_model::remedy::shell_quote;
+use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -48,8 +48,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     );
     let shown = format!("net.ipv4.vs.conn_reuse_mode is not 0 in {}", on.join(", "));
     let switch = |name: &&str| {
-        let path = shell_quote(&format!("/run/docker/netns/{name}"));
-        format!("nsenter --net={path} sysctl -w net.ipv4.vs.conn_reuse_mode=0")
+        format!(
+            "{} sysctl -w net.ipv4.vs.conn_reuse_mode=0",
+            nsenter(host, name)
+        )
     };
     out.report(host, summary, Evidence::value(sandboxes, shown))
         .with(Evidence::value(os, format!("kernel {}", os.kernel)))

@@ -28,6 +28,7 @@ check! {
     healthy "the engine can program IPVS";
     needs EngineLog, OsRelease;
     shows Ipvs;
+    it infers;
     for each Host: run
 }
 
@@ -90,7 +91,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         finding.with(Evidence::log(log, last));
     }
     finding
-        .predicts(Outage::of_mesh(&host.name))
+        .infers(Outage::of_mesh(&host.name))
         .remedy(remedy!("host/install-ipvs-kernel", host).then(steps));
     Ok(())
 }

@@ -25,6 +25,7 @@ check! {
     healthy "the kernel has IPVS";
     needs Modules, EngineLog, OsRelease;
     shows Ipvs;
+    it infers;
     for each Host: run
 }
 

@@ -27,6 +27,7 @@ check! {
     healthy "the modules of the running kernel are installed";
     needs OsRelease, Modules, EngineLog, Info;
     explains Modules;
+    it infers;
     for each Host: run
 }
 

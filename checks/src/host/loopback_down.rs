@@ -19,6 +19,7 @@ check! {
     healthy "the loopback interface is up";
     needs Interfaces;
     explains Upstream;
+    it measures;
     for each Host: run
 }
 

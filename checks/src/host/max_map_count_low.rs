@@ -21,6 +21,7 @@ check! {
     "host/max-map-count-low": Error, "vm.max_map_count is too low for a search engine on this node";
     healthy "vm.max_map_count suffices for the services on this node";
     needs Sysctls, Apps;
+    it predicts;
     for each Host: run
 }
 

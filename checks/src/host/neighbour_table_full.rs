@@ -23,6 +23,7 @@ check! {
     "host/neighbour-table-full": Error, "the neighbour table of the kernel is full";
     healthy "the neighbour table of the kernel has room";
     needs Sysctls, EngineLog;
+    it measures;
     for each Host: run
 }
 

@@ -25,6 +25,7 @@ check! {
     healthy "the kernel has the netfilter modules that dockerd needs";
     needs EngineLog, EngineProcess, OsRelease;
     shows Netfilter;
+    it measures;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     healthy "no NFS server is reported as unreachable";
     needs EngineLog;
     explains DiskIo;
+    it measures;
     for each Host: run
 }
 

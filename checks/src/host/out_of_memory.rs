@@ -27,6 +27,7 @@ check! {
     healthy "the OOM killer killed no process recently";
     needs EngineLog, Memory;
     explains Resources;
+    it measures;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     healthy "no policy routing rule rejects packets to the ports of the swarm";
     needs Routes, Info, SwarmState, Interfaces, Nodes, Networks, Neighbours, Overlays;
     explains ManagerPort, GossipPort, DataPort, Encryption;
+    it infers;
     for each Host: run
 }
 

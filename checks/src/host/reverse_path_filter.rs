@@ -26,6 +26,7 @@ check! {
     healthy "the reverse path filter passes packets from other nodes";
     needs Sysctls, Interfaces, Routes, Info, Nodes, Networks, SwarmState;
     explains DataPort;
+    it infers;
     for each Host: run
 }
 
@@ -92,7 +93,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             routes,
             format!("route to {names}: {leaves}"),
         ))
-        .predicts(Outage::Link {
+        .infers(Outage::Link {
             node: host.name.clone(),
             peers: Vec::from_iter(affected),
             channel: Channel::GossipTcp,

@@ -28,6 +28,7 @@ check! {
     healthy "iptables accepts the firewall rules of dockerd";
     needs EngineLog, Firewall, OsRelease;
     shows Rules;
+    it measures;
     for each Host: run
 }
 

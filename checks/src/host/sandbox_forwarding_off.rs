@@ -1,6 +1,6 @@
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
-use swarm_model::remedy::shell_quote;
+use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -23,6 +23,7 @@ check! {
     healthy "IPv4 forwarding is enabled in the engine's load balancer namespaces";
     needs Sysctls, Modules, Info, OsRelease;
     shows Balancer;
+    it infers;
     for each Host: run
 }
 
@@ -50,13 +51,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         host.name
     );
     let shown = format!("net.ipv4.ip_forward = 0 in {}", off.join(", "));
-    let now = off.iter().map(|name| {
-        let path = format!("/run/docker/netns/{name}");
-        format!(
-            "nsenter --net={} sysctl -w net.ipv4.ip_forward=1",
-            shell_quote(&path)
-        )
-    });
+    let now = off
+        .iter()
+        .map(|name| format!("{} sysctl -w net.ipv4.ip_forward=1", nsenter(host, name)));
     let later = match container {
         Some(kind) => step!("host/enable-forwarding-on-host", host, kind),
         None => step!("host/enable-initial-forwarding", host),

@@ -26,6 +26,7 @@ check! {
     healthy "source ports are free for connections to the other nodes";
     needs Probes, Sysctls;
     explains Engine, ManagerPort, GossipPort;
+    it measures;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     healthy "the kernel removes network interfaces";
     needs EngineLog;
     explains DiskIo;
+    it measures;
     for each Host: run
 }
 

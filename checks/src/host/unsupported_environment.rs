@@ -30,6 +30,7 @@ check! {
     healthy "the engine runs in an environment that supports swarm";
     needs Info, OsRelease, Nodes, Probes, Version;
     explains GossipPort, DataPort;
+    it infers;
     for each Host: run
 }
 

@@ -25,6 +25,7 @@ check! {
     healthy "the kernel has VXLAN support";
     needs Modules, EngineLog, Info, OsRelease;
     shows Vxlan;
+    it infers;
     for each Host: run
 }
 

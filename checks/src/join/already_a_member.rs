@@ -23,6 +23,7 @@ check! {
     healthy "this host is in no swarm";
     needs Join, Info, Certificates;
     explains Outsider;
+    it predicts;
     for each Host: run
 }
 

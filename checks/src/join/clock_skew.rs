@@ -24,6 +24,7 @@ check! {
     healthy "the manager's certificates are valid by the clock of this host";
     needs Join;
     shows JoinTrust;
+    it predicts;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     healthy "the manager's gossip port is reachable";
     needs Join;
     shows JoinTrust;
+    it measures;
     for each Host: run
 }
 

@@ -28,6 +28,7 @@ check! {
     healthy "the manager to join is reachable";
     needs Join;
     shows JoinTarget;
+    it measures;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     healthy "the endpoint is a swarm manager";
     needs Join;
     shows JoinTarget;
+    it measures;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "the manager selects a TLS ALPN protocol";
     needs Join, Version;
     shows JoinTrust;
+    it predicts;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     healthy "the address of the manager to join belongs to another host";
     needs Join, Interfaces;
     shows OtherHost;
+    it predicts;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     healthy "the manager returns its root CA";
     needs Join;
     shows JoinTrust;
+    it measures;
     for each Host: run
 }
 

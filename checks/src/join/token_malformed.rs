@@ -21,6 +21,7 @@ check! {
     healthy "the join token is well-formed";
     needs Join;
     explains Join;
+    it predicts;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "the join token belongs to the swarm of the manager";
     needs Join;
     shows JoinTrust;
+    it predicts;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     healthy "no link between nodes is broken without a known cause";
     needs Probes, Overlays, EngineLog, Nodes, Clocks, GossipCapture;
     shows ManagerPort, GossipPort, Overlay;
+    it measures;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     "service/change-refused": Error, "the managers refuse to create or change a service";
     healthy "no service, secret or config was refused";
     needs EngineLog;
+    it measures;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "the plain containers that serve the swarm run";
     needs Connections, Containers, Services, Sockets;
     explains Entrance;
+    it measures;
     for each Host: run
 }
 

@@ -32,6 +32,7 @@ check! {
     healthy "the engine starts the containers of its tasks";
     needs EngineLog, Tasks, Containers;
     shows Sandbox;
+    it measures;
     for each Host: run
 }
 

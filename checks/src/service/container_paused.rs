@@ -20,6 +20,7 @@ check! {
     healthy "the programs of the tasks are not stopped";
     needs Containers, TaskNetns;
     explains Reach;
+    it measures;
     for each Host: run
 }
 

@@ -38,6 +38,7 @@ check! {
     healthy "no service restarts its tasks in a loop";
     needs Services, Tasks, Nodes, Apps, EngineLog, Connections;
     shows Running;
+    it measures;
     for each Cluster: run
 }
 

@@ -29,6 +29,7 @@ check! {
     healthy "no service has containers that exit again and again";
     needs EngineLog, Tasks, Containers, Apps;
     shows Containers;
+    it measures;
     for each Host: run
 }
 

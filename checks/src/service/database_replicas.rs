@@ -18,6 +18,7 @@ check! {
     "service/database-replicas": Error, "several tasks of a database share nothing";
     healthy "every database has one task, or replicates its data";
     needs Services;
+    it predicts;
     for each Cluster: run
 }
 

@@ -37,6 +37,7 @@ check! {
     needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps, Info, Interfaces, Sockets, Firewall;
     shows Reach;
     may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress;
+    it measures;
     for each Cluster: run
 }
 

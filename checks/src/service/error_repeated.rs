@@ -32,6 +32,7 @@ check! {
     healthy "no examined task keeps writing a known error";
     needs Connections, Containers, TaskNetns, Services, Tasks, Nodes, Networks, Apps;
     shows Working;
+    it measures;
     for each Cluster: run
 }
 

@@ -33,6 +33,7 @@ check! {
     healthy "no health check of an examined task fails";
     needs Containers, TaskNetns, Apps, Services, Tasks, Connections;
     explains Healthy;
+    it measures;
     for each Cluster: run
 }
 

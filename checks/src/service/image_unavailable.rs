@@ -33,6 +33,7 @@ check! {
     healthy "every task has its image";
     needs Services, Tasks, Nodes, EngineLog, Info;
     shows Image;
+    it measures;
     for each Cluster: run
 }
 

@@ -27,6 +27,7 @@ check! {
     healthy "no examined task is at one of its limits";
     needs Connections;
     explains Working;
+    it measures;
     for each Host: run
 }
 

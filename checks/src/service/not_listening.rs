@@ -26,6 +26,7 @@ check! {
     healthy "no examined task has stopped with an error before it opened its port";
     needs Connections, Services, Nodes, Apps, EngineLog;
     shows Listening;
+    it measures;
     for each Cluster: run
 }
 

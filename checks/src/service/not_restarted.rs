@@ -27,6 +27,7 @@ check! {
     healthy "no restart policy leaves a service without its tasks";
     needs Services, Tasks, Nodes, EngineLog;
     explains Replicas;
+    it measures;
     for each Cluster: run
 }
 

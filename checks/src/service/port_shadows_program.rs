@@ -28,6 +28,7 @@ check! {
     healthy "no published port hides a program of the node";
     needs Networks, Sockets, EngineLog;
     explains Access;
+    it infers;
     for each Host: run
 }
 

@@ -38,6 +38,7 @@ check! {
     needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Firewall, Interfaces;
     shows Entrance, Mesh;
     may rest on Peer;
+    it measures;
     for each Cluster: run
 }
 

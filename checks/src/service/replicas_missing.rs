@@ -33,6 +33,7 @@ check! {
     needs Services, Tasks, Nodes, EngineLog, Apps;
     shows Replicas;
     may rest on Session;
+    it measures;
     for each Cluster: run
 }
 

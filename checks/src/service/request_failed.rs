@@ -34,6 +34,7 @@ check! {
     healthy "the requests succeed";
     needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps, Interfaces, Firewall;
     shows Request, PublicAddress, Entrance, Mesh, Certificate, Loaded, Delivery, Response;
+    it measures;
     for each Cluster: run
 }
 

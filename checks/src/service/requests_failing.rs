@@ -28,6 +28,7 @@ check! {
     healthy "no access log that was read shows a failing route";
     needs Connections, Services, Nodes, Containers, TaskNetns, Apps;
     shows Serving;
+    it measures;
     for each Cluster: run
 }
 

@@ -1,3 +1,4 @@
+mod no_entrance;
 mod obstacles;
 mod without_tls;
 
@@ -20,6 +21,7 @@ check! {
     /// log. It also finds a route at port 443 without TLS, and a file that nginx has not read since it changed, which is a warning.
     /// Traefik logs no error for two more causes: it drops the routes of an unhealthy container, and before version 3.7 a wildcard
     /// in `Host` matches no request.
+    /// It follows each site in the labels of a service to an entrance, also in the specification before the last update.
     /// A route file that is malformed or too large leaves the check incomplete.
     ///
     /// ## How to fix it
@@ -31,8 +33,9 @@ check! {
     /// Source: Traefik docs, "API" and "Routers"; Caddy docs, "Conventions"; nginx docs, "Controlling nginx".
     "service/route-not-loaded": Error, "a proxy does not serve a route that is declared";
     healthy "no examined proxy has dropped a declared route";
-    needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps;
+    needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps, Networks;
     shows Loaded;
+    it measures;
     for each Cluster: run
 }
 
@@ -99,6 +102,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         }
         without_tls::report_all(table, proxy, ctx, out);
     }
+    no_entrance::report_all(&proxies, ctx, out);
+
     // Only its tasks show whether the route of a service is missed.
     match ctx.snapshot.tasks.get() {
         Err(gap) if gap.why.is_inconclusive() && !proxies.is_empty() => Err(gap),

@@ -21,6 +21,7 @@ check! {
     healthy "the settings of the services fit their programs";
     needs Services, Networks;
     explains Proxy;
+    it infers;
     for each Cluster: run
 }
 

@@ -5,6 +5,7 @@ use swarm_facts::container::{Attachment, Container, Netns};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::{Host, Sourced};
+use swarm_model::networks::mesh_ports::Certainty;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{
     ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets,
@@ -32,7 +33,7 @@ check! {
     ///
     /// ## When it is wrong
     /// While a program starts that opens its other ports first. A task that listens on no port at all is taken to be
-    /// starting for a minute, or for ten if its program is known to be slow. A program may open a UDP port or the ports of a range only on
+    /// starting for a minute, or for ten if its program is known to be slow. A program may open a UDP port above 1023 or the ports of a range only on
     /// demand, so these are not reported while it serves another published port. SCTP ports are not judged.
     ///
     /// Source: libnetwork `service_linux.go`; apache/nifi, `nifi.web.http.host`.
@@ -40,6 +41,7 @@ check! {
     healthy "every published port leads to a port on which the task listens";
     needs Containers, TaskNetns, Networks, Services, Connections, Apps;
     shows Published;
+    it measures;
     for each Host: run
 }
 
@@ -57,7 +59,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let mesh_addr = attachment.and_then(|attachment| attachment.addr);
         let of_mesh = in_mesh
             .iter()
-            .filter(|port| mesh_addr.is_some() && port.service == container.service_name);
+            .filter(|port| mesh_addr.is_some() && port.service == container.service_name)
+            .filter(|port| is_plausible(port, &in_mesh, container));
         let ports: Vec<_> = of_mesh
             .map(PortInMesh::specified)
             .chain(container.ports.iter().cloned())
@@ -100,7 +103,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Whether it is a UDP port or part of a range, of a task that serves another published port. Media and FTP servers open such
+/// A worker does not know which of two targets of one published number is that for TCP. It is the one with a TCP socket.
+fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Container) -> bool {
+    let sockets = container
+        .netns
+        .peek()
+        .map_or(&[][..], |netns| &netns.listeners);
+    let is_taken_by = |other: &PortInMesh<'_>| {
+        (other.service, other.published) == (port.service, port.published)
+            && other.target != port.target
+            && sockets
+                .iter()
+                .any(|socket| (socket.port, socket.protocol) == (other.target, port.protocol))
+    };
+    port.certainty != Certainty::Shared || !all.iter().any(is_taken_by)
+}
+
+/// Whether it is a high UDP port or part of a range, of a task that serves another published port. Media and FTP servers open such
 /// ports for each session.
 fn may_open_on_demand(
     port: &PublishedPort,
@@ -115,7 +134,7 @@ fn may_open_on_demand(
     let is_next = |other: &PublishedPort| {
         other.published.abs_diff(port.published) == 1 && other.target.abs_diff(port.target) == 1
     };
-    (port.protocol == Some(Protocol::Udp) || all.iter().any(is_next))
+    (port.protocol == Some(Protocol::Udp) && port.target >= 1024 || all.iter().any(is_next))
         && all.iter().any(|other| mismatch(other).is_none())
 }
 
@@ -220,7 +239,12 @@ fn judge(
         .iter()
         .any(|other| deaf(&netns.listeners, &[addr], other.target).is_none());
     let why = deaf(&netns.listeners, &[addr], *target);
-    let severity = if why == Some(ListenerMismatch::Silent) {
+    let is_udp = port.protocol == Some(Protocol::Udp);
+    // Images publish UDP ports for features that may be off, such as DHCP beside DNS.
+    let may_be_unused = is_udp
+        && matches!(why, Some(ListenerMismatch::OtherPorts(_)))
+        && ports_of(service, ctx).len() > 1;
+    let severity = if why == Some(ListenerMismatch::Silent) || may_be_unused {
         Severity::Warning
     } else {
         Severity::Error
@@ -312,8 +336,9 @@ fn judge(
             )
         }
     };
+    let protocol = if is_udp { "/udp" } else { "" };
     let summary = format!(
-        "port {published} of {service} is forwarded to container port {target}, but its task {instead}"
+        "port {published}{protocol} of {service} is forwarded to container port {target}, but its task {instead}"
     );
     let all = netns
         .listeners

@@ -32,6 +32,7 @@ check! {
     needs Services, Tasks, Nodes, Info, Sockets, Disk;
     shows Started;
     may rest on DiskSpace, Vxlan, Network, Chains;
+    it measures;
     for each Cluster: run
 }
 

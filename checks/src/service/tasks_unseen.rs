@@ -33,6 +33,7 @@ check! {
     healthy "proxies and collectors of metrics see the tasks that they need";
     needs Services, Tasks, Nodes, Networks, Connections, Containers, TaskNetns;
     shows Proxy;
+    it infers;
     for each Cluster: run
 }
 

@@ -39,6 +39,7 @@ check! {
     healthy "every route that services ask for can be served by Traefik";
     needs Services, Networks, Tasks, Nodes, Containers, TaskNetns, Connections, Sockets;
     shows Proxy;
+    it infers;
     for each Cluster: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "nothing that was measured about services is broken without a known cause";
     needs Services, Tasks, Nodes, Connections, Containers, TaskNetns, Apps, Networks, Interfaces, Sockets, Firewall, EngineLog;
     shows Replicas, Entrance, Mesh, Reach, Request, AppCluster;
+    it measures;
     for each Cluster: run
 }
 

@@ -30,6 +30,7 @@ check! {
     healthy "the scheduler finds a node for every task";
     needs Services, Tasks, Nodes, Info;
     shows Scheduled;
+    it measures;
     for each Cluster: run
 }
 

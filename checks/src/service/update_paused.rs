@@ -34,6 +34,7 @@ check! {
     healthy "no update is paused or was rolled back";
     needs Services, Tasks, Nodes, Apps, EngineLog;
     shows Update;
+    it measures;
     for each Cluster: run
 }
 

@@ -32,6 +32,7 @@ check! {
     healthy "the values of the services are as they were meant";
     needs Services, Connections, Apps;
     explains Settings;
+    it infers;
     for each Cluster: run
 }
 

@@ -29,6 +29,7 @@ check! {
     "stack/app-address": Error, "a clustered program is configured with a wrong address";
     healthy "every clustered program is configured with an address that its peers reach";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "stack/bind-source-missing": Error, "a path that a service mounts does not exist on the node";
     healthy "every mounted path exists on this node";
     needs Stack, Nodes, Info;
+    it predicts;
     for each Host: run
 }
 
@@ -48,7 +49,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if here.is_some_and(may) {
             for mount in &binds {
                 let path = stack.path(&mount.value.source);
-                if known.paths.get(&path) != Some(&false) {
+                let Some(exists) = known.paths.get(&path) else {
+                    let reason = format!("the mounted paths were not checked on {}", host.name);
+                    out.inconclusive(subject(service), stack.not_asked(reason));
+                    continue;
+                };
+                if *exists {
                     continue;
                 }
                 let name = &service.name.value;

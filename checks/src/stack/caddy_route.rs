@@ -18,6 +18,7 @@ check! {
     "stack/caddy-route": Error, "a service asks for a route that Caddy cannot serve";
     healthy "every route that the stack asks for can be served by Caddy";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

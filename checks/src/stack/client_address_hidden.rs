@@ -20,6 +20,7 @@ check! {
     "stack/client-address-hidden": Error, "a list of allowed clients sees only addresses of the routing mesh";
     healthy "every list of allowed clients sees their addresses";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

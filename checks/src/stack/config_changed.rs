@@ -19,6 +19,7 @@ check! {
     "stack/config-changed": Error, "a config of the stack exists with other content";
     healthy "every existing config of the stack has the content of its file";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "stack/data-folder-unmounted": Error, "a volume is not mounted where its image stores the data";
     healthy "the volumes of databases are mounted where their images store the data";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

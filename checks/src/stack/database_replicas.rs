@@ -20,6 +20,7 @@ check! {
     healthy "every database has one task, or replicates its data";
     needs Stack;
     explains Data;
+    it predicts;
     for each Cluster: run
 }
 

@@ -18,6 +18,7 @@ check! {
     "stack/dnsrr-ingress-port": Error, "a dnsrr service publishes a port through the routing mesh";
     healthy "no dnsrr service publishes a port through the routing mesh";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -25,6 +25,7 @@ check! {
     "stack/engine-access": Error, "a service that manages the swarm cannot reach the engine API";
     healthy "every service that manages the swarm can reach the engine API";
     needs Stack, Nodes;
+    it predicts;
     for each Cluster: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "stack/external-missing": Error, "an external network, secret or config does not exist";
     healthy "every external network, secret and config exists";
     needs Stack, Networks;
+    it predicts;
     for each Host: run
 }
 

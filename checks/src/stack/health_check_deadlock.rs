@@ -20,6 +20,7 @@ check! {
     "stack/health-check-deadlock": Error, "a health check needs a name that exists only while the service is healthy";
     healthy "no health check of the stack needs the name of its own service";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "stack/health-check-program": Error, "a health check calls a program that its image does not have";
     healthy "no health check calls a program that its image is known to lack";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -18,6 +18,7 @@ check! {
     "stack/host-network-port": Error, "a service on the network host publishes a port through the routing mesh";
     healthy "no service on the network host publishes a port through the routing mesh";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

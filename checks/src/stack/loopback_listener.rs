@@ -20,6 +20,7 @@ check! {
     "stack/loopback-listener": Error, "a published service listens only on the loopback address of its container";
     healthy "no published service of the stack listens only on its loopback address";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

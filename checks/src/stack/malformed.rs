@@ -28,6 +28,7 @@ check! {
     "stack/malformed": Error, "docker refuses the stack file";
     healthy "docker accepts the stack file";
     needs Stack, Version;
+    it predicts;
     for each Host: run
 }
 

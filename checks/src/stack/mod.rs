@@ -152,6 +152,12 @@ fn members<'a>(
 ) -> Vec<Member<'a>> {
     let mut members = stack_app::members(stack, compose);
     members.retain(|member| {
+        if let Some(path) = member.oversized_config() {
+            let what = format!("{path} is larger than the 256 KiB that swarm-doctor reads");
+            out.inconclusive(subject(member.service), stack.undecidable(what));
+            return false;
+        }
+
         let Some(path) = member.unread_file() else {
             return true;
         };

@@ -19,6 +19,7 @@ check! {
     "stack/mode-changed": Error, "a deployed service has another mode than in the stack file";
     healthy "every deployed service has the mode of the stack file";
     needs Stack, Services;
+    it predicts;
     for each Cluster: run
 }
 

@@ -27,6 +27,7 @@ check! {
     "stack/name-unresolved": Error, "a service is configured with a name that it will not resolve";
     healthy "every service resolves the names of the services it is configured with";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

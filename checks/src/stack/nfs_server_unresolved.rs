@@ -21,6 +21,7 @@ check! {
     "stack/nfs-server-unresolved": Error, "the nodes do not resolve the server of a volume";
     healthy "this node resolves the server of every volume";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -27,6 +27,7 @@ check! {
     "stack/port-conflict": Error, "a port that the stack publishes is in use";
     healthy "no published port of the stack is in use";
     needs Stack, Services, Sockets;
+    it predicts;
     for each Host: run
 }
 

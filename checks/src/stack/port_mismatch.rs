@@ -25,6 +25,7 @@ check! {
     "stack/port-mismatch": Error, "a service publishes a port on which its program does not listen";
     healthy "every published port is one on which its program listens";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -23,6 +23,7 @@ check! {
     "stack/request-refused": Error, "requests through the published port of NiFi are refused";
     healthy "NiFi accepts requests through its published port";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

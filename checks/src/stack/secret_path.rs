@@ -19,6 +19,7 @@ check! {
     "stack/secret-path": Error, "a service reads a secret that it is not given";
     healthy "every service is given the secrets that it reads";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

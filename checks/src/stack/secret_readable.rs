@@ -20,6 +20,7 @@ check! {
     "stack/secret-readable": Error, "a program refuses a key that others may read";
     healthy "every key of the stack is readable by its owner only";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

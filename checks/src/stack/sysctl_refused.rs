@@ -22,6 +22,7 @@ check! {
     "stack/sysctl-refused": Error, "a service sets a kernel setting of the node";
     healthy "every kernel setting of the stack can be set for a container";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "stack/template-refused": Error, "swarm refuses a template in a value of the stack file";
     healthy "swarm accepts the templates of the stack file";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

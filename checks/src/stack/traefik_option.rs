@@ -20,6 +20,7 @@ check! {
     "stack/traefik-option": Error, "an option with which Traefik exits or finds no service";
     healthy "Traefik is configured with options of its version";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 
@@ -30,6 +31,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .image
             .as_ref()
             .map_or("", |image| image.value.as_str());
+        // `stack/variable-unset` reports a tag that has become empty, and without it the version is unknown.
+        if image.ends_with(':') {
+            continue;
+        }
         let env = service
             .env
             .iter()

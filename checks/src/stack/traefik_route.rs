@@ -25,6 +25,7 @@ check! {
     "stack/traefik-route": Error, "a service asks for a route that Traefik will not serve";
     healthy "every route that the stack asks for can be served by Traefik";
     needs Stack, Services, Networks;
+    it predicts;
     for each Cluster: run
 }
 

@@ -23,6 +23,7 @@ check! {
     "stack/unplaceable": Error, "no node can run the tasks of a service";
     healthy "the swarm has a node for every task of the stack";
     needs Stack, Nodes;
+    it predicts;
     for each Cluster: run
 }
 

@@ -33,6 +33,7 @@ check! {
     "stack/value-lost": Error, "a value of the stack file does not reach the program";
     healthy "every value of the stack file reaches its program";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

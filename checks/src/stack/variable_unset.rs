@@ -29,6 +29,7 @@ check! {
     "stack/variable-unset": Warning, "variables of the stack file are not set";
     healthy "every variable of the stack file is set or has a default";
     needs Stack;
+    it predicts;
     for each Cluster: run
 }
 

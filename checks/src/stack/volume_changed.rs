@@ -20,6 +20,7 @@ check! {
     "stack/volume-changed": Error, "a volume exists with other options than in the stack file";
     healthy "no deployed volume has other options than in the stack file";
     needs Stack, Services;
+    it predicts;
     for each Cluster: run
 }
 

@@ -25,6 +25,7 @@ check! {
     "stack/volume-unmountable": Error, "no node can mount a volume with the options in the file";
     healthy "the options of every volume can be mounted";
     needs Stack, Version;
+    it predicts;
     for each Host: run
 }
 

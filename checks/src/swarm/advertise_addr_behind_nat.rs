@@ -25,6 +25,7 @@ check! {
     healthy "the node advertises an address of one of its interfaces";
     needs Info, SwarmState, Interfaces, Nodes, Networks, Overlays;
     shows Address;
+    it infers;
     for each Host: run
 }
 

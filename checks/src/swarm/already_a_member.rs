@@ -28,6 +28,7 @@ check! {
     healthy "no join or init was refused on this node";
     needs Info, EngineLog, Certificates;
     shows Commands;
+    it measures;
     for each Host: run
 }
 

@@ -21,6 +21,7 @@ check! {
     healthy "the swarm state of this node is not locked";
     needs Info, EngineLog;
     explains Identity;
+    it measures;
     for each Host: run
 }
 

@@ -33,6 +33,7 @@ check! {
     healthy "the node certificate and the root CA certificate are valid";
     needs Certificates, Info, SwarmState, Nodes, EngineLog;
     explains Identity;
+    it measures;
     for each Host: run
 }
 

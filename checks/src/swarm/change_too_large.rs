@@ -20,6 +20,7 @@ check! {
     "swarm/change-too-large": Error, "a change is too large for raft";
     healthy "no change is too large for raft";
     needs EngineLog;
+    it measures;
     for each Host: run
 }
 

@@ -21,6 +21,7 @@ check! {
     healthy "the clocks of the nodes that answered differ by less than 5 s";
     needs Clocks, Nodes;
     shows Clock;
+    it measures;
     for each Host: run
 }
 

@@ -31,6 +31,7 @@ check! {
     healthy "the swarm component of the engine runs";
     needs Info, SwarmState, EngineLog, Certificates, Interfaces;
     shows Component;
+    it measures;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "the data path address is on an interface of the node";
     needs SwarmState, Info, Interfaces;
     explains DataPort;
+    it infers;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     healthy "the examined hosts are members of one swarm";
     needs Info, Certificates;
     explains Identity;
+    it measures;
     for each Cluster: run
 }
 

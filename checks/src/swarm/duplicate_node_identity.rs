@@ -31,6 +31,7 @@ check! {
     healthy "no other host uses the identity of this node";
     needs EngineLog, Info, Interfaces;
     explains Unique;
+    it measures;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "no request to an external CA failed in the last hour";
     needs Info, EngineLog;
     explains Renewal;
+    it measures;
     for each Host: run
 }
 

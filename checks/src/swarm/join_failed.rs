@@ -45,6 +45,7 @@ check! {
     healthy "no join to a swarm failed on this host";
     needs Info, Nodes, EngineLog, SwarmState, Firewall, Interfaces, Neighbours, Probes;
     shows Join;
+    it measures;
     for each Host: run
 }
 

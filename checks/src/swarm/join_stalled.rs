@@ -31,6 +31,7 @@ check! {
     healthy "the last join of this node completed";
     needs Info, EngineLog, Nodes, SwarmState;
     shows Joined;
+    it measures;
     for each Host: run
 }
 

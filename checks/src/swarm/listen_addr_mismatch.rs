@@ -22,6 +22,7 @@ check! {
     healthy "the manager listens on its advertised address";
     needs Info, SwarmState, Interfaces, Nodes;
     explains ManagerPort;
+    it infers;
     for each Host: run
 }
 

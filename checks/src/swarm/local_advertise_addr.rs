@@ -1,7 +1,10 @@
 use std::net::IpAddr;
+use std::net::{Ipv4Addr, SocketAddr};
+use swarm_facts::NodeId;
 use swarm_facts::host::Interface;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::LocalState;
+use swarm_facts::swarm::NodeState;
 use swarm_facts::{Gap, Host, NodeName, SignedDuration};
 use swarm_model::links::gossip::gossip_datagrams::member_without_udp;
 use swarm_model::links::local_addresses::{
@@ -44,6 +47,7 @@ check! {
     healthy "every node advertises an address that other nodes can reach";
     needs Info, Interfaces, Nodes, Networks, Probes, EngineLog, SwarmState, Swarm;
     shows Address;
+    it infers;
     for each Host: run
 }
 
@@ -56,6 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     known_managers(host, ctx, out)?;
     own_address(host, ctx, out)?;
+    address_of_every_guest(host, ctx, out)?;
     separate_network(host, ctx, out)
 }
 
@@ -193,13 +198,26 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
         let Some(holder) = local_holder(host, addr) else {
             continue;
         };
-        let name = match ctx.node(&manager.node_id) {
-            Ok(Some(node)) => node.name.clone(),
-            _ => NodeName(addr.to_string()),
+
+        // The address through which this node joined is one that works.
+        let state = host.swarm_state.peek().and_then(Option::as_ref);
+        let joined_through = state
+            .and_then(|state| state.remote_addr.parse::<SocketAddr>().ok())
+            .map(|addr| addr.ip());
+        let is_only_manager = info.swarm.managers.len() == 1;
+        let reachable = joined_through.filter(|through| is_only_manager && *through != addr);
+
+        let name = name_of_manager(&manager.node_id, ctx)
+            .unwrap_or_else(|| NodeName(reachable.unwrap_or(addr).to_string()));
+        let new = reachable.map_or_else(|| "ADDRESS".to_owned(), |addr| addr.to_string());
+        let remedy = if is_only_manager {
+            move_swarm(&name, addr, &new)
+        } else {
+            rejoin_manager(&name, &new, ctx)
         };
         let summary = format!(
-            "this node knows a manager as {}, the address of its own {holder}: it dials itself",
-            manager.addr
+            "manager {name} advertises {addr}, which is also the address of {holder} on {0}, so {0} dials itself",
+            host.name
         );
         let shown = format!(
             "Swarm.RemoteManagers: {} at {}",
@@ -210,10 +228,81 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
             summary,
             Evidence::value(info, shown),
         )
-        .remedy(remedy!("swarm/change-advertised-address", &name))
+        .remedy(remedy)
         .also_affects(host);
     }
     Ok(())
+}
+
+fn name_of_manager(id: &NodeId, ctx: &CheckContext<'_>) -> Option<NodeName> {
+    if let Ok(Some(node)) = ctx.node(id) {
+        return Some(node.name.clone());
+    }
+    let examined = ctx
+        .roster?
+        .nodes()
+        .iter()
+        .find(|node| node.id.as_ref() == Some(id))?;
+    Some(examined.name.clone())
+}
+
+/// The only manager advertises the address that VirtualBox and QEMU give to each guest, and has lost a node on another network.
+fn address_of_every_guest(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    const OF_EVERY_GUEST: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
+
+    let info = host.info.get()?;
+    if info.swarm.node_addr != Some(OF_EVERY_GUEST) || info.swarm.managers.len() != 1 {
+        return Ok(());
+    }
+
+    let own: Vec<_> = host
+        .interfaces
+        .get()?
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .collect();
+    for node in ctx
+        .snapshot
+        .nodes
+        .listed()?
+        .iter()
+        .filter(|node| node.state == NodeState::Down)
+    {
+        let facing = own
+            .iter()
+            .find(|address| node.addr.is_some_and(|addr| address.covers(addr)));
+        let Some(facing) = facing.filter(|address| address.addr != OF_EVERY_GUEST) else {
+            continue;
+        };
+
+        let summary = format!(
+            "{} advertises {OF_EVERY_GUEST}, the NAT address of every virtual machine, but {} reaches it at {}",
+            host.name, node.name, facing.addr
+        );
+        out.report(
+            host,
+            summary,
+            Evidence::value(info, format!("Swarm.NodeAddr: {OF_EVERY_GUEST}")),
+        )
+        .confidence(Confidence::Medium)
+        .also_affects(node)
+        .remedy(move_swarm(
+            &host.name,
+            OF_EVERY_GUEST,
+            &facing.addr.to_string(),
+        ));
+        break;
+    }
+    Ok(())
+}
+
+/// For the only manager of a swarm that has other nodes, and so probably has services to keep.
+fn move_swarm(manager: &NodeName, old: IpAddr, new: &str) -> Remedy {
+    remedy!("swarm/change-advertised-address", manager, old, new)
 }
 
 /// Workers that gossip lost, as a manager sees them.

@@ -42,6 +42,7 @@ check! {
     healthy "the swarm has a leader";
     needs Ping, Info, Nodes, Probes, Networks, SwarmState, Certificates, EngineLog;
     shows Quorum;
+    it measures;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "the leader reaches every manager";
     needs Nodes, Probes, Networks, Sockets, Interfaces, Info;
     shows Raft;
+    it measures;
     for each Node: run
 }
 

@@ -30,6 +30,7 @@ check! {
     healthy "the engine kept its swarm membership over its last start";
     needs Info, SwarmState, Certificates, EngineLog, DaemonJson;
     shows Membership;
+    it measures;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "swarm/message-too-large": Error, "a list of the swarm is too large for one message";
     healthy "the lists of the swarm fit into one message";
     needs Tasks, Services, Nodes;
+    it measures;
     for each Cluster: run
 }
 

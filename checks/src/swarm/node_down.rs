@@ -30,6 +30,7 @@ check! {
     healthy "the managers receive heartbeats from every node";
     needs Nodes, Probes, Interfaces, Info;
     shows Ready;
+    it measures;
     for each Node: run
 }
 

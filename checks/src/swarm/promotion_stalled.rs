@@ -21,6 +21,7 @@ check! {
     healthy "every promoted node is a manager";
     needs Nodes, Info;
     shows Promotion;
+    it measures;
     for each Node: run
 }
 

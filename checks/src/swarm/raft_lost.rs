@@ -29,6 +29,7 @@ check! {
     healthy "the raft log is as old as the swarm";
     needs Info, Swarm, Certificates;
     shows Membership;
+    it measures;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     healthy "the managers accept the identity of this node";
     needs Info, EngineLog, Certificates, Nodes, SwarmState;
     explains Identity;
+    it measures;
     for each Host: run
 }
 

@@ -29,6 +29,7 @@ check! {
     healthy "the engine refused no request about the swarm";
     needs Info, EngineLog;
     shows Commands;
+    it measures;
     for each Host: run
 }
 

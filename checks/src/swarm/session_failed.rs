@@ -30,6 +30,7 @@ check! {
     healthy "the node has a session with the managers";
     needs EngineLog, Info, EngineProcess, Nodes, SwarmState, Interfaces;
     shows Session;
+    it measures;
     for each Host: run
 }
 

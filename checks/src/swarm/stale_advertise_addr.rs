@@ -54,6 +54,7 @@ check! {
     needs Info, SwarmState, Interfaces, Nodes, Certificates, Networks, Probes, EngineLog, Neighbours, EngineProcess, Swarm;
     shows Address;
     explains Engine;
+    it measures;
     for each Host: run
 }
 

@@ -25,6 +25,7 @@ check! {
     healthy "every manager entry belongs to a present manager";
     needs Nodes, Info, Interfaces, EngineLog;
     explains Commands;
+    it measures;
     for each Host: run
 }
 

@@ -29,6 +29,7 @@ check! {
     healthy "the state files of the engine are usable";
     needs Info, EngineProcess, EngineLog, SwarmState, Certificates, Nodes, Interfaces;
     shows StateFiles;
+    it measures;
     for each Host: run
 }
 

@@ -21,6 +21,7 @@ check! {
     healthy "no node and no leader is out without a known cause";
     needs Nodes, Ping, Info, EngineProcess, Interfaces;
     shows Ready, Quorum;
+    it measures;
     for each Cluster: run
 }
 

@@ -7,7 +7,6 @@ use std::fmt;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use swarm_facts::GapReason;
 use swarm_terminal::error::ExpectedError;
 
 const DEFAULT: &str = "unix:///var/run/docker.sock";
@@ -145,7 +144,7 @@ impl Endpoint {
             (None, None) if env("DOCKER_HOST").is_some() => None,
             (None, None) => match env("DOCKER_CONTEXT") {
                 Some(name) => Some(name),
-                None => current_context(&config)?,
+                None => current_context(&config),
             },
         };
         if let Some(name) = named.filter(|name| !name.is_empty() && name != "default") {
@@ -171,8 +170,14 @@ impl Endpoint {
         }
     }
 
-    /// Whether the engine runs on this machine, so that the files and the kernel seen here are its own.
-    pub fn is_local(&self) -> bool {
+    /// Whether it is the socket at which an engine listens by default.
+    pub fn is_default_socket(&self) -> bool {
+        let path = self.local_socket().and_then(Path::to_str);
+        matches!(path, Some("/var/run/docker.sock" | "/run/docker.sock"))
+    }
+
+    /// Whether the address is one of this machine. It may still be forwarded to another.
+    pub fn may_be_local(&self) -> bool {
         match &self.address {
             Address::Unix(_) => true,
             Address::Tcp(tcp) => {
@@ -342,15 +347,27 @@ struct Config {
     current_context: Option<String>,
 }
 
-/// The current context. An unreadable file belongs to another user, as for a service with the HOME of another user; the
-/// docker CLI ignores it as well.
-fn current_context(config: &Path) -> Result<Option<String>, EndpointError> {
+/// The current context. Like the docker command, this goes on without a config.json that it cannot use.
+fn current_context(config: &Path) -> Option<String> {
+    static WARNING: std::sync::Once = std::sync::Once::new();
+
     let path = config.join("config.json");
-    if let Err(GapReason::Denied { .. }) = files::read(&path) {
-        return Ok(None);
+    let content = files::read(&path).ok()??.content;
+    if content.trim_ascii().is_empty() {
+        return None;
     }
-    let read: Option<Config> = read_json(&path)?;
-    Ok(read.and_then(|config| config.current_context))
+
+    match serde_json::from_slice::<Config>(&content) {
+        Ok(config) => config.current_context,
+        Err(error) => {
+            let text = format!(
+                "{} is ignored, because it is not valid: {error}",
+                path.display()
+            );
+            WARNING.call_once(|| swarm_terminal::error::notice(&text));
+            None
+        }
+    }
 }
 
 /// A small JSON file, or `None` where there is none.
@@ -444,7 +461,7 @@ mod tests {
             endpoint.local_socket(),
             Some(Path::new("/var/run/docker.sock"))
         );
-        assert!(endpoint.is_local());
+        assert!(endpoint.may_be_local());
     }
 
     #[test]
@@ -526,7 +543,7 @@ mod tests {
             home,
         ];
         let endpoint = resolve(Some("tcp://m1"), None, &verify).unwrap();
-        assert!(!endpoint.is_local());
+        assert!(!endpoint.may_be_local());
         let tcp_of = tcp(endpoint);
         assert_eq!(
             (tcp_of.port, tcp_of.authority().as_str()),
@@ -560,8 +577,8 @@ mod tests {
             ("::1", 2375, "/base")
         );
         assert_eq!(six.authority(), "[::1]:2375");
-        assert!(parse("tcp://[::1]").unwrap().is_local());
-        assert!(parse("127.0.0.1:2375").unwrap().is_local());
+        assert!(parse("tcp://[::1]").unwrap().may_be_local());
+        assert!(parse("127.0.0.1:2375").unwrap().may_be_local());
         assert_eq!(parse("m1:99").unwrap().to_string(), "tcp://m1:99");
         assert_eq!(tcp(parse("tcp://").unwrap()).authority(), "localhost:2375");
         assert_eq!(tcp(parse("tcp://:99").unwrap()).authority(), "localhost:99");

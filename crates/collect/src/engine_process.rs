@@ -10,12 +10,13 @@ use swarm_facts::engine::{EngineProcess, Process, SocketFile};
 use swarm_facts::{Timestamp, artifact};
 
 /// Where packages install dockerd.
-const PROGRAMS: [&str; 5] = [
+const PROGRAMS: [&str; 6] = [
     "/usr/bin/dockerd",
     "/usr/sbin/dockerd",
     "/usr/local/bin/dockerd",
     "/usr/local/sbin/dockerd",
     "/snap/bin/dockerd",
+    "/snap/docker/current/bin/dockerd",
 ];
 
 /// The running dockerd, without its API.
@@ -102,6 +103,11 @@ pub(super) fn awaits_activation(root: &Path, socket: &Path) -> bool {
         && is_of_unit()
         && dockerd(&proc, &pid_file).is_none_or(|process| process.state == 'Z')
         && listens()
+}
+
+/// The systemd unit of the engine, whether or not it runs.
+pub fn engine_unit() -> String {
+    crate::engine_service::unit(Path::new("/"), running().map(|process| process.pid))
 }
 
 /// Whether systemd runs, and has the unit `docker.socket`.
@@ -260,7 +266,11 @@ fn described(proc: &Path, pid: u32) -> Option<(Process, String)> {
     let open_files = std::fs::read_dir(directory.join("fd"))
         .ok()
         .map(|entries| entries.count() as u64);
+    let mounts = |folder: &Path| std::fs::read_link(folder.join("ns/mnt")).ok();
     let process = Process {
+        has_own_mounts: mounts(&directory)
+            .zip(mounts(&proc.join("1")))
+            .is_some_and(|(own, of_host)| own != of_host),
         pid,
         args,
         state: state(&stat)?,

@@ -29,15 +29,7 @@ pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
         ..EngineService::default()
     };
     if root.join("run/systemd/system").is_dir() {
-        let installed = |unit: &str| unit_file(root, unit).is_some();
-        let unit = dockerd.and_then(|pid| control_group_unit(root, pid));
-        let unit = unit.or_else(|| {
-            UNITS
-                .iter()
-                .find(|unit| installed(unit))
-                .map(|unit| (*unit).to_owned())
-        });
-        let unit = unit.unwrap_or_else(|| "docker.service".to_owned());
+        let unit = unit(root, dockerd);
         if let Some(app) = unit
             .strip_prefix("snap.")
             .and_then(|unit| unit.strip_suffix(".service"))
@@ -51,7 +43,7 @@ pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
         return EngineService {
             masked: masked.collect(),
             drop_ins: drop_ins(root, &unit),
-            disabled: installed(&unit) && !is_enabled(root, &unit),
+            disabled: unit_file(root, &unit).is_some() && !is_enabled(root, &unit),
             ..of(ServiceManager::Systemd, &unit)
         };
     }
@@ -62,6 +54,18 @@ pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
         return of(ServiceManager::InitScript, "docker");
     }
     of(ServiceManager::Unknown, "")
+}
+
+/// The unit that runs this dockerd, or else the one that is installed.
+pub(super) fn unit(root: &Path, dockerd: Option<u32>) -> String {
+    if let Some(unit) = dockerd.and_then(|pid| control_group_unit(root, pid)) {
+        return unit;
+    }
+
+    let installed = UNITS
+        .into_iter()
+        .find(|unit| unit_file(root, unit).is_some());
+    installed.unwrap_or("docker.service").to_owned()
 }
 
 /// The systemd unit in whose control group a process is.

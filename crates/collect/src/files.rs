@@ -28,9 +28,10 @@ pub(super) struct Read {
 pub(super) async fn daemon_json(session: &Session) -> Vec<Artifact> {
     let path = match &session.options.daemon_json {
         Some(path) => path.clone(),
-        None => flag(session, &["--config-file"])
-            .await
-            .unwrap_or_else(|| "/etc/docker/daemon.json".into()),
+        None => match flag(session, &["--config-file"]).await {
+            Some(path) => path,
+            None => service(session).await.default_daemon_json().into(),
+        },
     };
     vec![keep::<artifact::DaemonJson>(session, &path).await]
 }
@@ -132,7 +133,8 @@ pub async fn data_root(session: &Session) -> PathBuf {
         &["data-root", "graph"],
     )
     .await;
-    let root = root.unwrap_or_else(|| "/var/lib/docker".into());
+    let service = service(session).await;
+    let root = root.unwrap_or_else(|| service.default_data_root().into());
     if setting(session, &["--userns-remap"], &["userns-remap"])
         .await
         .is_none()
@@ -171,11 +173,21 @@ fn remapped(root: &Path) -> Option<String> {
     )
 }
 
-/// The directory below which the engine keeps its network namespaces.
-pub(super) async fn exec_root(session: &Session) -> PathBuf {
-    setting(session, &["--exec-root"], &["exec-root"])
-        .await
-        .unwrap_or_else(|| "/run/docker".into())
+/// The folder in which the engine keeps its network namespaces, as this process can open it.
+pub(super) async fn namespace_folder(session: &Session) -> PathBuf {
+    let exec_root = setting(session, &["--exec-root"], &["exec-root"]).await;
+    let engine = session.fact::<artifact::EngineProcess>().await.peek();
+    let process = engine.and_then(|engine| engine.running());
+    swarm_facts::engine::namespace_folder(process, exec_root.as_deref().and_then(Path::to_str))
+        .into()
+}
+
+/// The service that starts the engine. It decides the paths of an engine that does not run.
+async fn service(session: &Session) -> swarm_facts::engine::EngineService {
+    let engine = session.fact::<artifact::EngineProcess>().await.peek();
+    engine
+        .and_then(|engine| engine.service.clone())
+        .unwrap_or_default()
 }
 
 /// A setting of the engine: as its arguments name it, otherwise daemon.json.

@@ -52,6 +52,7 @@ mod tls;
 mod trace;
 mod upgrades;
 mod usage;
+mod vantage;
 
 use concurrency::{join_all, join_at_most, spawn_detached};
 use futures_util::future::LocalBoxFuture;
@@ -62,18 +63,18 @@ use swarm_facts::artifact::{Id, NodeCertificate, RootCertificate};
 pub use artifact::{Artifact, ArtifactLocation};
 pub use connections::request::entrance;
 pub use endpoint::{Endpoint, EndpointError};
-pub use engine_api::{Engine, filters};
-pub use engine_process::has_socket_unit;
+pub use engine_api::{Engine, StoredObjects, filters};
+pub use engine_process::{engine_unit, has_socket_unit};
 pub use files::data_root;
 pub use join::{Secret, Target};
 pub use join::{greet, with_port};
-pub use namespaces::listener_pid;
 pub use neighbour::neighbour;
 pub use options::Options;
 pub use raft::raft_log;
 pub use session::Session;
 pub use stack::StackFile;
 pub use swarm_facts::program::Program;
+pub use vantage::SocketOwner;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -141,6 +142,8 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::GossipCapture => Box::pin(gossip_capture::gossip_capture(session)),
         Id::Clocks => Box::pin(clocks::clocks(session)),
         Id::Stack => Box::pin(stack::stack(session)),
+        // The session establishes it before anything is collected.
+        Id::RecordedVantage => Box::pin(async { Vec::new() }),
         // The fixer reads its own journal.
         Id::OpenReceipts => Box::pin(async { Vec::new() }),
         Id::Programs => Box::pin(programs::programs(session)),

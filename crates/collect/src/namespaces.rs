@@ -104,7 +104,7 @@ impl Foreign {
 
 /// The pid of the process that listens on a socket, as seen from here: 0 where it is outside this pid namespace. None where
 /// nothing answers at once, and where a connection would start the engine.
-pub fn listener_pid(path: &Path) -> Option<u32> {
+pub(super) fn listener_pid(path: &Path) -> Option<u32> {
     if engine_process::awaits_activation(Path::new("/"), path) {
         return None;
     }

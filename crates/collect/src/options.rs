@@ -14,6 +14,10 @@ pub struct Options {
     pub endpoint: Endpoint,
     /// The engine was named by an option. The default engine is the one of this host.
     pub engine_named: bool,
+    /// Ask the engine's API, and read nothing of this host.
+    pub api_only: bool,
+    /// The swarm's secrets and configs, if they were listed on another host.
+    pub stored_objects: Option<crate::StoredObjects>,
     /// The directory that stands for `/` when files are read.
     pub root: PathBuf,
     /// The path of daemon.json, if given by the user; else the flag of the running dockerd or the default.

@@ -257,8 +257,9 @@ fn ensure_protected(path: &Path, own: Uid) -> Result<(), GapReason> {
             || (owner != 0 && owner != own.as_raw())
         {
             let what = format!(
-                "{} can be changed by other users than root, so it is not run",
-                part.display()
+                "{} can be changed by other users than root, so {} is not run; install it in /etc/swarm-doctor/checks.d",
+                part.display(),
+                path.display()
             );
             return Err(GapReason::Denied { what });
         }

@@ -28,7 +28,7 @@ const CATCH_UP: Duration = Duration::from_millis(600);
 const CONNECTS: (usize, usize) = (128, 8);
 
 pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
-    let directory = files::exec_root(session).await.join("netns");
+    let directory = files::namespace_folder(session).await;
     let origin = format!("settings in the namespaces of {}", directory.display());
     let place = ArtifactLocation::of::<artifact::Sandboxes>(origin);
     if let Some(why) = session.elsewhere() {
@@ -38,11 +38,21 @@ pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
     // The thread ends in the last namespace that it entered.
     let all = spawn_detached(move || {
         let mut sandboxes = Vec::new();
-        for (name, path) in names(&directory)? {
+        let names = names(&directory)?;
+        let listed = names.len();
+        for (name, path) in names {
             if enter(&path)? {
                 sandboxes.push((read(name, firewall, &networks)?, path));
             }
         }
+        if listed > 1 && sandboxes.is_empty() {
+            let what = format!(
+                "no namespace in {} can be entered from here",
+                directory.display()
+            );
+            return Err(GapReason::Unreachable { what });
+        }
+
         compare_again(&mut sandboxes, &networks)?;
         Ok(sandboxes
             .into_iter()

@@ -1,6 +1,7 @@
 //! One run of collecting, and what its collectors share.
 
 use crate::namespaces::{Foreign, Scope};
+use crate::vantage::{Established, establish};
 use crate::{
     Artifact, ArtifactLocation, Options, collect, connections, engine_api, engine_log, files,
     join_all, millis, programs, secrets, spawn_detached,
@@ -13,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
+use swarm_facts::Vantage;
 use swarm_facts::artifact::{self, Id};
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Manifest};
 use swarm_facts::link::Peer;
@@ -50,7 +52,9 @@ pub struct Session {
     engine: OnceCell<Result<engine_api::Engine, GapReason>>,
     /// The engine's list of running containers.
     pub(crate) running: OnceCell<Result<Vec<u8>, GapReason>>,
-    foreign: OnceLock<Foreign>,
+    /// What the run can see of the engine's host.
+    pub vantage: Vantage,
+    foreign: Foreign,
     pub(crate) requests: OnceCell<connections::request::Outcomes>,
     pub(crate) directory: OnceCell<std::sync::Arc<connections::Directory>>,
     pub(crate) secrets: secrets::KnownSecrets,
@@ -59,8 +63,23 @@ pub struct Session {
 }
 
 impl Session {
-    /// A run that has not begun to collect.
-    pub fn new(options: Options) -> Self {
+    /// Establishes the vantage of a run, which has not begun to collect.
+    pub async fn open(options: Options) -> Self {
+        let began = Instant::now();
+        let established = Box::pin(establish(&options)).await;
+        Self {
+            began,
+            ..Self::at(established, options)
+        }
+    }
+
+    pub(crate) fn at(established: Established, options: Options) -> Self {
+        let Established {
+            vantage,
+            foreign,
+            engine,
+        } = established;
+
         let kept = FactGroup::ALL.iter().map(|_| OnceCell::new()).collect();
         let taken = Timestamp::now();
         Self {
@@ -76,9 +95,10 @@ impl Session {
             taken,
             began: Instant::now(),
             kept,
-            engine: OnceCell::new(),
+            engine: OnceCell::new_with(engine),
             running: OnceCell::new(),
-            foreign: OnceLock::new(),
+            vantage,
+            foreign,
             requests: OnceCell::new(),
             directory: OnceCell::new(),
             parsed: Id::ALL.iter().map(|_| OnceLock::new()).collect(),
@@ -212,10 +232,10 @@ impl Session {
             }
             self.secrets.mask_all(&mut bundle);
             bundle.manifest.took_ms = millis(self.began.elapsed());
-            // The hostname of a container is not that of the node.
-            if self.foreign().files()
-                && let Some(name) = engine_hostname(self.artifacts(FactGroup::Info).await)
-            {
+            if self.vantage != Vantage::File {
+                bundle.set_vantage(self.vantage);
+            }
+            if let Some(name) = self.name_of_other_host().await {
                 bundle.manifest.host = NodeName(name);
             }
             if bundle.manifest.host.0 == files::UNKNOWN_HOSTNAME
@@ -277,11 +297,22 @@ impl Session {
             .join(path.strip_prefix("/").unwrap_or(path))
     }
 
-    /// Why the files of this machine are not those of the engine, where they are not.
-    pub(crate) fn remote(&self) -> Option<GapReason> {
+    /// The name of the engine's host, if this machine or container has another one.
+    async fn name_of_other_host(&self) -> Option<String> {
+        if self.vantage != Vantage::Api && !self.foreign.files() {
+            return None;
+        }
+
         let endpoint = &self.options.endpoint;
-        let reason = || format!("the engine at {endpoint} is on another machine");
-        (!endpoint.is_local()).then(|| GapReason::NotApplicable { reason: reason() })
+        let by_address = || (!endpoint.is_default_socket()).then(|| endpoint.to_string());
+        engine_hostname(self.artifacts(FactGroup::Info).await).or_else(by_address)
+    }
+
+    /// Why nothing of this machine is read, if only the engine's API is asked.
+    pub(crate) fn remote(&self) -> Option<GapReason> {
+        (self.vantage == Vantage::Api).then(|| GapReason::NotApplicable {
+            reason: "only the engine's API was asked".to_owned(),
+        })
     }
 
     /// Why the local kernel is not that of the examined host; `None` if it is.
@@ -305,12 +336,7 @@ impl Session {
 
     /// The namespaces of the engine that this process is not in.
     pub(crate) fn foreign(&self) -> Foreign {
-        if self.is_elsewhere() {
-            return Foreign::default();
-        }
-        *self
-            .foreign
-            .get_or_init(|| Foreign::new(&self.options.endpoint))
+        self.foreign
     }
 
     /// Why what is read here does not belong to the node that is examined, if it does not.
@@ -359,7 +385,7 @@ impl Session {
             taken: self.taken,
             took_ms: 0,
             utc_offset_seconds: self.utc_offset_seconds,
-            unprivileged: !nix::unistd::geteuid().is_root(),
+            unprivileged: self.vantage != Vantage::Api && !nix::unistd::geteuid().is_root(),
             root: self
                 .is_elsewhere()
                 .then(|| self.options.root.display().to_string()),

@@ -1,6 +1,7 @@
 //! A stack before its deployment, and the state of this node and swarm that matters to it.
 
-use super::{Artifact, ArtifactLocation, Session, engine_api, spawn_detached};
+use super::{Artifact, ArtifactLocation, Session, spawn_detached};
+use crate::StoredObjects;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
@@ -8,6 +9,7 @@ use std::path::{Path, PathBuf};
 use swarm_facts::dotenv;
 use swarm_facts::encoding::{Encoding, decode, unix_lines};
 use swarm_facts::parse::{compose_files, redact_compose_in_shell};
+use swarm_facts::stack::MAX_FILE_BYTES;
 use swarm_facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS,
     StackResource, Surroundings, resolved,
@@ -32,8 +34,6 @@ const SETTINGS: [&str; 9] = [
     ".json",
     ".xml",
 ];
-/// The most bytes that are read of one.
-const MAX_FILE_BYTES: u64 = 256 << 10;
 
 /// The files of a stack.
 #[derive(Clone, Debug)]
@@ -128,10 +128,10 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
         surroundings.servers = resolved_servers(names).await;
     }
-    let (secrets, configs) = if file.offline {
-        (None, None)
-    } else {
-        engine_api::secrets_and_configs(session).await
+    let StoredObjects { secrets, configs } = match &session.options.stored_objects {
+        Some(listed) => listed.clone(),
+        None if file.offline => StoredObjects::default(),
+        None => StoredObjects::list(session).await,
     };
     surroundings.secrets = secrets;
     surroundings.changed_configs = changed(
@@ -339,14 +339,12 @@ fn look(
         .take(MAX_FILES);
     mounted
         .files
-        .extend(configs.filter_map(|path| Some((path.clone(), content(path)?))));
+        .extend(configs.filter_map(|path| settings_file(path)));
     for path in paths.into_iter().filter(|path| !path.starts_with('~')) {
         let found = std::fs::metadata(&path);
         let is_file = found.as_ref().is_ok_and(std::fs::Metadata::is_file);
         if is_file && settings(&path) && mounted.files.len() < MAX_FILES {
-            mounted
-                .files
-                .extend(content(&path).map(|content| (path.clone(), content)));
+            mounted.files.extend(settings_file(&path));
         }
         if found.as_ref().is_ok_and(std::fs::Metadata::is_dir) && mounted.files.len() < MAX_FILES {
             let inside = IN_FOLDERS
@@ -355,11 +353,17 @@ fn look(
                 .filter(|file| Path::new(file).is_file());
             mounted
                 .files
-                .extend(inside.filter_map(|file| Some((file.clone(), content(&file)?))));
+                .extend(inside.filter_map(|file| settings_file(&file)));
         }
         mounted.binds.insert(path, exists(&found));
     }
     mounted
+}
+
+/// A program's settings with their path, in UTF-8 and with the line ends of Unix.
+fn settings_file(path: &str) -> Option<(String, Vec<u8>)> {
+    let (text, _) = decode(&content(path)?);
+    Some((path.to_owned(), unix_lines(&text).into_bytes()))
 }
 
 fn content(path: &str) -> Option<Vec<u8>> {

@@ -5,6 +5,7 @@ pub mod demo;
 pub mod diff;
 mod examination;
 pub mod explain;
+pub mod files;
 pub mod judge;
 pub mod matrix;
 pub mod policy;

@@ -3,6 +3,7 @@
 pub mod fleet;
 mod question;
 pub mod request;
+pub mod sudo;
 mod urls;
 pub mod version;
 

@@ -43,7 +43,8 @@ async fn examine(
         );
     }
     if let Ok(options) = request::options(&source, ExtraFacts::default()) {
-        source.request_at = swarm_collect::entrance(&swarm_collect::Session::new(options)).await;
+        source.request_at =
+            swarm_collect::entrance(&swarm_collect::Session::open(options).await).await;
     }
     let wanted = fleet::Wanted {
         save,

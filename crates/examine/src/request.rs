@@ -54,6 +54,7 @@ pub async fn collect(
     asked: ExtraFacts,
 ) -> Result<Bundle, ExpectedError> {
     let mut options = options(source, asked)?;
+    options.api_only = policy.selection.coverage().api_only;
     let programs = policy
         .catalogue
         .programs()
@@ -63,7 +64,7 @@ pub async fn collect(
         FactGroup::Programs => !options.programs.is_empty(),
         need => policy.selection.needs(*need),
     });
-    Ok(Session::new(options).bundle().await)
+    Ok(Session::open(options).await.bundle().await)
 }
 
 fn environment(name: &str) -> Option<String> {
@@ -77,6 +78,11 @@ pub fn endpoint(source: &Source) -> Result<Endpoint, EndpointError> {
         source.context.as_deref(),
         &environment,
     )
+}
+
+/// Whether nothing names another engine than the one at this host's default socket.
+pub fn names_default_engine(source: &Source) -> bool {
+    endpoint(source).is_ok_and(|endpoint| endpoint.is_default_socket())
 }
 
 /// The options of collecting, from those of the command line.
@@ -107,6 +113,8 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
         engine_named,
         root: source.root.clone(),
         daemon_json: None,
+        api_only: false,
+        stored_objects: None,
         since: source.since,
         request_deadline: source.timeout,
         probe_deadline: PROBE_DEADLINE,

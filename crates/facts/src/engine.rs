@@ -259,7 +259,36 @@ impl std::fmt::Display for EngineAction {
     }
 }
 
+/// The folder with the network namespaces of an engine. They are mounts, which the host does not get from an engine with
+/// a mount namespace of its own.
+pub fn namespace_folder(process: Option<&Process>, exec_root: Option<&str>) -> String {
+    let exec_root = exec_root.unwrap_or("/run/docker");
+    let Some(process) = process.filter(|process| process.has_own_mounts) else {
+        return format!("{exec_root}/netns");
+    };
+
+    // The absolute link /var/run would lead back to the host's mounts.
+    let exec_root = exec_root.replacen("/var/run/", "/run/", 1);
+    format!("/proc/{}/root{exec_root}/netns", process.pid)
+}
+
 impl EngineService {
+    /// The path of daemon.json, unless a flag names another.
+    pub fn default_daemon_json(&self) -> &'static str {
+        match self.manager {
+            ServiceManager::Snap => "/var/snap/docker/current/config/daemon.json",
+            _ => "/etc/docker/daemon.json",
+        }
+    }
+
+    /// The data root, unless an option names another.
+    pub fn default_data_root(&self) -> &'static str {
+        match self.manager {
+            ServiceManager::Snap => "/var/snap/docker/common/var-lib-docker",
+            _ => "/var/lib/docker",
+        }
+    }
+
     /// Whether it is `docker.service` of systemd, for which remedies are written.
     pub fn is_usual(&self) -> bool {
         matches!(
@@ -358,6 +387,9 @@ pub struct Process {
     /// Its resident memory in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_bytes: Option<u64>,
+    /// Whether it has a mount namespace of its own, as in a snap.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_own_mounts: bool,
 }
 
 impl Process {

@@ -320,8 +320,35 @@ needs! {
     Programs = "programs",
 }
 
+impl FactGroup {
+    /// What the engine's API is asked for.
+    pub const OF_API: [Self; 9] = [
+        Self::Ping,
+        Self::Info,
+        Self::Version,
+        Self::Swarm,
+        Self::Nodes,
+        Self::Services,
+        Self::Tasks,
+        Self::Networks,
+        Self::Containers,
+    ];
+}
+
 impl<T> Fact<Vec<T>> {
-    /// Its items; none where the gap does not matter.
+    /// Its items, for a decision. A list that cannot exist here, such as the nodes on a worker, is empty.
+    ///
+    /// # Errors
+    /// If the list could not be read.
+    pub fn listed(&self) -> Result<&[T], Gap> {
+        match self.get() {
+            Ok(list) => Ok(&list.value),
+            Err(gap) if gap.why.is_inconclusive() => Err(gap),
+            Err(_) => Ok(&[]),
+        }
+    }
+
+    /// The items that are known, for a name or a detail. A decision that rests on an absence needs [`Self::listed`].
     pub fn items(&self) -> &[T] {
         self.get().map_or(&[], |list| &list.value)
     }

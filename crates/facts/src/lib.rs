@@ -49,6 +49,7 @@ pub mod swarm;
 mod text;
 pub mod upgrade;
 pub mod usage;
+mod vantage;
 pub mod volume;
 
 pub use fact::{FACT_KEYWORD, Fact, FactGroup, GAP_KEY, Gap, GapReason, Source, Sourced};
@@ -63,6 +64,7 @@ pub use snapshot::{FactVisitor, Host, Snapshot};
 pub use states::{Availability, TaskState, UpdateState};
 pub use swarm_netfilter as firewall;
 pub use text::Text;
+pub use vantage::Vantage;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

@@ -77,6 +77,9 @@ pub struct Service {
     pub args: Vec<String>,
     /// `Healthcheck.Test` of the specification; empty for the health check of the image.
     pub health_test: Vec<String>,
+    /// The seconds after which the health check of the specification has decided about a new task at the latest.
+    #[serde(skip)]
+    pub health_deadline: i64,
     /// Its environment by name, without secrets.
     pub env: BTreeMap<String, String>,
     /// The variables that it sets more than once. `env` has the last value, as its containers do.

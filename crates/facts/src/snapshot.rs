@@ -7,9 +7,7 @@ use crate::connection::request::{Request, SiteRequests};
 use crate::connection::{Client, PortProbe, StoppedContainer};
 use crate::container::{Container, HostsFile, ResolvConf, ServerAnswer};
 use crate::detail::Detail;
-use crate::engine::{
-    DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version,
-};
+use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, Version};
 use crate::events::Events;
 use crate::gossip_capture::GossipCapture;
 use crate::host::{
@@ -270,6 +268,8 @@ declare! {
         clocks: Vec<PeerClock> = Clocks(Clocks, "clocks.json", RawArtifact::json);
     }
     hidden {
+        /// Use [`Host::vantage`], which also knows bundles of older versions.
+        recorded_vantage: crate::Vantage = RecordedVantage(OsRelease, "vantage.json", RawArtifact::json);
         /// Its firewall rules.
         firewall: Ruleset = Firewall(Firewall, "host/firewall.json", RawArtifact::json);
         /// The log of its engine.
@@ -431,13 +431,23 @@ impl Host {
             Fact::Seen(file) => file.value.as_ref().map(|file| file.path.clone()),
             Fact::Unseen(_) => None,
         };
-        let snap = self.engine_service().manager == ServiceManager::Snap;
-        let default = if snap {
-            "/var/snap/docker/current/config/daemon.json"
-        } else {
-            "/etc/docker/daemon.json"
+        found.unwrap_or_else(|| self.engine_service().default_daemon_json().to_owned())
+    }
+
+    /// The folder with the network namespaces of its engine, for a command.
+    pub fn namespace_folder(&self) -> String {
+        let process = self.engine.peek().and_then(|engine| engine.running());
+        let in_file = || {
+            self.daemon_json
+                .peek()?
+                .as_ref()?
+                .key("exec-root")?
+                .as_str()
         };
-        found.unwrap_or_else(|| default.to_owned())
+        let exec_root = process
+            .and_then(|process| process.flag("exec-root"))
+            .or_else(in_file);
+        crate::engine::namespace_folder(process, exec_root)
     }
 
     /// The UDP port of the overlays' packets: the one the kernel has, else the one that was written down. A node

@@ -16,6 +16,8 @@ pub use self::WithLine as At;
 pub const SURROUNDINGS: &str = "stack/surroundings.json";
 /// The folder of the artifacts that hold the files that a stack mounts.
 pub const MOUNTED_FILES: &str = "stack/files/";
+/// The most bytes that are read of a mounted file.
+pub const MAX_FILE_BYTES: u64 = 256 << 10;
 /// The folder of the artifacts that hold the second and later files of a stack.
 pub const OVERRIDES: &str = "stack/overrides/";
 /// The origin of a file that was piped in.

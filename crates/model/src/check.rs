@@ -12,6 +12,11 @@ pub type Str = Cow<'static, str>;
 pub trait Check: Send + Sync {
     /// What is known of the check before it runs.
     fn meta(&self) -> &Meta;
+    /// How it knows of an outage. A rule of a user does not say.
+    fn grounds(&self) -> Option<Grounds> {
+        None
+    }
+
     /// Looks, and reports.
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>);
     /// The same with the findings of the checks that ran before.
@@ -49,12 +54,25 @@ pub struct Meta {
     pub remaining: bool,
 }
 
+/// How a check knows of the outage that it reports. Its header says `it measures`, `it infers` or `it predicts`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grounds {
+    /// A probe has failed, or the engine, the kernel or the program itself reports the failure.
+    Measured,
+    /// Tables or settings say that something cannot work now. This yields to a vital that holds.
+    Inferred,
+    /// Something will fail later, such as the next start of dockerd. Nothing that works now disproves it.
+    Predicted,
+}
+
 /// A check that comes with the doctor.
 pub struct BuiltIn {
     /// What is known of it before it runs.
     pub meta: Meta,
     /// What it runs on, and what runs.
     pub run: Run,
+    /// How it knows of an outage. Only a check that raises no error may leave this out.
+    pub grounds: Option<Grounds>,
     /// The source file, which the id has to agree with.
     pub file: &'static str,
 }
@@ -75,6 +93,10 @@ pub enum Run {
 pub type CheckResult = Result<(), Gap>;
 
 impl Check for BuiltIn {
+    fn grounds(&self) -> Option<Grounds> {
+        self.grounds
+    }
+
     fn meta(&self) -> &Meta {
         &self.meta
     }
@@ -140,6 +162,10 @@ fn note(subject: Subject, judged: CheckResult, out: &mut Findings<'_>) {
 /// Declares the check of a file: its doc comment is the explanation, its id the path.
 #[macro_export]
 macro_rules! check {
+    (@grounds) => { None };
+    (@grounds measures) => { Some($crate::Grounds::Measured) };
+    (@grounds infers) => { Some($crate::Grounds::Inferred) };
+    (@grounds predicts) => { Some($crate::Grounds::Predicted) };
     (
         $(#[doc = $doc:literal])+
         $id:literal: $severity:ident, $title:literal;
@@ -148,6 +174,7 @@ macro_rules! check {
         $(shows $($shown:ident),+;)?
         $(explains $($explained:ident),+;)?
         $(may rest on $($rest:ident),+;)?
+        $(it $grounds:ident;)?
         for each $scope:ident: $run:path
     ) => {
         $(#[doc = $doc])+
@@ -168,6 +195,7 @@ macro_rules! check {
                 remaining: matches!($crate::Run::$scope($run), $crate::Run::Remaining(_)),
             },
             run: $crate::Run::$scope($run),
+            grounds: $crate::check!(@grounds $($grounds)?),
             file: file!(),
         };
     };

@@ -113,6 +113,8 @@ pub struct Finding {
     also_affected: Vec<Subject>,
 
     // What the diagnosis adds after the check has run.
+    /// How its check knows of the outage.
+    pub grounds: Option<crate::Grounds>,
     /// Names something unknown that may be the real root cause, and how to find out.
     pub unsettled: Option<String>,
     /// Differences and changes that may be the cause, and that no second fact confirms.
@@ -263,7 +265,7 @@ impl Finding {
     }
 
     /// Names something that it says does not work, where that is inferred from a table, a file or a log.
-    pub fn predicts(&mut self, outage: Outage) -> &mut Self {
+    pub fn infers(&mut self, outage: Outage) -> &mut Self {
         self.outages.push(outage);
         self
     }

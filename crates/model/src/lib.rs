@@ -47,7 +47,7 @@ pub mod tasks;
 pub mod vitals;
 pub mod workloads;
 
-pub use check::{BuiltIn, Check, CheckResult, Meta, Run, Str};
+pub use check::{BuiltIn, Check, CheckResult, Grounds, Meta, Run, Str};
 pub use conditions::{Condition, Role};
 pub use context::{CheckContext, Interest};
 pub use finding::{Confidence, Depth, Evidence, Finding, Findings, Flow, Subject};

@@ -16,3 +16,10 @@ impl<'a> Findings<'a> {
         Self::new(meta)
     }
 }
+
+impl crate::Finding {
+    #[doc(hidden)]
+    pub fn predicts(&mut self, outage: crate::vitals::Outage) -> &mut Self {
+        self.infers(outage)
+    }
+}

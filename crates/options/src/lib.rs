@@ -4,6 +4,7 @@
 
 mod backup;
 mod change;
+mod coverage;
 mod fixing;
 mod fleet;
 mod gate;
@@ -25,6 +26,7 @@ use std::path::PathBuf;
 
 pub use backup::{Backup, Restore};
 pub use change::Change;
+pub use coverage::Coverage;
 pub use fixing::{Confirmation, Fix, Fixing, Level, Receipts};
 pub use fleet::{Fleet, SshArguments, Via};
 pub use gate::Gate;
@@ -33,7 +35,9 @@ pub use moment::{Day, Moment};
 pub use notify::Notify;
 pub use output::{Format, Layout, Output, TableOutput, Wanted, When};
 pub use relay::Relay;
-pub use run::{Chosen, Collect, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack};
+pub use run::{
+    Chosen, Collect, CollectCommand, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack,
+};
 pub use show::{Scope, SheetFormat, Show};
 pub use source::{App, Source};
 pub use timeline::Timeline;

@@ -12,15 +12,19 @@ use std::time::Duration;
 
 /// Arguments of `run`.
 #[derive(Clone, Debug, Args)]
+#[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes", "sites", "fix"])))]
 pub struct Chosen {
-    /// Only these checks, categories or topics; `!` excludes
+    /// Only these topics, checks or files; `!` excludes a check
     ///
-    /// `swarm-doctor list` prints the ids. Only the facts that these checks need are collected.
+    /// The topics are ports, firewall, 2377, 7946, 4789, live-restore, advertise, ingress, vip, hosts, nifi and quorum. `swarm-doctor list` prints the ids and categories. A file is a daemon.json, a log, a nifi.properties, a hosts file or a stack.
     #[arg(value_name = "CHECK")]
     pub checks: Vec<String>,
     /// The options.
     #[command(flatten)]
     pub run: Run,
+    /// What has to be seen.
+    #[command(flatten)]
+    pub coverage: crate::Coverage,
 }
 
 /// Options of `run`.
@@ -108,6 +112,7 @@ pub struct Run {
 /// Arguments of `preflight`.
 #[derive(Clone, Debug, Args)]
 #[command(mut_args = hide_fix_option)]
+#[command(mut_arg("api_only", |option| option.conflicts_with_all(["join", "offline"])))]
 pub struct Preflight {
     /// The change to predict.
     #[command(flatten)]
@@ -118,6 +123,9 @@ pub struct Preflight {
     /// The stack to deploy.
     #[command(flatten)]
     pub stack: Stack,
+    /// What has to be seen.
+    #[command(flatten)]
+    pub coverage: crate::Coverage,
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,
@@ -260,6 +268,20 @@ pub struct Collect {
     /// Send all values to stdout, for a run on another node
     #[arg(long, hide = true)]
     pub for_run: bool,
+}
+
+/// All arguments of `collect`.
+#[derive(Clone, Debug, Args)]
+pub struct CollectCommand {
+    /// What is collected, and where it is written.
+    #[command(flatten)]
+    pub collect: Collect,
+    /// Ask only the engine's API, for a run on another host
+    #[arg(long, hide = true)]
+    pub api_only: bool,
+    /// List secrets and configs, for a preflight on another host
+    #[arg(long, hide = true)]
+    pub stored_objects: bool,
 }
 
 /// Arguments of `diff`.

@@ -61,10 +61,14 @@ pub struct WhyArgs {
 
 /// All arguments of `why`.
 #[derive(Clone, Debug, Args)]
+#[command(mut_arg("api_only", |option| option.conflicts_with_all(["all_nodes", "sites"])))]
 pub struct WhyCommand {
     /// The question, and how it is asked.
     #[command(flatten)]
     pub question: WhyArgs,
+    /// What has to be seen.
+    #[command(flatten)]
+    pub coverage: crate::Coverage,
     /// Also write the answer to a file (repeatable)
     ///
     /// Such as junit=deploy.xml or sarif=deploy.sarif. It has the findings that bear on the question, and no others.

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 use tempfile::NamedTempFile;
 
@@ -28,6 +29,10 @@ pub fn write(
     }
     let (file, beside) = beside(&place)?.into_parts();
     let _guard = crate::watchdog::Guard::file(&beside);
+    if let Some(old) = &old {
+        // A file stays its owner's after sudo. Only root may give a file away, and others do not need to.
+        drop(fchown(&file, Some(old.uid()), Some(old.gid())));
+    }
     fill(file, content, old.map(|old| old.permissions()))?;
     beside.persist(&place)?;
     File::open(folder(&place))?.sync_all()

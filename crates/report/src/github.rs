@@ -54,10 +54,14 @@ impl Format for Github {
             );
             writeln!(out, "::warning title=swarm-doctor::{}", message(&text))?;
         }
+
+        let mut lines = vec![Tally::new(diagnosis).line()];
+        lines.extend(super::headline::reservations(diagnosis));
+        lines.extend(diagnosis.notes.iter().map(|note| format!("Note: {note}")));
         writeln!(
             out,
             "::notice title=swarm-doctor::{}",
-            message(&Tally::new(diagnosis).line())
+            message(&lines.join("\n"))
         )
     }
 }

@@ -3,7 +3,9 @@
 use super::headline::Headline;
 use std::io;
 use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::judge::Extent;
 use swarm_facts::FactGroup;
+use swarm_facts::Vantage;
 use swarm_terminal::text::{count, duration, utc};
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
@@ -24,11 +26,14 @@ pub(super) fn write(
 fn place(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
     let header = &diagnosis.header;
     let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
-    if diagnosis.collected.keys().eq([&FactGroup::Stack]) {
-        return writer.items(
-            Indent(0, 2),
-            vec![Span::plain(tool), Span::plain("stack files alone")],
-        );
+    if let Extent::Files(_) = diagnosis.extent {
+        let is_stack = diagnosis.collected.keys().eq([&FactGroup::Stack]);
+        let what = if is_stack {
+            "stack files alone"
+        } else {
+            "files alone"
+        };
+        return writer.items(Indent(0, 2), vec![Span::plain(tool), Span::plain(what)]);
     }
     let engine = match (&header.engine, &header.api) {
         (Some(engine), Some(api)) if verbose => format!("engine {engine} (API {api})"),
@@ -56,6 +61,7 @@ fn place(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) ->
             Some(role),
             Some(engine),
             header.unprivileged.then(|| "not root".to_owned()),
+            (header.vantage == Vantage::Api).then(|| "API only".to_owned()),
         ],
         ids.into_iter()
             .chain([named("", Some(&header.os))])

@@ -3,9 +3,14 @@
 use super::grouping::grouped;
 use super::tally::Tally;
 use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::judge::{Extent, Outcome};
+use swarm_facts::Vantage;
 use swarm_model::Severity;
+use swarm_model::phrase::join_names;
 use swarm_terminal::text::count;
 use swarm_terminal::writer::{Style, Symbol};
+
+const MAX_REASONS: usize = 3;
 
 /// The verdict and what it rests on.
 pub(super) struct Headline {
@@ -15,136 +20,171 @@ pub(super) struct Headline {
     pub(super) rest: String,
 }
 
-/// The headline of a diagnosis.
+impl Headline {
+    /// The whole sentence, without styles.
+    pub(super) fn text(&self) -> String {
+        format!("{}{}", self.verdict, self.rest)
+    }
+}
+
+/// Puts the outcome of a diagnosis into words.
 pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
-    let tally = Tally::new(diagnosis);
-    let found = tally.errors + tally.warnings;
-    let causes = grouped(&diagnosis.findings)
-        .iter()
-        .filter(|group| group.is_problem())
-        .count();
-    let worst = diagnosis
-        .all_findings()
-        .map(|finding| finding.severity)
-        .max();
-    let incomplete = match tally.incomplete {
-        0 => String::new(),
-        number => format!(" {} incomplete.", count(number, "check")),
+    let (outcome, tally) = (diagnosis.outcome(), Tally::new(diagnosis));
+    let (style, symbol) = match (outcome, diagnosis.worst_severity()) {
+        (Outcome::Starting | Outcome::Incomplete, _) => (Style::Yellow, Symbol::Unknown),
+        (_, Some(severity)) => (Style::of(severity), Symbol::Severity(severity)),
+        (Outcome::OutsideSwarm, None) => (Style::Yellow, Symbol::Skipped),
+        (Outcome::NoErrors, None) if !diagnosis.open_steps.is_empty() => {
+            (Style::Yellow, Symbol::Severity(Severity::Warning))
+        }
+        (Outcome::Healthy | Outcome::NoFaultFound, None) if tally.passed > 0 => {
+            (Style::Green, Symbol::Healthy)
+        }
+        _ => (Style::Plain, Symbol::Skipped),
     };
-    // A preflight that has a next step expects a host outside the swarm.
-    let is_outside = diagnosis.header.is_outside_swarm && diagnosis.next.is_empty();
-    let (style, symbol, verdict, rest) = match worst {
-        Some(severity @ Severity::Error) => {
-            let of = if found <= causes {
-                String::new()
-            } else {
-                format!(" ({})", count(found, "finding"))
-            };
-            let first = if causes > 1 && incomplete.is_empty() {
-                " Start with the first."
-            } else {
-                ""
-            };
-            let rest = format!(": {}{of}.{first}{incomplete}", count(causes, "root cause"));
-            (Style::Red, Symbol::Severity(severity), "Unhealthy", rest)
-        }
-        _ if diagnosis.is_starting() => (
-            Style::Yellow,
-            Symbol::Unknown,
-            "Starting",
-            ": it is too early to tell. Run this again in a minute.".to_owned(),
-        ),
-        Some(severity) if is_outside => {
-            let rest = format!(
-                ": no errors on this host, {}.{incomplete}",
-                tally.findings()
-            );
-            (
-                Style::Yellow,
-                Symbol::Severity(severity),
-                "Not in a swarm",
-                rest,
-            )
-        }
-        Some(severity @ Severity::Warning) => (
-            Style::Yellow,
-            Symbol::Severity(severity),
-            "No errors",
-            format!(", {}.{incomplete}", tally.findings()),
-        ),
-        Some(severity @ Severity::Info) => {
-            let rest = format!(", {}.{incomplete}", tally.findings());
-            (
-                Style::Cyan,
-                Symbol::Severity(severity),
-                "No errors or warnings",
-                rest,
-            )
-        }
-        None if !diagnosis.open_steps.is_empty() => {
-            let rest = format!(
-                ": {} left for you.{incomplete}",
-                count(diagnosis.open_steps.len(), "step")
-            );
-            (
-                Style::Yellow,
-                Symbol::Severity(Severity::Warning),
-                "Not finished",
-                rest,
-            )
-        }
-        // What was not seen is never called healthy.
-        None if tally.incomplete > 0 => {
-            let of = format!(
-                "{} of {}",
-                tally.incomplete,
-                count(diagnosis.verdicts.len(), "check")
-            );
-            let rest = format!(": no problem found, but {of} did not complete.");
-            (Style::Yellow, Symbol::Unknown, "Incomplete", rest)
-        }
-        None if tally.ignored > 0 => (
-            Style::Plain,
-            Symbol::Skipped,
-            "No active findings",
-            format!(" ({} ignored).", tally.ignored),
-        ),
-        None if tally.passed == 0 => (
-            Style::Plain,
-            Symbol::Skipped,
-            "Nothing to check",
-            ": no check applies here.".to_owned(),
-        ),
-        None if is_outside => {
-            let rest = format!(
-                ": only this host was examined, and {} passed.",
-                count(tally.passed, "check")
-            );
-            (Style::Yellow, Symbol::Skipped, "Not in a swarm", rest)
-        }
-        None => (
-            Style::Green,
-            Symbol::Healthy,
-            "Healthy",
-            format!(": {} passed.", count(tally.passed, "check")),
-        ),
-    };
-    let (verdict, rest) = match (&diagnosis.change, worst) {
-        (None, _) => (verdict, rest),
-        (Some(change), Some(Severity::Error)) => ("Do not", format!(" {change} yet.{incomplete}")),
-        (Some(change), _) if tally.incomplete > 0 => (
-            "Unknown",
-            format!(" whether it is safe to {change}.{incomplete}"),
-        ),
-        (Some(change), Some(Severity::Warning)) => {
-            ("Read the warnings", format!(" before you {change}."))
-        }
-        (Some(change), _) => ("Safe", format!(" to {change}.")),
+
+    let (verdict, rest) = match &diagnosis.change {
+        Some(change) => advice_on_change(change, outcome, &tally),
+        None => describe(outcome, diagnosis, &tally),
     };
     Headline {
         style,
         symbol,
         verdict,
         rest,
+    }
+}
+
+fn describe(outcome: Outcome, diagnosis: &Diagnosis, tally: &Tally) -> (&'static str, String) {
+    let (findings, passed, scope) = (
+        tally.findings(),
+        count(tally.passed, "check"),
+        scope(diagnosis),
+    );
+    match outcome {
+        Outcome::Unhealthy => ("Unhealthy", count_causes(diagnosis, tally)),
+        Outcome::Starting => (
+            "Starting",
+            ": it is too early to tell. Run this again in a minute.".to_owned(),
+        ),
+        Outcome::Incomplete => {
+            let found = if diagnosis.findings.is_empty() {
+                "no problem found".to_owned()
+            } else {
+                format!("no errors and {findings}")
+            };
+            let checks = count(diagnosis.verdicts.len(), "check");
+            (
+                "Incomplete",
+                format!(
+                    ": {found}, but {} of {checks} did not complete.",
+                    tally.incomplete
+                ),
+            )
+        }
+        Outcome::OutsideSwarm if findings.is_empty() => (
+            "Not in a swarm",
+            format!(": only this host was examined, and {passed} passed."),
+        ),
+        Outcome::OutsideSwarm => (
+            "Not in a swarm",
+            format!(": no errors on this host, {findings}."),
+        ),
+        Outcome::NoErrors if tally.warnings > 0 => ("No errors", format!("{scope}, {findings}.")),
+        Outcome::NoErrors if tally.infos > 0 => {
+            ("No errors or warnings", format!("{scope}, {findings}."))
+        }
+        Outcome::NoErrors if diagnosis.open_steps.is_empty() => (
+            "No active findings",
+            format!("{scope} ({} ignored).", tally.ignored),
+        ),
+        Outcome::NoErrors => (
+            "Not finished",
+            format!(
+                ": {} left for you.",
+                count(diagnosis.open_steps.len(), "step")
+            ),
+        ),
+        Outcome::Healthy => ("Healthy", format!(": {passed} passed.")),
+        _ if tally.passed == 0 => ("Nothing to check", ": no check applies here.".to_owned()),
+        _ => ("No fault found", format!("{scope}: {passed} passed.")),
+    }
+}
+
+/// The part that was examined, as it follows "No fault found". It is empty for all of a node.
+fn scope(diagnosis: &Diagnosis) -> String {
+    let part = match &diagnosis.extent {
+        Extent::Narrowed(words) => format!(" by the checks for {}", join_names(words)),
+        Extent::Files(paths) => return format!(" in {}", join_names(paths)),
+        _ => String::new(),
+    };
+    match diagnosis.header.vantage {
+        Vantage::Api => part + " through the API",
+        Vantage::Copy => part + " in the copied files",
+        _ => part,
+    }
+}
+
+fn count_causes(diagnosis: &Diagnosis, tally: &Tally) -> String {
+    let causes = grouped(&diagnosis.findings)
+        .iter()
+        .filter(|group| group.is_problem())
+        .count();
+    let found = tally.errors + tally.warnings;
+
+    let findings = if found <= causes {
+        String::new()
+    } else {
+        format!(" ({})", count(found, "finding"))
+    };
+    let advice = if causes > 1 && tally.incomplete == 0 {
+        " Start with the first."
+    } else {
+        ""
+    };
+    format!(
+        ": {}{findings}.{advice}{}",
+        count(causes, "root cause"),
+        count_incomplete(tally)
+    )
+}
+
+fn advice_on_change(change: &str, outcome: Outcome, tally: &Tally) -> (&'static str, String) {
+    let incomplete = count_incomplete(tally);
+    match outcome {
+        Outcome::Unhealthy => ("Do not", format!(" {change} yet.{incomplete}")),
+        Outcome::Starting | Outcome::Incomplete => (
+            "Unknown",
+            format!(" whether it is safe to {change}.{incomplete}"),
+        ),
+        _ if tally.warnings > 0 => ("Read the warnings", format!(" before you {change}.")),
+        Outcome::NoFaultFound => (
+            "No obstacle found",
+            format!(" in what could be seen, if you {change}."),
+        ),
+        _ => ("Safe", format!(" to {change}.")),
+    }
+}
+
+fn count_incomplete(tally: &Tally) -> String {
+    match tally.incomplete {
+        0 => String::new(),
+        number => format!(" {} incomplete.", count(number, "check")),
+    }
+}
+
+/// What a format that prints only counts has to add, so that they are not mistaken for health.
+pub(super) fn reservations(diagnosis: &Diagnosis) -> Vec<String> {
+    match diagnosis.outcome() {
+        Outcome::Starting | Outcome::Incomplete => {
+            let reasons = super::incomplete::reasons(diagnosis)
+                .into_iter()
+                .take(MAX_REASONS);
+            reasons
+                .map(|(reason, _)| format!("Incomplete: {reason}"))
+                .collect()
+        }
+        Outcome::OutsideSwarm | Outcome::NoFaultFound => vec![headline(diagnosis).text()],
+        _ => Vec::new(),
     }
 }

@@ -10,6 +10,7 @@ use super::{
 };
 use std::io::{self, Write};
 use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::judge::{Extent, Outcome};
 use swarm_facts::FactGroup;
 use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
@@ -30,7 +31,9 @@ impl Format for Human {
         let is_clean = diagnosis.findings.is_empty()
             && diagnosis.ignored.is_empty()
             && diagnosis.open().next().is_none();
-        if !is_clean && !page.verbose && !diagnosis.collected.contains_key(&FactGroup::Stack) {
+        let is_of_files = matches!(diagnosis.extent, Extent::Files(_))
+            || diagnosis.collected.contains_key(&FactGroup::Stack);
+        if !is_clean && !page.verbose && !is_of_files {
             return screen::write(diagnosis, page, out);
         }
         head::write(&mut writer, diagnosis, page.verbose)?;
@@ -94,16 +97,15 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
 /// The rest of a report without findings or gaps.
 fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
     verdict(writer, &headline(diagnosis), page.elapsed_ms)?;
-    let is_whole_run =
-        diagnosis.change.is_none() && diagnosis.next.is_empty() && diagnosis.selection.is_none();
-    if is_whole_run {
+    if diagnosis.change.is_none() && diagnosis.next.is_empty() {
         working::write(writer, diagnosis)?;
     }
-    if diagnosis.next.is_empty() {
+    let is_whole = diagnosis.extent == Extent::Whole;
+    if is_whole && diagnosis.next.is_empty() {
         service_map::inventory(writer, diagnosis)?;
         service_map::write(writer, diagnosis, SCREEN / 2)?;
     }
-    if diagnosis.change.is_none() {
+    if is_whole && diagnosis.change.is_none() {
         peers::write(writer, &diagnosis.header, false)?;
     }
     summary::other_nodes(writer, diagnosis)?;
@@ -123,6 +125,11 @@ fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
     verdict(writer, &headline(diagnosis), None)?;
     let groups = grouped(&diagnosis.findings);
     screen::list(writer, &groups, screen::MAX_CAUSES)?;
+    if diagnosis.outcome() == Outcome::Incomplete {
+        for reason in super::headline::reservations(diagnosis) {
+            writer.flow(Indent(0, 2), &[Span::plain(reason)])?;
+        }
+    }
     summary::other_nodes(writer, diagnosis)?;
     match groups
         .first()

@@ -2,22 +2,11 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_diagnosis::judge::Header;
 use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
+use swarm_facts::Vantage;
 use swarm_facts::{FactGroup, Gap, GapReason};
 use swarm_model::phrase::and_more;
-
-/// What the engine's API is asked for.
-const OF_ENGINE: [FactGroup; 9] = [
-    FactGroup::Ping,
-    FactGroup::Info,
-    FactGroup::Version,
-    FactGroup::Swarm,
-    FactGroup::Nodes,
-    FactGroup::Services,
-    FactGroup::Tasks,
-    FactGroup::Networks,
-    FactGroup::Containers,
-];
 
 /// How many kinds of facts are named that only root may read.
 const MAX_LISTED: usize = 4;
@@ -27,6 +16,15 @@ pub(super) struct Reason {
     pub(super) what: String,
     /// What to do, where the reason does not say it.
     pub(super) advice: Option<&'static str>,
+}
+
+impl std::fmt::Display for Reason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.advice {
+            Some(advice) => write!(f, "{}; {advice}", self.what),
+            None => f.write_str(&self.what),
+        }
+    }
 }
 
 /// The reasons with the number of checks that each stopped, the largest first. Nodes that were not examined are not among them.
@@ -39,8 +37,7 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
         .filter(|verdict| verdict.check != NOT_EXAMINED)
     {
         for (_, gap) in verdict.open() {
-            let Reason { what, mut advice } =
-                reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
+            let Reason { what, mut advice } = reason(gap, denied.as_deref(), &diagnosis.header);
             // While something starts, the headline's advice to wait is the only one.
             if is_starting && !matches!(gap.why, GapReason::Denied { .. }) {
                 advice = None;
@@ -71,7 +68,7 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     let without_engine = needs.contains(&FactGroup::Info);
     let others = needs
         .iter()
-        .filter(|need| !without_engine || !OF_ENGINE.contains(need));
+        .filter(|need| !without_engine || !FactGroup::OF_API.contains(need));
     let mut others: Vec<FactGroup> = others.copied().collect();
     others.sort_by_key(|need| !matches!(need, FactGroup::Firewall | FactGroup::EngineLog));
     let engine = without_engine.then_some("the engine's API");
@@ -88,11 +85,17 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     })
 }
 
-fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
-    let of_engine = OF_ENGINE.contains(&gap.source.need);
+fn reason(gap: &Gap, denied: Option<&str>, header: &Header) -> Reason {
+    let engine_answers = header.api.is_some();
+    let of_engine = FactGroup::OF_API.contains(&gap.source.need);
     let (what, advice) = match &gap.why {
         GapReason::Denied { .. } if denied.is_some() => {
-            (denied.unwrap_or_default().to_owned(), Some("run as root"))
+            let advice = match header.vantage {
+                Vantage::Ssh => "log in as a user with sudo, or add --api-only",
+                _ if engine_answers => "run as root, or add --api-only",
+                _ => "run as root",
+            };
+            (denied.unwrap_or_default().to_owned(), Some(advice))
         }
         GapReason::TimedOut { .. } if of_engine => (
             "the engine does not answer in time".to_owned(),
@@ -106,6 +109,20 @@ fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
             what.clone(),
             Some("start dockerd, or name the engine with -H"),
         ),
+        GapReason::Unreachable { .. }
+            if header.vantage == Vantage::Container && engine_answers && !of_engine =>
+        {
+            (
+                "this container does not see the node".to_owned(),
+                Some(
+                    "add --api-only, or start it with docker run --rm --privileged --pid host IMAGE run",
+                ),
+            )
+        }
+        GapReason::Unreachable { what } if gap.source.need == FactGroup::EngineLog => (
+            what.clone(),
+            Some("send dockerd's output to /var/log/docker.log, or add --allow-unknown"),
+        ),
         GapReason::Refused { what, .. } => (
             first_sentence(what).to_owned(),
             Some("run again once that is fixed"),
@@ -113,7 +130,7 @@ fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
         GapReason::Unreachable { what }
         | GapReason::Undecidable { what }
         | GapReason::Starting { what } => (what.clone(), None),
-        GapReason::Malformed { .. } => (format!("{}: {}", gap.source.need.name(), gap.why), None),
+        GapReason::Malformed { .. } => (format!("{}: {}", gap.source.origin, gap.why), None),
         why => (why.to_string(), None),
     };
     Reason { what, advice }

@@ -42,6 +42,8 @@ pub(super) struct Report<'a> {
     nodes: &'a [NodeName],
     taken: Timestamp,
     took_ms: u64,
+    outcome: swarm_diagnosis::judge::Outcome,
+    vantage: swarm_facts::Vantage,
     summary: Summary,
     findings: Vec<OneFinding<'a>>,
     ignored: Vec<finding::Excused<'a>>,
@@ -170,6 +172,8 @@ impl<'a> Report<'a> {
             nodes: &header.members,
             taken: header.taken,
             took_ms: header.took_ms,
+            outcome: diagnosis.outcome(),
+            vantage: header.vantage,
             summary: Summary {
                 findings: FindingCounts {
                     errors: tally.errors,

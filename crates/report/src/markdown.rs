@@ -1,7 +1,7 @@
 //! The report for tickets.
 
 use super::headline::headline;
-use super::incomplete::{Reason, reasons};
+use super::incomplete::reasons;
 use super::tally::Tally;
 use super::{Format, TOOL_VERSION, evidence, finding, grouping, names};
 use std::io::{self, Write};
@@ -56,15 +56,12 @@ impl Format for Markdown {
                     text(&format!("{subject} was not examined: {}", gap.why))
                 )?;
             }
-            for (Reason { what, advice }, checks) in reasons(diagnosis) {
-                let advice = advice
-                    .map(|advice| format!("; {advice}"))
-                    .unwrap_or_default();
+            for (reason, checks) in reasons(diagnosis) {
                 writeln!(
                     out,
                     "- {}: {}",
                     count(checks, "check"),
-                    text(&format!("{what}{advice}"))
+                    text(&reason.to_string())
                 )?;
             }
             writeln!(out)?;
@@ -76,6 +73,9 @@ impl Format for Markdown {
                 writeln!(out, "- {} {subject}: {reason}", code(&finding.check))?;
             }
             writeln!(out)?;
+        }
+        for note in &diagnosis.notes {
+            writeln!(out, "Note: {}.\n", text(note))?;
         }
         writeln!(out, "{}", Tally::new(diagnosis).line())
     }

@@ -47,6 +47,12 @@ impl Format for Nagios {
         let worst = diagnosis.findings.first().map(|cause| &cause.finding);
         let worst =
             worst.map(|found| format!(": {} on {}: {}", found.check, found.subject, found.summary));
+        let worst = worst.or_else(|| {
+            Some(format!(
+                ". {}",
+                super::headline::reservations(diagnosis).first()?
+            ))
+        });
         let first = format!("SWARM {state} - {text}{}", worst.unwrap_or_default());
         let seconds = format!(
             "{}.{:03}s",

@@ -6,6 +6,7 @@ use super::{
     Detail, Page, Terminal, evidence, head, ignored, remedy, service_map, summary, verdicts,
 };
 use std::io::{self, Write};
+use swarm_diagnosis::judge::Outcome;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
 use swarm_model::{Confidence, Effect, Evidence, Remedy, Step};
 use swarm_terminal::text::{columns, count};
@@ -144,7 +145,8 @@ impl Screen<'_> {
             space(writer)?;
             details(writer, group.first, groups.len() > 1, diagnosis, level)?;
         }
-        if shows_rest {
+        // An exit code of 3 always comes with its reason.
+        if shows_rest || diagnosis.outcome() != Outcome::Unhealthy {
             verdicts::unknown(writer, diagnosis, false)?;
         }
         ignored::write(writer, diagnosis, false)?;

@@ -49,6 +49,9 @@ impl Format for Short {
         for note in &diagnosis.notes {
             writer.whole(&[Span::new(Style::Bold, "Note: "), Span::plain(note.as_str())])?;
         }
+        for reservation in super::headline::reservations(diagnosis) {
+            writer.whole(&[Span::plain(reservation)])?;
+        }
         let between = Span::plain(format!(" {} ", writer.symbol(Symbol::Between)));
         let tally = summary::tally(diagnosis, self.page.elapsed_ms);
         let line: Vec<_> = tally

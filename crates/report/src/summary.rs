@@ -83,7 +83,10 @@ pub(super) fn go_on(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
 
 /// The next step where nothing was found, and root would see more.
 pub(super) fn as_root(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
-    if super::incomplete::denied(diagnosis).is_none() {
+    // On another machine, sudo would change nothing but the engine that is asked.
+    if diagnosis.header.vantage != swarm_facts::Vantage::Node
+        || super::incomplete::denied(diagnosis).is_none()
+    {
         return Ok(());
     }
     let text = Span::plain(
@@ -135,10 +138,7 @@ pub(super) fn other_nodes(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) 
 /// The numbers, and how long the run took.
 pub(super) fn tally(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec<Span<'static>> {
     let tally = Tally::new(diagnosis);
-    let worst = diagnosis
-        .all_findings()
-        .map(|finding| finding.severity)
-        .max();
+    let worst = diagnosis.worst_severity();
     let mut items = Vec::new();
     if !tally.findings().is_empty() {
         items.push(Span::new(

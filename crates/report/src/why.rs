@@ -116,7 +116,10 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         writer.line(
             2,
             Style::Cyan,
-            &format!("sudo swarm-doctor why {question} --all-nodes"),
+            &format!(
+                "{} why {question} --all-nodes",
+                swarm_terminal::own_command()
+            ),
         )?;
     }
     Ok(())

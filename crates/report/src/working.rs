@@ -52,8 +52,8 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
 
 fn holding(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
     diagnosis
-        .vitals
-        .iter()
+        .asked_vitals()
+        .into_iter()
         .filter(|vital| vital.health == Health::Holds)
         .map(|vital| &vital.part)
 }
@@ -61,8 +61,8 @@ fn holding(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
 /// Such as "2 of 3", for the vitals of one kind. `None` if none of them holds.
 fn share(diagnosis: &Diagnosis, is_meant: impl Fn(&Part) -> bool) -> Option<String> {
     let all = diagnosis
-        .vitals
-        .iter()
+        .asked_vitals()
+        .into_iter()
         .filter(|vital| is_meant(&vital.part))
         .count();
     let good = holding(diagnosis).filter(|part| is_meant(part)).count();
@@ -157,8 +157,8 @@ fn members(diagnosis: &Diagnosis) -> Vec<String> {
 fn not_tried(diagnosis: &Diagnosis) -> Vec<String> {
     let untried = || {
         diagnosis
-            .vitals
-            .iter()
+            .asked_vitals()
+            .into_iter()
             .filter(|vital| vital.health == Health::NotTried && !vital.is_unused)
     };
     let channel_of = |vital: &Vital| match vital.part {
@@ -182,7 +182,11 @@ fn not_tried(diagnosis: &Diagnosis) -> Vec<String> {
         });
     // The only manager has no peer whose manager port it could try.
     let linked: BTreeSet<Channel> = diagnosis.vitals.iter().filter_map(channel_of).collect();
-    let is_only_manager = !linked.is_empty() && !linked.contains(&Channel::Manager);
+    let is_asked = diagnosis
+        .verdicts
+        .iter()
+        .any(|verdict| verdict.check == "network/manager-port-blocked");
+    let is_only_manager = is_asked && !linked.is_empty() && !linked.contains(&Channel::Manager);
     let own_port = is_only_manager.then(|| format!("{} from other nodes", Channel::Manager));
     own_port
         .into_iter()

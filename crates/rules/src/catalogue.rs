@@ -24,6 +24,8 @@ pub struct Catalogue {
     rules: Vec<&'static dyn Check>,
     /// Those of them that run a program.
     programs: Vec<&'static ProgramCheck>,
+    /// The ids of those that could not be read.
+    unreadable: Vec<&'static str>,
     /// What texts mean, with the rows of the user.
     pub errors: KnownErrors,
     /// What is wrong with the files of the rules that are broken.
@@ -96,7 +98,9 @@ impl Catalogue {
             }
             Err(faults) => {
                 if let Some(broken) = Broken::find(path, &faults) {
-                    self.rules.push(Box::leak(Box::new(broken)));
+                    let broken: &'static Broken = Box::leak(Box::new(broken));
+                    self.rules.push(broken);
+                    self.unreadable.push(&broken.meta().id);
                 }
                 self.faults.extend(faults);
             }
@@ -133,6 +137,11 @@ impl Catalogue {
     /// The rules of the user.
     pub fn rules(&self) -> impl Iterator<Item = &'static dyn Check> {
         self.rules.iter().copied()
+    }
+
+    /// The ids of the rules whose files could not be read.
+    pub fn unreadable_rules(&self) -> &[&'static str] {
+        &self.unreadable
     }
 
     /// The checks that run a program.

@@ -19,12 +19,29 @@ pub(super) fn execute(command: &Rules) -> Result<ExitCode, ExpectedError> {
     }
 }
 
-fn lint(files: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
-    let catalogue = Catalogue::of_files(files);
+fn lint(paths: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
+    let mut files = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            files.extend(
+                swarm_rules::files_in(path)
+                    .map_err(|error| ExpectedError::file("read", path, &error))?,
+            );
+        } else {
+            files.push(path.clone());
+        }
+    }
+    if files.is_empty() {
+        return Err(ExpectedError::usage(
+            "there is no rule file to check; their names must end in .toml",
+        ));
+    }
+
+    let catalogue = Catalogue::of_files(&files);
     let mut lines: Vec<String> = catalogue.faults.iter().map(ToString::to_string).collect();
     let valid = lines.is_empty();
     if valid {
-        for file in files {
+        for file in &files {
             lines.push(format!("{}: valid", file.display()));
             if let Ok(Declared::Rule(rule)) = swarm_rules::read(file, &|_| false) {
                 lines.extend(

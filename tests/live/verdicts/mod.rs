@@ -377,6 +377,8 @@ fn collected(machine: &Machine) -> Ruleset {
             engine_named: false,
             root: PathBuf::from("/"),
             daemon_json: None,
+            api_only: false,
+            stored_objects: None,
             since: Duration::ZERO,
             request_deadline: Duration::from_secs(1),
             probe_deadline: Duration::from_secs(1),
@@ -400,7 +402,7 @@ fn collected(machine: &Machine) -> Ruleset {
             .enable_all()
             .build()
             .unwrap();
-        let session = Session::new(options);
+        let session = runtime.block_on(Session::open(options));
         let artifact = &runtime.block_on(session.artifacts(FactGroup::Firewall))[0];
         let content = artifact
             .content

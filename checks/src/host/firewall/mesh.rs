@@ -83,7 +83,7 @@ impl<'a> MeshPath<'a> {
     fn follow(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
         let mut forwarded = self.forwarding.inward(port.protocol, port.published);
         forwarded.destination = self.balancer.unwrap_or(forwarded.destination);
-        let interfaces = self.host.interfaces.items();
+        let interfaces = self.host.interfaces.listed()?;
         let Some(arrival) = Forwarding::arrival(&forwarded, port.published, interfaces) else {
             return Ok(None);
         };

@@ -50,7 +50,10 @@ impl Published<'_> {
         forwarding: &Forwarding,
         rules: &'a Ruleset,
     ) -> Result<Option<Block<'a>>, String> {
-        let interfaces = host.interfaces.items();
+        let interfaces = host
+            .interfaces
+            .listed()
+            .map_err(|gap| gap.why.to_string())?;
         let mut outside = forwarding.inward(self.protocol, self.forwarded());
         outside.destination = self
             .task
@@ -101,6 +104,7 @@ impl Published<'_> {
                 rejects: rejected.is_some(),
                 lacks_engine_rule,
                 for_all: false,
+                diverts: false,
             }))
         };
         let arrival = Forwarding::arrival(forwarded, self.port, interfaces);
@@ -116,6 +120,17 @@ impl Published<'_> {
                 },
             )) => {
                 return block(location, rejected, false);
+            }
+            Some((_, Outcome::Redirected { location, .. }))
+                if self.task.is_some() && !is_of_engine(&location) =>
+            {
+                return Ok(Some(Block {
+                    location,
+                    rejects: false,
+                    lacks_engine_rule: false,
+                    for_all: false,
+                    diverts: true,
+                }));
             }
             Some((_, Outcome::Redirected { .. })) => is_redirected = true,
             // Without its DNAT rule, docker-proxy serves the port like any program of the host.
@@ -168,6 +183,8 @@ impl Published<'_> {
 pub(in crate::host) struct Block<'a> {
     pub(in crate::host) location: Location<'a>,
     pub(in crate::host) rejects: bool,
+    /// The rule sends the packet elsewhere, before the engine's own rule sees it.
+    pub(in crate::host) diverts: bool,
     /// The packet gets there because a rule that the engine writes for the port is missing.
     pub(in crate::host) lacks_engine_rule: bool,
     /// No client gets through. A port of the routing mesh may be closed on purpose on some nodes, and open on others.
@@ -182,6 +199,11 @@ impl Block<'_> {
             && own.chain == its.chain
             && self.lacks_engine_rule == other.lacks_engine_rule
     }
+}
+
+/// The engine has chains of its own in iptables, and a table of its own in nftables.
+fn is_of_engine(location: &Location<'_>) -> bool {
+    location.chain.name.starts_with("DOCKER") || location.table.name.starts_with("docker")
 }
 
 /// Whether a rule on the way looks at the client, as a list of allowed addresses does. Another rule that drops admits no one.

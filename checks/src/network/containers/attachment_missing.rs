@@ -32,6 +32,7 @@ check! {
     healthy "every task gets its network attachments";
     needs Networks, Services, Tasks, Nodes;
     shows Attachment;
+    it measures;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "the bridges of the Docker networks are up";
     needs Networks, Interfaces;
     explains Bridge;
+    it infers;
     for each Host: run
 }
 

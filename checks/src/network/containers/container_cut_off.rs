@@ -24,6 +24,7 @@ check! {
     healthy "the containers of the tasks have their interfaces and routes";
     needs Containers, TaskNetns, Networks;
     explains Overlay, Reach;
+    it infers;
     for each Host: run
 }
 

@@ -28,6 +28,7 @@ check! {
     healthy "no firewall inside a container drops connections of the swarm";
     needs Containers, TaskNetns, Connections, Services, Nodes, Apps, Networks;
     explains Overlay, Resolver, Reach, Published;
+    it infers;
     for each Host: run
 }
 

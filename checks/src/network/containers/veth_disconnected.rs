@@ -24,6 +24,7 @@ check! {
     healthy "the veth interfaces of the tasks are connected to docker_gwbridge";
     needs Interfaces, Containers, TaskNetns, Sysctls;
     explains Egress;
+    it infers;
     for each Host: run
 }
 

@@ -29,6 +29,7 @@ check! {
     healthy "service discovery has every running task";
     needs Networks, Tasks, Services, Nodes, Version;
     shows Discovery;
+    it infers;
     for each Cluster: run
 }
 
@@ -60,7 +61,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
             let absent = expected
                 .running_on(network, host)
-                .filter(|task| !has_record(task, records));
+                .filter(|task| !has_record(task, records) && !has_just_exited(task, ctx));
             for (service, tasks) in by_service(absent, &expected) {
                 let found = tasks.into_iter().map(|task| Missing {
                     host,
@@ -175,4 +176,19 @@ fn node<'a>(
     expected: &Expected<'a>,
 ) -> Option<&'a swarm_facts::swarm::Node> {
     expected.ready_node(missing.task.node.as_ref())
+}
+
+/// The engine removes the record as soon as the container exits, and the managers learn of that a moment later.
+fn has_just_exited(task: &Task, ctx: &CheckContext<'_>) -> bool {
+    let own_host = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find(|host| host.own_id() == task.node);
+    let running = own_host.and_then(|host| host.containers.peek());
+    running.is_some_and(|containers| {
+        containers
+            .iter()
+            .all(|container| container.task != task.id || container.pid == 0)
+    })
 }

@@ -29,6 +29,7 @@ check! {
     healthy "service discovery has only endpoints of existing tasks";
     needs Networks, Tasks, Services, Nodes;
     shows Discovery;
+    it infers;
     for each Cluster: run
 }
 

@@ -38,6 +38,7 @@ check! {
     healthy "gossip reaches the other nodes";
     needs EngineLog, Probes, Nodes, Networks, Firewall;
     shows GossipJoin;
+    it measures;
     for each Host: run
 }
 

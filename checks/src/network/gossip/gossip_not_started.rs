@@ -22,6 +22,7 @@ check! {
     healthy "the engine listens for gossip";
     needs Info, Sockets, Networks, EngineLog;
     explains GossipPort;
+    it measures;
     for each Host: run
 }
 

@@ -30,6 +30,7 @@ check! {
     healthy "gossip knows every Ready node with tasks on a common network";
     needs Networks, Tasks, Services, Nodes, Info, Version;
     shows Gossip;
+    it measures;
     for each Cluster: run
 }
 

@@ -28,6 +28,7 @@ check! {
     healthy "the gossip ports of the other nodes are reachable";
     needs Info, Probes, Nodes, Networks, EngineLog, Firewall, GossipCapture, Overlays;
     shows GossipPort;
+    it measures;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     "network/ingress-half-removed": Error, "the ingress network was removed only in part";
     healthy "the ingress network was not removed in part";
     needs Networks, EngineLog, Info;
+    it measures;
     for each Host: run
 }
 

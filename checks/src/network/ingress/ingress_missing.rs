@@ -34,6 +34,7 @@ check! {
     healthy "the ingress network is present";
     needs Networks, Info, Services, EngineLog;
     shows Ingress;
+    it measures;
     for each Host: run
 }
 
@@ -129,7 +130,7 @@ fn without_endpoint(
     );
     let shown = format!("{}: no endpoint on this node", ingress.name);
     out.report(host, summary, Evidence::absent(networks, shown))
-        .predicts(Outage::of_mesh(&host.name))
+        .infers(Outage::of_mesh(&host.name))
         .with(Evidence::log(log, line))
         .remedy(remedy(host, &message(line)));
     Ok(())

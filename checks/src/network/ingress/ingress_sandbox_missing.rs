@@ -25,6 +25,7 @@ check! {
     healthy "the ingress load balancer is present";
     needs Overlays, Networks, EngineLog;
     shows IngressSandbox;
+    it infers;
     for each Host: run
 }
 
@@ -97,7 +98,7 @@ fn report<'f>(
     );
     let endpoints = ingress.endpoints.join(", ");
     out.report(host, summary, first)
-        .predicts(Outage::of_mesh(&host.name))
+        .infers(Outage::of_mesh(&host.name))
         .with(Evidence::value(
             networks,
             format!("{}: endpoints {endpoints}", ingress.name),

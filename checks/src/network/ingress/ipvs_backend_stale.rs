@@ -1,8 +1,9 @@
-use super::{at_rest, inside, outages_of};
+use super::{at_rest, outages_of};
 use swarm_facts::balancer::{Difference, Sandbox};
 use swarm_facts::{Gap, Host};
 use swarm_model::Subject;
 use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
+use swarm_model::networks::nsenter;
 use swarm_model::phrase::join_names;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -25,6 +26,7 @@ check! {
     healthy "the load balancers have the running tasks as their backends";
     needs Sysctls, Networks, Sockets;
     shows Backends;
+    it infers;
     for each Host: run
 }
 
@@ -75,7 +77,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 join_names(&server.tasks)
             ));
         }
-        let commands = differences.iter().flat_map(|it| correction(sandbox, it));
+        let commands = differences
+            .iter()
+            .flat_map(|it| correction(host, sandbox, it));
         let finding = out.report(
             network,
             summary,
@@ -125,6 +129,7 @@ fn services_with_held_ports<'a>(
 }
 
 fn correction(
+    host: &Host,
     sandbox: &Sandbox,
     Difference {
         server,
@@ -135,7 +140,7 @@ fn correction(
     let ipvsadm = |verb: &str, rest: String| {
         format!(
             "{} ipvsadm {verb} -f {} {rest}",
-            inside(sandbox),
+            nsenter(host, &sandbox.name),
             server.mark
         )
     };

@@ -1,9 +1,9 @@
-use super::inside;
 use swarm_facts::Host;
 use swarm_facts::balancer::Sandbox;
 use swarm_facts::host::Interface;
 use swarm_facts::network::Network;
 use swarm_model::networks::gateway_bridge::{ensure_set_up, working};
+use swarm_model::networks::nsenter;
 use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, shell_quote};
 
@@ -25,6 +25,7 @@ check! {
     healthy "the interfaces of the load balancers are up";
     needs Sysctls, Networks, Interfaces;
     explains Balancer, Vip, Overlay;
+    it infers;
     for each Host: run
 }
 
@@ -48,7 +49,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             host.name, interface.name, network.name
         );
         let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
-        let inside = inside(sandbox);
+        let inside = nsenter(host, &sandbox.name);
         let mut commands = vec![format!(
             "{inside} ip link set {} up",
             shell_quote(&interface.name)
@@ -133,7 +134,7 @@ fn report<'f>(
     let finding = out.report(host, summary, evidence).also_affects(network);
     // A VIP that answers may be on another network, so only the mesh can show that this balancer works.
     if network.ingress {
-        finding.predicts(Outage::of_mesh(&host.name));
+        finding.infers(Outage::of_mesh(&host.name));
     }
     finding
 }
@@ -188,7 +189,7 @@ fn default_route(
         "network/add-default-route",
         node.clone(),
         name,
-        shell_inside = inside(sandbox),
+        shell_inside = nsenter(host, &sandbox.name),
         addr = gateway.addr
     ));
     Ok(())

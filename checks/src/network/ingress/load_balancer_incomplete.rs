@@ -1,8 +1,9 @@
-use super::{at_rest, inside, outages_of};
+use super::{at_rest, outages_of};
 use swarm_facts::balancer::{Rules, Sandbox};
 use swarm_facts::network::{Network, VirtualServer};
 use swarm_facts::{Gap, Host};
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
+use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
@@ -25,6 +26,7 @@ check! {
     healthy "the load balancers have the addresses and rules of their services";
     needs Sysctls, Networks, Sockets;
     explains Balancer;
+    it infers;
     for each Host: run
 }
 
@@ -80,7 +82,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         let commands = lacks
             .iter()
-            .map(|it| format!("{} {}", inside(sandbox), it.command));
+            .map(|it| format!("{} {}", nsenter(host, &sandbox.name), it.command));
         let finding = out.report(host, summary, evidence);
         finding.outages = outages;
         finding.also_affects(network).remedy(

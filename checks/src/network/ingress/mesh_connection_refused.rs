@@ -31,6 +31,7 @@ check! {
     healthy "no task refuses the connections of the routing mesh";
     needs Sysctls, Networks, Containers, TaskNetns, Tasks, Nodes;
     shows Published;
+    it measures;
     for each Cluster: run
 }
 

@@ -12,21 +12,11 @@ pub(super) mod mesh_connection_refused;
 pub(super) mod vip_unreachable;
 
 use swarm_facts::Host;
-use swarm_facts::balancer::Sandbox;
 use swarm_facts::network::Network;
 use swarm_model::networks::balancers::{at_rest, is_unused};
 use swarm_model::networks::mesh_ports::mesh_ports;
-use swarm_model::shell_quote;
 use swarm_model::vitals::Outage;
 use swarm_model::{CheckContext, Flow};
-
-/// The beginning of a command that runs in the namespace.
-fn inside(sandbox: &Sandbox) -> String {
-    format!(
-        "nsenter --net=/run/docker/netns/{}",
-        shell_quote(&sandbox.name)
-    )
-}
 
 /// What fails if the load balancer of a network on this host does not serve a service.
 fn outages_of(

@@ -32,6 +32,7 @@ check! {
     healthy "the VIPs of the services answer";
     needs Containers, TaskNetns, Modules;
     shows Vip;
+    it measures;
     for each Host: run
 }
 
@@ -169,5 +170,9 @@ fn remedy(host: &Host, services: Vec<&str>, lacking: bool) -> Remedy {
         return remedy!("network/use-dnsrr", Target::AnyManager)
             .running(services.iter().map(update));
     }
-    remedy!("network/restore-load-balancers", host)
+    remedy!(
+        "network/restore-load-balancers",
+        host,
+        namespaces = host.namespace_folder()
+    )
 }

@@ -26,6 +26,7 @@ check! {
     healthy "the data path addresses of the other nodes are reachable";
     needs Overlays, Probes, Networks, Interfaces, SwarmState, Info, Nodes;
     shows DataPort;
+    it measures;
     for each Host: run
 }
 

@@ -27,6 +27,7 @@ check! {
     healthy "packets of encrypted overlays leave encrypted";
     needs Overlays, Firewall, EngineLog;
     explains Ipsec;
+    it measures;
     for each Host: run
 }
 

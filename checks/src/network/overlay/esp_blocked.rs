@@ -35,6 +35,7 @@ check! {
     healthy "packets of encrypted overlays pass between nodes";
     needs Overlays, Probes, Nodes, EngineLog, Firewall;
     shows Encryption;
+    it measures;
     for each Host: run
 }
 

@@ -40,6 +40,7 @@ check! {
     healthy "the forwarding entries of the overlays lead to every node";
     needs Overlays, Probes, Networks, SwarmState, Info, Interfaces, Nodes, EngineLog;
     shows Fdb;
+    it infers;
     for each Host: run
 }
 

@@ -4,6 +4,7 @@ use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use swarm_facts::host::Protocol;
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{EngineNamespaces, IdleInterface};
+use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
@@ -26,6 +27,7 @@ check! {
     healthy "the bridges of the overlay networks connect their tasks";
     needs Networks, Overlays;
     explains Devices;
+    it infers;
     for each Host: run
 }
 
@@ -65,6 +67,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         else {
             continue;
         };
+        if part.starts_with("veth") && has_task_in_transit(network, host) {
+            continue;
+        }
+
         let name = &network.name;
         let summary = format!(
             "{effect} because {part} of the overlay network {name} {state} on {}",
@@ -74,9 +80,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             remedy!("network/rebuild-overlay-bridge", host, part, name)
         } else {
             remedy!("network/repair-overlay-bridge", host, part, name).running(
-                commands.iter().map(|command| {
-                    format!("nsenter --net=/run/docker/netns/{namespace} {command}")
-                }),
+                commands
+                    .iter()
+                    .map(|command| format!("{} {command}", nsenter(host, namespace))),
             )
         };
         out.report(host, summary, Evidence::value(namespaces, shown))
@@ -186,4 +192,16 @@ fn narrow<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Dam
         shown: format!("{}: {} mtu {}", one.namespace, one.name, one.mtu),
         commands: vec![format!("ip link set {} mtu {}", one.name, one.others)],
     })
+}
+
+/// A task has its endpoint, and so an interface that is not ready, before its container starts and after it has ended.
+fn has_task_in_transit(network: &Network, host: &Host) -> bool {
+    let Some(running) = host.containers.peek() else {
+        return false;
+    };
+    let mut tasks = network
+        .endpoints
+        .iter()
+        .filter(|name| name.split('.').count() == 3);
+    tasks.any(|name| running.iter().all(|container| container.name != *name))
 }

@@ -24,6 +24,7 @@ check! {
     healthy "TCP passes over the overlays";
     needs Overlays, Interfaces, SwarmState, Info, Nodes;
     shows Payload;
+    it measures;
     for each Host: run
 }
 

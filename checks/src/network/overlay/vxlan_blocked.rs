@@ -42,6 +42,7 @@ check! {
     healthy "overlay packets pass between nodes";
     needs Overlays, Probes, SwarmState, Nodes, EngineLog, Info, Interfaces, Firewall;
     shows Overlay;
+    it measures;
     for each Host: run
 }
 

@@ -30,6 +30,7 @@ check! {
     healthy "the VNI of every overlay is free for it";
     needs Overlays, Networks, EngineLog, EngineProcess, SwarmState;
     shows Network;
+    it measures;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     healthy "every overlay network with tasks here has its VXLAN device";
     needs Networks, Overlays;
     explains Overlay;
+    it infers;
     for each Host: run
 }
 

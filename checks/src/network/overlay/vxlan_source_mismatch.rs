@@ -31,6 +31,7 @@ check! {
     healthy "VXLAN packets leave from the advertised address";
     needs Overlays, Info, SwarmState, Interfaces, Routes, Networks, Nodes;
     shows Source;
+    it infers;
     for each Host: run
 }
 

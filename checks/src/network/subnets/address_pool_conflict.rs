@@ -34,6 +34,7 @@ check! {
     healthy "the engine can create the networks of its tasks";
     needs EngineLog, Networks, Routes, Interfaces, DaemonJson, Services, Containers, Tasks, Info;
     shows Network;
+    it measures;
     for each Host: run
 }
 

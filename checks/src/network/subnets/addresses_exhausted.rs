@@ -26,6 +26,7 @@ check! {
     healthy "every overlay has a free address for each task";
     needs Networks, Services, Tasks, Nodes, Info;
     explains FreeAddress;
+    it measures;
     for each Host: run
 }
 

@@ -32,6 +32,7 @@ check! {
     healthy "every endpoint has a unique address on its network";
     needs Tasks, Services, Nodes, Networks, Containers;
     shows UniqueAddress;
+    it measures;
     for each Cluster: run
 }
 

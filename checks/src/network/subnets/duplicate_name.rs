@@ -23,6 +23,7 @@ check! {
     "network/duplicate-name": Warning, "several networks have the same name";
     healthy "the names of the networks are unique";
     needs Networks, Services;
+    it predicts;
     for each Host: run
 }
 

@@ -28,6 +28,7 @@ check! {
     healthy "every overlay has a subnet";
     needs Networks, Services, EngineLog, Version, Info;
     shows Subnet;
+    it measures;
     for each Host: run
 }
 

@@ -32,6 +32,7 @@ check! {
     healthy "the subnets of the Docker networks overlap no other network";
     needs Networks, Interfaces, Routes, ResolvConf, Info, Nodes, Services, Version, EngineLog, Probes;
     explains LocalSubnet, Session, Egress;
+    it infers;
     for each Host: run
 }
 

@@ -29,6 +29,7 @@ check! {
     healthy "packets pass between the nodes in both directions";
     needs Probes, Overlays, GossipCapture;
     explains GossipPort, DataPort, Ready, Leader;
+    it measures;
     for each Host: run
 }
 

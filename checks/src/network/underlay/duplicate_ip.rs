@@ -27,6 +27,7 @@ check! {
     healthy "no interface has the IP address of another node";
     needs Info, Interfaces, Networks, Nodes;
     explains Link;
+    it measures;
     for each Host: run
 }
 

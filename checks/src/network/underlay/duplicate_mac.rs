@@ -22,6 +22,7 @@ check! {
     healthy "the MAC addresses of the nodes are unique";
     needs Probes, Neighbours, Interfaces, Routes, Nodes;
     explains Link;
+    it measures;
     for each Host: run
 }
 

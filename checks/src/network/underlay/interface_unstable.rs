@@ -26,6 +26,7 @@ check! {
     healthy "the network interfaces keep their link";
     needs EngineLog, Interfaces, Info;
     explains Link;
+    it measures;
     for each Host: run
 }
 

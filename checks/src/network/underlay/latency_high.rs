@@ -22,6 +22,7 @@ check! {
     healthy "packets between the nodes are fast enough for gossip";
     needs Probes, Overlays, Nodes;
     shows Quality;
+    it measures;
     for each Host: run
 }
 

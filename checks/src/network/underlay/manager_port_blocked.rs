@@ -1,7 +1,10 @@
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::link::{Outcome, Peer};
 use swarm_facts::swarm::{LocalState, Node};
+use swarm_model::Target;
+use swarm_model::links::blocked_port::is_assumed_manager;
 use swarm_model::links::blocked_port::report;
 use swarm_model::links::reachability::{Reach, by_peer, note_untested};
 use swarm_model::members::node_entries::replacement;
@@ -27,6 +30,7 @@ check! {
     healthy "the ports of the managers are reachable";
     needs Probes, Nodes, Info, SwarmState;
     shows ManagerPort;
+    it measures;
     for each Host: run
 }
 
@@ -49,13 +53,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     for (port, blocked) in blocked {
+        let assumed = blocked
+            .iter()
+            .map(|(reach, _)| *reach)
+            .find(|reach| is_assumed_manager(reach, ctx));
+        let assumed = assumed.map(|reach| reach.peer.addr);
         report(
             host,
             ctx,
             port,
             managers.len(),
             &blocked,
-            |it| finish_join(it, host),
+            |remedy| finish_join(remedy, host, assumed),
             out,
         );
     }
@@ -64,7 +73,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// An engine that has given up a join does not try again when the port opens. A promoted node does, and must not be restarted
 /// meanwhile: raft counts it before it has a log.
-fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
+fn finish_join(mut remedy: Remedy, host: &Host, assumed: Option<IpAddr>) -> Remedy {
+    if let Some(addr) = assumed {
+        remedy.title =
+            format!("Check that {addr} is a manager, and open the swarm's ports there").into();
+        remedy
+            .steps
+            .insert(0, step!("join/confirm-manager", Target::AnyManager, addr));
+    }
+
     let has_given_up = host
         .info
         .get()
@@ -81,7 +98,7 @@ fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
     remedy.then(join_again(
         host,
         true,
-        join.remote_addr.parse().ok(),
+        join.remote_addr.parse().ok().filter(|_| assumed.is_none()),
         was_manager(host),
     ))
 }

@@ -30,6 +30,7 @@ check! {
     healthy "this node has a route to every other node";
     needs Probes, Routes, Interfaces, Sysctls, Nodes;
     shows Route;
+    it measures;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     healthy "no packets between the nodes are lost";
     needs Probes, Overlays, Nodes;
     shows Quality;
+    it measures;
     for each Host: run
 }
 

@@ -34,6 +34,7 @@ check! {
     needs Overlays, Interfaces, Info, SwarmState, Nodes, Networks, Services;
     shows Payload;
     explains PathMtu;
+    it measures;
     for each Host: run
 }
 

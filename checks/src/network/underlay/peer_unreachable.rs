@@ -32,6 +32,7 @@ check! {
     healthy "every other node answers";
     needs Probes, Neighbours, Nodes, Networks, SwarmState, EngineLog, Overlays;
     shows Peer;
+    it measures;
     for each Host: run
 }
 

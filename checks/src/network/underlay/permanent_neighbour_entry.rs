@@ -21,6 +21,7 @@ check! {
     healthy "no permanent neighbour entry hides another node";
     needs Probes, Neighbours, Nodes;
     explains Link;
+    it measures;
     for each Host: run
 }
 

@@ -25,6 +25,7 @@ check! {
     healthy "no other program listens on the ports of the swarm";
     needs Sockets, EngineProcess, Info, SwarmState, Certificates, Overlays, Join, EngineLog;
     explains ManagerPort, GossipPort, DataPort, Component;
+    it measures;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     healthy "no service publishes a port that the swarm uses";
     needs Services, Networks;
     explains PortsFree, ManagerPort, GossipPort;
+    it infers;
     for each Cluster: run
 }
 

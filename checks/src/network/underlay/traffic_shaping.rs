@@ -22,6 +22,7 @@ check! {
     healthy "no queueing discipline slows the traffic between the nodes";
     needs Interfaces, Probes, Neighbours, Overlays;
     explains Link;
+    it measures;
     for each Host: run
 }
 

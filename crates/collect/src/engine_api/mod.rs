@@ -3,6 +3,7 @@
 mod engine;
 mod events;
 pub(crate) mod running;
+mod stored;
 mod transport;
 mod volumes;
 
@@ -22,6 +23,7 @@ use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
 pub use engine::Engine;
 pub(super) use events::events;
+pub use stored::StoredObjects;
 pub(super) use volumes::volumes;
 
 /// Maximum number of inspected networks.
@@ -135,41 +137,6 @@ pub(super) async fn services(session: &Session) -> Vec<Artifact> {
 /// All tasks, including those that ended.
 pub(super) async fn tasks(session: &Session) -> Vec<Artifact> {
     vec![get_from_manager::<artifact::Tasks>(session, "/tasks", "managers list tasks").await]
-}
-
-/// The names of secrets, and the names and contents of configs; `None` if they could not be listed.
-pub(super) async fn secrets_and_configs(
-    session: &Session,
-) -> (Option<Vec<String>>, Option<BTreeMap<String, String>>) {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "PascalCase")]
-    struct SecretOrConfig {
-        spec: Spec,
-    }
-    #[derive(Deserialize)]
-    #[serde(rename_all = "PascalCase")]
-    struct Spec {
-        name: String,
-        #[serde(default)]
-        data: String,
-    }
-    let list = async |path: &str| -> Option<BTreeMap<String, String>> {
-        manages(session, "managers list secrets and configs")
-            .await
-            .ok()?;
-        let listed: Vec<SecretOrConfig> = session.engine().await.ok()?.read(path).await.ok()?;
-        Some(
-            listed
-                .into_iter()
-                .map(|one| (one.spec.name, one.spec.data))
-                .collect::<BTreeMap<_, _>>(),
-        )
-    };
-    let (secrets, configs) = tokio::join!(list("/secrets"), list("/configs"));
-    (
-        secrets.map(|secrets| secrets.into_keys().collect()),
-        configs,
-    )
 }
 
 /// All networks, and details of the ingress network and of the swarm networks to which a local container is attached.

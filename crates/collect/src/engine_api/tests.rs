@@ -19,30 +19,35 @@ type Answers = fn(&str) -> (&'static str, &'static str, &'static str);
 
 fn session(host: &str, deadline_ms: u64) -> Session {
     let deadline = Duration::from_millis(deadline_ms);
-    Session::new(Options {
-        join: None,
-        connections: Vec::new(),
-        request: None,
-        request_at: None,
-        listed_urls: Vec::new(),
-        sites: false,
-        masked_urls: Vec::new(),
-        swarm_only: false,
-        focus: None,
-        stack: None,
-        programs: Vec::new(),
-        endpoint: Endpoint::resolve(Some(host), None, &|_| None).unwrap(),
-        engine_named: true,
-        root: "/".into(),
-        daemon_json: None,
-        since: Duration::ZERO,
-        request_deadline: deadline,
-        probe_deadline: deadline,
-        listen: deadline,
-        deadline: Duration::from_secs(20),
-        apps: Default::default(),
-        needs: FactGroup::ALL.to_vec(),
-    })
+    Session::at(
+        Default::default(),
+        Options {
+            join: None,
+            connections: Vec::new(),
+            request: None,
+            request_at: None,
+            listed_urls: Vec::new(),
+            sites: false,
+            masked_urls: Vec::new(),
+            swarm_only: false,
+            focus: None,
+            stack: None,
+            programs: Vec::new(),
+            endpoint: Endpoint::resolve(Some(host), None, &|_| None).unwrap(),
+            engine_named: true,
+            root: "/".into(),
+            daemon_json: None,
+            api_only: false,
+            stored_objects: None,
+            since: Duration::ZERO,
+            request_deadline: deadline,
+            probe_deadline: deadline,
+            listen: deadline,
+            deadline: Duration::from_secs(20),
+            apps: Default::default(),
+            needs: FactGroup::ALL.to_vec(),
+        },
+    )
 }
 
 fn fake(answers: Answers) -> Fake {

@@ -129,7 +129,7 @@ fn here(networks: &[Network]) -> Vec<Network> {
 
 /// The network namespaces of the engine by name.
 pub(super) async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, GapReason> {
-    let directory = files::exec_root(session).await.join("netns");
+    let directory = files::namespace_folder(session).await;
     spawn_detached(move || names(&directory)).await
 }
 

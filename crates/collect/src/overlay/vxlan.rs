@@ -25,16 +25,27 @@ pub(super) fn read_all(
 ) -> Result<EngineNamespaces, GapReason> {
     let mut found = EngineNamespaces::default();
     read(None, &mut found.vxlans)?;
+
+    let (mut entered, mut refusal) = (0, None);
     for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
         // A namespace may be removed meanwhile.
         match open(path).and_then(|namespace| enter(&namespace)) {
             Ok(()) => read(Some(name), &mut found.vxlans)?,
             Err(why @ GapReason::Denied { .. }) => return Err(why),
-            Err(_) => continue,
+            Err(why) => {
+                refusal = path.exists().then_some(why).or(refusal);
+                continue;
+            }
         }
+        entered += 1;
         if is_overlay(name) {
             read_overlay(name, rules, &mut found)?;
         }
+    }
+
+    // One dead file is left over from a crash. If all are dead, this process does not see the engine's mounts.
+    if let Some(why) = refusal.filter(|_| entered == 0 && namespaces.len() > 1) {
+        return Err(why);
     }
 
     // When its last task ends, an overlay loses its device, and a moment later its namespace.
@@ -72,7 +83,11 @@ fn read_overlay(
         )),
     };
     let (mut idle, mut narrow) = read()?;
-    if !idle.is_empty() || !narrow.is_empty() {
+    // A busy node can take twice as long.
+    for _ in 0..2 {
+        if idle.is_empty() && narrow.is_empty() {
+            break;
+        }
         thread::sleep(SET_UP);
         let later = read()?;
         idle.retain(|one| later.0.contains(one));

@@ -66,6 +66,31 @@ pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> 
     answers
 }
 
+/// The lines of an engine in a text.
+pub(crate) struct PastedLog {
+    /// The text in the form that the reader of logs expects.
+    pub(crate) lines: String,
+    pub(crate) host: String,
+    pub(crate) end: Timestamp,
+}
+
+/// Returns `None` unless an engine wrote some of the text.
+pub(crate) fn engine_log(text: &[u8]) -> Option<PastedLog> {
+    let paste = Paste::read(text).ok()?;
+    let mut lines = paste
+        .entries
+        .iter()
+        .filter(|entry| entry.service.is_none())
+        .filter_map(|entry| entry.logged.as_ref());
+    let last = lines.rfind(|line| line.program == swarm_facts::log::Program::Engine)?;
+
+    Some(PastedLog {
+        lines: "\n".repeat(paste.unread_lines) + &paste.log,
+        host: last.host.as_deref().unwrap_or(NODE).to_owned(),
+        end: paste.end.unwrap_or_else(Timestamp::now),
+    })
+}
+
 /// What the checks know about one message, however often it came.
 pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError> {
     let as_line = || {
@@ -142,7 +167,7 @@ fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding>
 }
 
 /// A bundle without facts.
-fn blank(host: &str, taken: Timestamp) -> Bundle {
+pub(crate) fn blank(host: &str, taken: Timestamp) -> Bundle {
     let entry = |need, artifact: &str, status| bundle::Entry {
         need,
         artifact: artifact.to_owned(),

@@ -2,10 +2,13 @@
 
 use crate::policy::Selection;
 use std::collections::BTreeSet;
+use swarm_model::conditions::Cause;
 use swarm_model::conditions::Layer;
 use swarm_model::engine::tested::is_newer_than_tested;
-use swarm_model::vitals::{Health, Outage, Part, Vital, Vitals};
+use swarm_model::engine::tested::is_older_than_tested;
+use swarm_model::vitals::{Health, Part, Vital, Vitals};
 use swarm_model::{CheckContext, Finding, Findings, Meta, Risk, Role, Severity};
+use swarm_model::{Condition, Grounds};
 use tracing::debug;
 
 pub(super) fn follow_vitals(
@@ -20,13 +23,15 @@ pub(super) fn follow_vitals(
             .retain_mut(|finding| stands(finding, meta, vitals, ctx));
     }
     // A check that only runs as a possible cause is not shown by itself, so it cannot stand in for a vital.
+    // A topic shows the finding of any check.
     let mut asked: Vec<_> = results
         .iter_mut()
-        .filter(|out| selection.asks(out.meta))
+        .filter(|out| selection.asks(out.meta) || !selection.topics().is_empty())
         .map(|out| &mut **out)
         .collect();
     make_errors_of_explanations(&mut asked, vitals);
     if selection.note().is_some() {
+        asked.retain(|out| selection.asks(out.meta));
         wait_for_services(&mut asked, vitals);
     }
 }
@@ -63,23 +68,22 @@ fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckConte
     if is_service_restored(finding, vitals, ctx) {
         return false;
     }
-    let tried: Vec<_> = finding
-        .outages
+    if finding.grounds != Some(Grounds::Inferred) {
+        return true;
+    }
+
+    let tried = vitals.trials_of(finding);
+    if tried
         .iter()
-        .map(|outage| vitals.tried_for(outage))
-        .collect();
-    if tried.is_empty()
-        || tried
-            .iter()
-            .flatten()
-            .any(|(_, health)| *health == Health::Broken)
+        .flatten()
+        .any(|(_, health)| *health == Health::Broken)
     {
         return true;
     }
     let holds = |trials: &Vec<(&Vital, Health)>| {
         !trials.is_empty() && trials.iter().all(|(_, health)| *health == Health::Holds)
     };
-    if tried.iter().all(holds) {
+    if !tried.is_empty() && tried.iter().all(holds) {
         debug!(
             "{} on {} yields to a measurement",
             finding.check, finding.subject
@@ -87,11 +91,60 @@ fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckConte
         give_way(finding, check, tried[0][0].0);
         return finding.last_logged().is_none();
     }
-    let mut nodes = finding.outages.iter().filter_map(Outage::node);
-    if nodes.any(|node| is_newer_than_tested(node, ctx.snapshot)) {
+
+    let is_confirmed = || {
+        vitals
+            .iter()
+            .any(|vital| vital.health == Health::Broken && vital.is_explained_by(finding))
+    };
+    if rests_on_untested_engine(finding, ctx) && !is_confirmed() {
         finding.severity = finding.severity.min(Severity::Warning);
     }
     true
+}
+
+/// Whether a finding assumes how an engine sets up its node, for a version that the checks were not tested with.
+fn rests_on_untested_engine(finding: &Finding, ctx: &CheckContext<'_>) -> bool {
+    if finding.role.layer() > Some(Layer::Data) {
+        return false;
+    }
+
+    // Every engine so far has needed the same ports and addresses. Its chains and namespaces have changed.
+    let is_true_of_old_engines = finding
+        .broken()
+        .any(|condition| condition.layer() <= Layer::Underlay && condition != Condition::Chains);
+    let mut hosts = ctx.snapshot.hosts.iter().filter(|host| {
+        finding.affected_by(&(*host).into())
+            || finding
+                .outages
+                .iter()
+                .any(|outage| outage.node() == Some(&host.name))
+    });
+    hosts.any(|host| {
+        is_newer_than_tested(&host.name, ctx.snapshot)
+            || is_older_than_tested(host) && !is_true_of_old_engines
+    })
+}
+
+/// A probe that fails is only a warning while the setting behind it may be unused. With an error as its cause, it is part
+/// of that outage.
+pub(super) fn confirm_failed_probes(
+    causes: &mut [Cause],
+    vitals: &mut Vitals,
+    policy: &crate::policy::Policy,
+) {
+    for cause in causes
+        .iter_mut()
+        .filter(|cause| cause.finding.severity == Severity::Error)
+    {
+        for effect in &mut cause.consequences {
+            let is_doubtful = effect.severity == Severity::Warning
+                && !policy.severities.contains_key(effect.check.as_ref());
+            if is_doubtful && vitals.confirm_connections_of(effect) {
+                effect.severity = Severity::Error;
+            }
+        }
+    }
 }
 
 /// What the log of a worker says about a service may be over. The worker cannot know, but a manager does.

@@ -2,7 +2,9 @@
 
 use super::by_vitals::follow_vitals;
 use super::map::OnHosts;
+use super::open_questions::note_open_questions;
 use super::runner::TimedFindings;
+use super::selected::keep_selected;
 use super::{
     Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap, Status, Verdict,
     too_early,
@@ -10,12 +12,17 @@ use super::{
 use crate::policy::{IgnoreReason, Policy};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use swarm_facts::Vantage;
 use swarm_facts::bundle::{ArtifactStatus, Entry, Manifest};
 use swarm_facts::{FactGroup, GapReason};
 use swarm_model::conditions::observe::{self, Observer};
 use swarm_model::conditions::{Cause, Model};
 use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Finding, Findings};
+
+/// What a run leaves out if it asks only the engine's API.
+pub(crate) const LIMITS_OF_API: &str = "only the API was asked, so ports, firewalls, overlay traffic, daemon.json and logs were not examined; \
+    they need a run on a node";
 
 /// Builds the diagnosis from the results of all checks.
 pub(super) fn conclude(
@@ -83,12 +90,6 @@ pub(super) fn conclude(
     vitals.settle(&counting, has_postponed);
     vitals.withhold(&withheld);
     let accepted = accept_ignored_doubts(found.iter().zip(&counts), &mut vitals);
-    let mut verdicts = Vec::new();
-    for index in selected {
-        let (out, took) = &mut results[index];
-        out.unknown.retain(|(_, gap)| !accepted.contains(&gap.why));
-        verdicts.push(verdict(out, found.iter().zip(&counts), *took));
-    }
 
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
     let model = Model {
@@ -97,22 +98,44 @@ pub(super) fn conclude(
         found: &found,
     };
     let mut causes = model.root_causes(&counts, &checks);
-    keep_selected(&mut causes, &verdicts);
+    super::by_vitals::confirm_failed_probes(&mut causes, &mut vitals, policy);
+    let outside_selection = keep_selected(&mut causes, &policy.selection, &vitals, ctx);
     model.log_ranking(&causes);
     let upgrade = causes
         .first_mut()
         .and_then(|first| super::upgrades::mention(first, snapshot));
 
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
+
+    // Each selected check gets a verdict, and so does any other that has found the trouble of a topic.
+    let ignored = found.iter().zip(&counts).filter(|(_, counts)| !**counts);
+    let judged: Vec<_> = reported
+        .iter()
+        .map(|finding| (*finding, &true))
+        .chain(ignored)
+        .collect();
+    let mut verdicts = Vec::new();
+    for (index, (out, took)) in results.iter_mut().enumerate() {
+        let is_of_topic = !policy.selection.topics().is_empty()
+            && reported.iter().any(|finding| finding.check == out.meta.id);
+        if selected.contains(&index) || is_of_topic {
+            out.unknown.retain(|(_, gap)| !accepted.contains(&gap.why));
+            verdicts.push(verdict(out, judged.iter().copied(), *took));
+        }
+    }
+
     let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
     let mut notes = Vec::from_iter(policy.selection.note());
+    notes.extend(outside_selection);
+    notes.extend((header.vantage == Vantage::Api).then(|| LIMITS_OF_API.to_owned()));
     notes.extend(ignore_notes);
     notes.extend(upgrade);
     notes.extend(swarm_model::engine::tested::newer_engine_note(ctx.snapshot));
     notes.extend(super::sites::notes(ctx, policy.sites));
     notes.extend(secrets.warning_for(reported.iter().copied()));
-    Diagnosis {
+    let mut diagnosis = Diagnosis {
         header,
+        extent: policy.selection.extent(),
         map,
         services: ServiceMap::find(ctx, &vitals, &reported),
         just_started: super::too_early::just_started(ctx),
@@ -130,7 +153,9 @@ pub(super) fn conclude(
         open_steps: Vec::new(),
         selection: policy.selection.note(),
         timeline: None,
-    }
+    };
+    note_open_questions(&mut diagnosis, &policy.selection, snapshot, manifest);
+    diagnosis
 }
 
 fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
@@ -214,19 +239,6 @@ pub(super) fn verdict<'f>(
         unknown: out.unknown.clone(),
         took,
     }
-}
-
-/// Removes the findings of checks that the user did not select, unless one is the root cause of a selected finding.
-fn keep_selected(causes: &mut Vec<Cause>, selected: &[Verdict]) {
-    let is_selected = |finding: &Finding| {
-        selected
-            .iter()
-            .any(|verdict| verdict.check == finding.check)
-    };
-    for cause in causes.iter_mut() {
-        cause.consequences.retain(is_selected);
-    }
-    causes.retain(|cause| is_selected(&cause.finding) || !cause.consequences.is_empty());
 }
 
 fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<IgnoreReason>>) -> Vec<Ignored> {

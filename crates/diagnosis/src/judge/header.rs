@@ -40,6 +40,8 @@ pub struct Header {
     pub took_ms: u64,
     /// What each other node answered.
     pub peers: Vec<PeerAnswers>,
+    /// What the run could see of the engine's host.
+    pub vantage: swarm_facts::Vantage,
     /// The facts were taken without root.
     pub unprivileged: bool,
     /// How many nodes run tasks that were not examined from inside.
@@ -74,6 +76,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
             .peek()
             .is_some_and(|info| info.swarm.state == LocalState::Inactive)
     };
+    let vantage = host.map(Host::vantage).unwrap_or_default();
     Header {
         host: manifest.host.clone(),
         members: Vec::new(),
@@ -92,8 +95,13 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
         taken: manifest.taken,
         took_ms: manifest.took_ms,
         peers: Vec::new(),
+        vantage,
         unprivileged: manifest.unprivileged,
-        other_task_nodes: other_task_nodes(snapshot),
+        other_task_nodes: if vantage == swarm_facts::Vantage::Api {
+            0
+        } else {
+            other_task_nodes(snapshot)
+        },
     }
 }
 

@@ -8,7 +8,6 @@ use swarm_facts::{FactGroup, Gap, GapReason};
 use swarm_model::conditions::{Cause, Observation};
 use swarm_model::vitals::{Part, Vital, Vitals};
 use swarm_model::{Finding, Severity, Step, Str, Subject};
-use swarm_terminal::exit::{ExitCode, FailOn};
 
 /// The id under which reports list the nodes that were to be examined and were not.
 pub const NOT_EXAMINED: &str = "swarm/node-not-examined";
@@ -18,6 +17,8 @@ pub const NOT_EXAMINED: &str = "swarm/node-not-examined";
 pub struct Diagnosis {
     /// The node, its engine and the time of the run.
     pub header: Header,
+    /// How much the user asked about.
+    pub extent: super::Extent,
     /// The swarm, as far as it is known.
     pub map: Map,
     /// Its services, where a manager lists them.
@@ -215,22 +216,6 @@ impl Diagnosis {
         {
             verdict.unknown.extend(gaps);
             verdict.status = verdict.status.max(Status::Unknown);
-        }
-    }
-
-    /// The exit code for this diagnosis.
-    pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
-        if fail_on == FailOn::Never {
-            return ExitCode::Healthy;
-        }
-        let worst = self.all_findings().map(|finding| finding.severity).max();
-        // A check with a finding may be incomplete, too.
-        let open = self.verdicts.iter().any(Verdict::is_open);
-        match worst {
-            Some(Severity::Error) => ExitCode::Errors,
-            Some(Severity::Warning) if fail_on == FailOn::Warning => ExitCode::Warnings,
-            _ if open && !allow_unknown => ExitCode::Unknown,
-            _ => ExitCode::Healthy,
         }
     }
 

@@ -3,6 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 use swarm_facts::{FactGroup, Gap, GapReason, Source, parallel};
+use swarm_model::Grounds;
 use swarm_model::{Check, CheckContext, Finding, Findings, Subject};
 
 /// The result of a check, and how long it took.
@@ -63,6 +64,14 @@ pub(super) fn run_check<'c>(
     {
         out = Findings::new(check.meta());
         out.inconclusive(Subject::Cluster, gap_after_panic(check));
+    }
+
+    for finding in &mut out.found {
+        finding.grounds = if finding.outages.is_empty() {
+            check.grounds()
+        } else {
+            Some(Grounds::Inferred)
+        };
     }
     out
 }

@@ -7,6 +7,7 @@ mod file;
 mod ignore;
 mod init;
 mod selection;
+mod topic;
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -24,7 +25,8 @@ pub use baseline::Baseline;
 use file::File;
 pub use ignore::Ignore;
 pub use init::init;
-pub use selection::Selection;
+pub use selection::{Extent, Selection};
+pub use topic::Topic;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -146,9 +148,20 @@ impl Policy {
     /// other URL than its own.
     pub fn for_question(self, interest: Interest) -> Self {
         Self {
-            selection: self.selection.only_exclusions(&self.catalogue),
+            selection: self
+                .selection
+                .only_exclusions(&self.catalogue)
+                .covering(self.selection.coverage()),
             urls: Vec::new(),
             interest,
+            ..self
+        }
+    }
+
+    /// The same with `--api-only` and `--require-swarm`.
+    pub fn covering(self, coverage: swarm_options::Coverage) -> Self {
+        Self {
+            selection: self.selection.covering(coverage),
             ..self
         }
     }
@@ -165,16 +178,20 @@ impl Policy {
     /// The same with every check: a preflight must not leave one out because of a file.
     pub fn asking_all(self) -> Self {
         Self {
-            selection: Selection::default(),
+            selection: Selection::default().covering(self.selection.coverage()),
             ..self
         }
     }
 
     /// The same with the checks of one category; `by` says who chose it.
     pub fn asking_only(self, category: &str, by: &str) -> Result<Self, ExpectedError> {
-        let selection = Selection::of(&[category.to_owned()], by, &self.catalogue);
+        let mut words = self.selection.exclusions();
+        words.push(category.to_owned());
+        let selection = Selection::of(&words, by, &self.catalogue);
         Ok(Self {
-            selection: selection.map_err(ExpectedError::usage)?,
+            selection: selection
+                .map_err(ExpectedError::usage)?
+                .covering(self.selection.coverage()),
             ..self
         })
     }

@@ -1,11 +1,13 @@
 //! Which checks run, and which facts they need.
 
+use super::Topic;
 use super::current;
 use std::collections::BTreeSet;
 use swarm_facts::FactGroup;
 use swarm_model::conditions::Layer;
 use swarm_model::phrase::and_more;
 use swarm_model::{Condition, Meta};
+use swarm_options::Coverage;
 use swarm_rules::{Catalogue, check_id};
 use swarm_terminal::spelling::hint;
 
@@ -15,12 +17,33 @@ const HEAD: [FactGroup; 3] = [FactGroup::Info, FactGroup::Version, FactGroup::Os
 /// The category of checks that run only where they are asked for.
 const ON_REQUEST: &str = "posture";
 
+/// How much the user asked about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Extent {
+    /// Everything, perhaps without a few excluded checks.
+    Whole,
+    /// These topics or checks, or the subject of `why`.
+    Narrowed(Vec<String>),
+    /// These files.
+    Files(Vec<String>),
+}
+
 /// Which checks run: all but those on request, unless the user chooses.
 #[derive(Clone, Debug, Default)]
-pub struct Selection(Option<Chosen>);
+pub struct Selection {
+    chosen: Option<Chosen>,
+    coverage: Coverage,
+}
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct Chosen {
+    /// The words that narrow the run. Exclusions are not among them.
+    words: Vec<String>,
+    /// The topics among those words, with the topics that they include.
+    topics: Vec<&'static Topic>,
+    /// The requested checks whose findings count only if they belong to one of the topics.
+    only_for_topics: BTreeSet<&'static str>,
     /// The requested checks.
     asked: BTreeSet<&'static str>,
     /// Their possible causes, directly and indirectly. They run, too, and are shown where they explain a finding.
@@ -40,97 +63,90 @@ struct Chosen {
 impl Selection {
     /// Selects ids, categories and topics. `!` before an id or a category excludes it, also as a possible cause.
     pub fn of(words: &[String], by: &str, catalogue: &Catalogue) -> Result<Self, String> {
-        let mut wanted = BTreeSet::new();
-        let mut refused = BTreeSet::new();
-        let mut any = false;
-        let mut notices = BTreeSet::new();
+        let mut chosen = Chosen {
+            all: catalogue.metas().count(),
+            by: by.to_owned(),
+            ..Chosen::default()
+        };
         for word in words {
-            match word.strip_prefix('!') {
-                Some(word) => {
-                    refused.extend(named(current(word, catalogue, &mut notices), catalogue)?)
-                }
-                None => {
-                    any = true;
-                    let exact = named(current(word, catalogue, &mut notices), catalogue);
-                    wanted.extend(
-                        exact.or_else(|error| about(word, catalogue, &mut notices).ok_or(error))?,
-                    );
-                }
+            chosen.add_word(word, catalogue)?;
+        }
+
+        for check in catalogue
+            .metas()
+            .filter(|check| category(check) != ON_REQUEST)
+        {
+            if chosen.words.is_empty() {
+                chosen.asked.insert(id(check));
+            } else if chosen.topics.iter().any(|topic| topic.has_check(check))
+                && chosen.asked.insert(id(check))
+            {
+                chosen.only_for_topics.insert(id(check));
             }
         }
-        if !any {
-            wanted = catalogue
-                .metas()
-                .filter(|meta| category(meta) != ON_REQUEST)
-                .map(id)
-                .collect::<BTreeSet<_>>();
-        }
-        let asked: BTreeSet<&'static str> = wanted.difference(&refused).copied().collect();
-        if asked.is_empty() {
+        // Nothing shows what an unreadable rule is about, so it belongs to every selection.
+        chosen.asked.extend(catalogue.unreadable_rules());
+
+        chosen.asked.retain(|check| !chosen.refused.contains(check));
+        if chosen.asked.is_empty() {
             return Err(format!("{} leaves no check to run", words.join(" ")));
         }
-        let mut behind = BTreeSet::new();
-        let mut next: Vec<&'static str> = asked.iter().copied().collect();
-        while let Some(check) = next.pop() {
-            let remaining = catalogue
-                .metas()
-                .any(|other| id(other) == check && other.remaining);
-            let causes = catalogue
-                .metas()
-                .filter(|other| id(other) == check)
-                .flat_map(swarm_checks::possible_causes);
-            // What remains unexplained depends on all other checks.
-            let others: Vec<_> = if remaining {
-                catalogue
-                    .metas()
-                    .map(id)
-                    .filter(|other| *other != check)
-                    .collect()
-            } else {
-                Vec::new()
-            };
-            // A request or a route fails with any error of a workload on its way.
-            let is_on_route = catalogue
-                .metas()
-                .any(|other| id(other) == check && other.role.shows.contains(&Condition::Loaded));
-            let of_workloads = catalogue
-                .metas()
-                .filter(|other| {
-                    is_on_route
-                        && other.role.layer() >= Some(Layer::Data)
-                        && category(other) != ON_REQUEST
-                })
-                .map(id);
-            // A finding names the known regression that explains it.
-            let regression = swarm_checks::engine::regressions_behind(check);
-            for cause in causes.chain(others).chain(of_workloads).chain(regression) {
-                if !refused.contains(cause) && !asked.contains(cause) && behind.insert(cause) {
-                    next.push(cause);
-                }
+
+        chosen.add_possible_causes(catalogue);
+        for check in catalogue.metas() {
+            if chosen.asked.contains(id(check)) || chosen.behind.contains(id(check)) {
+                chosen.needs.extend(check.needs.iter());
             }
         }
-        let runs = |meta: &&'static Meta| asked.contains(id(meta)) || behind.contains(id(meta));
-        let needs = catalogue
-            .metas()
-            .filter(runs)
-            .flat_map(|meta| meta.needs.iter().copied())
-            .collect::<BTreeSet<_>>();
-        let all = catalogue.metas().count();
-        Ok(Self(Some(Chosen {
-            asked,
-            behind,
-            refused,
-            needs,
-            all,
-            by: by.to_owned(),
-            notices,
-        })))
+        Ok(Self {
+            chosen: Some(chosen),
+            coverage: Coverage::default(),
+        })
+    }
+
+    /// Whether a word is the name of a check, a category or a topic. No file of that name takes its place.
+    pub fn is_name(word: &str, catalogue: &Catalogue) -> bool {
+        Topic::named(word).is_some()
+            || check_id::exact(word, catalogue).is_ok()
+            || named(word, catalogue).is_ok()
+    }
+
+    pub(super) fn covering(self, coverage: Coverage) -> Self {
+        Self { coverage, ..self }
+    }
+
+    /// What the run has to see before it may pass.
+    pub fn coverage(&self) -> Coverage {
+        self.coverage
+    }
+
+    /// The words that narrow the run; none if it only leaves some checks out.
+    pub(crate) fn words(&self) -> &[String] {
+        self.chosen.as_ref().map_or(&[], |chosen| &chosen.words)
+    }
+
+    pub(crate) fn extent(&self) -> Extent {
+        match self.words() {
+            [] => Extent::Whole,
+            words => Extent::Narrowed(words.to_vec()),
+        }
+    }
+
+    pub(crate) fn topics(&self) -> &[&'static Topic] {
+        self.chosen.as_ref().map_or(&[], |chosen| &chosen.topics)
+    }
+
+    /// Whether every finding of this check was asked for, whatever it is about.
+    pub(crate) fn asks_all_of(&self, check: &str) -> bool {
+        self.chosen.as_ref().is_none_or(|chosen| {
+            chosen.asked.contains(check) && !chosen.only_for_topics.contains(check)
+        })
     }
 
     /// Adds a check, unless it is excluded.
     pub(super) fn add(&mut self, check: &'static Meta) {
         if let Some(chosen) = self
-            .0
+            .chosen
             .as_mut()
             .filter(|chosen| !chosen.refused.contains(id(check)))
         {
@@ -139,28 +155,33 @@ impl Selection {
         }
     }
 
+    /// The words that exclude the same checks.
+    pub(super) fn exclusions(&self) -> Vec<String> {
+        let refused = self.chosen.iter().flat_map(|chosen| &chosen.refused);
+        refused.map(|check| format!("!{check}")).collect()
+    }
+
     /// All checks but those that this one excludes.
     pub(super) fn only_exclusions(&self, catalogue: &Catalogue) -> Self {
-        let Some(chosen) = self.0.as_ref().filter(|chosen| !chosen.refused.is_empty()) else {
+        let Some(chosen) = self
+            .chosen
+            .as_ref()
+            .filter(|chosen| !chosen.refused.is_empty())
+        else {
             return Self::default();
         };
-        let words: Vec<String> = chosen
-            .refused
-            .iter()
-            .map(|check| format!("!{check}"))
-            .collect();
-        Self::of(&words, &chosen.by, catalogue).unwrap_or_default()
+        Self::of(&self.exclusions(), &chosen.by, catalogue).unwrap_or_default()
     }
 
     /// The notices on checks that were named by an old id.
     pub(super) fn notices(&self) -> &BTreeSet<String> {
         static NONE: BTreeSet<String> = BTreeSet::new();
-        self.0.as_ref().map_or(&NONE, |chosen| &chosen.notices)
+        self.chosen.as_ref().map_or(&NONE, |chosen| &chosen.notices)
     }
 
     /// Whether this check was requested.
     pub fn asks(&self, check: &Meta) -> bool {
-        match &self.0 {
+        match &self.chosen {
             Some(chosen) => chosen.asked.contains(check.id.as_ref()),
             None => !check.id.starts_with(ON_REQUEST),
         }
@@ -168,7 +189,7 @@ impl Selection {
 
     /// Whether this check was excluded with `!`.
     pub fn excludes(&self, check: &Meta) -> bool {
-        self.0
+        self.chosen
             .as_ref()
             .is_some_and(|chosen| chosen.refused.contains(check.id.as_ref()))
     }
@@ -177,14 +198,14 @@ impl Selection {
     pub fn judges(&self, check: &Meta) -> bool {
         self.asks(check)
             || self
-                .0
+                .chosen
                 .as_ref()
                 .is_some_and(|chosen| chosen.behind.contains(check.id.as_ref()))
     }
 
     /// Whether a check that runs needs this kind of artifact.
     pub fn needs(&self, need: FactGroup) -> bool {
-        self.0
+        self.chosen
             .as_ref()
             .is_none_or(|chosen| HEAD.contains(&need) || chosen.needs.contains(&need))
     }
@@ -197,7 +218,7 @@ impl Selection {
             all,
             by,
             ..
-        } = self.0.as_ref()?;
+        } = self.chosen.as_ref()?;
         let behind = match behind.len() {
             0 => String::new(),
             1 => "; 1 more ran as a possible cause".to_owned(),
@@ -210,6 +231,79 @@ impl Selection {
     }
 }
 
+impl Chosen {
+    fn add_word(&mut self, word: &str, catalogue: &Catalogue) -> Result<(), String> {
+        if let Some(excluded) = word.strip_prefix('!') {
+            self.refused.extend(named(
+                current(excluded, catalogue, &mut self.notices),
+                catalogue,
+            )?);
+            return Ok(());
+        }
+
+        self.words.push(word.to_owned());
+        let topic = Topic::named(word);
+        self.topics
+            .extend(topic.into_iter().flat_map(Topic::with_included));
+
+        let checks = match named(current(word, catalogue, &mut self.notices), catalogue) {
+            Ok(checks) => checks,
+            // Released gates rely on a topic's word also selecting the checks that have it in their title.
+            Err(_) if topic.is_some() => {
+                about(word, catalogue, &mut BTreeSet::new()).unwrap_or_default()
+            }
+            Err(error) => about(word, catalogue, &mut self.notices).ok_or(error)?,
+        };
+        self.asked.extend(checks);
+        Ok(())
+    }
+
+    fn add_possible_causes(&mut self, catalogue: &Catalogue) {
+        let mut unvisited: Vec<&'static str> = self.asked.iter().copied().collect();
+        if !self.topics.is_empty() {
+            // Any check may be the one that finds a topic's trouble.
+            for check in
+                swarm_checks::built_in().filter(|check| category(&check.meta) != ON_REQUEST)
+            {
+                self.add_cause(id(&check.meta));
+            }
+            unvisited.retain(|check| catalogue.rules().any(|rule| rule.meta().id == *check));
+        }
+
+        while let Some(next) = unvisited.pop() {
+            for check in catalogue.metas().filter(|check| id(check) == next) {
+                let causes = direct_causes(check, catalogue);
+                unvisited.extend(causes.into_iter().filter(|cause| self.add_cause(cause)));
+            }
+        }
+    }
+
+    /// Returns whether the check would not have run otherwise.
+    fn add_cause(&mut self, check: &'static str) -> bool {
+        !self.refused.contains(check) && !self.asked.contains(check) && self.behind.insert(check)
+    }
+}
+
+/// The checks whose findings can explain those of this one.
+fn direct_causes(check: &'static Meta, catalogue: &Catalogue) -> Vec<&'static str> {
+    // What remains unexplained depends on all other checks.
+    if check.remaining {
+        return catalogue.metas().map(id).collect();
+    }
+
+    let mut causes = swarm_checks::possible_causes(check);
+    causes.extend(swarm_checks::engine::regressions_behind(id(check)));
+
+    // A request or a route fails with any error of a workload on its way.
+    if check.role.shows.contains(&Condition::Loaded) {
+        let is_of_workloads = |other: &&'static Meta| {
+            other.role.layer() >= Some(Layer::Data) && category(other) != ON_REQUEST
+        };
+        causes.extend(catalogue.metas().filter(is_of_workloads).map(id));
+    }
+    causes
+}
+
 fn id(meta: &'static Meta) -> &'static str {
     meta.id.as_ref()
 }
@@ -218,7 +312,7 @@ fn category(meta: &'static Meta) -> &'static str {
     id(meta).split('/').next().unwrap_or_default()
 }
 
-/// The checks about a topic, with a notice that names them. An exclusion has to be exact, so that it hides nothing by chance.
+/// The checks with a word in their id or title, with a notice that names them. An exclusion has to be exact, so that it hides nothing by chance.
 fn about(
     word: &str,
     catalogue: &Catalogue,

@@ -1,11 +1,13 @@
 //! The hops of a connection from a container.
 
 use super::{AnswerBuilder, State, Unknown, words};
+use crate::judge::Diagnosis;
 use swarm_facts::NodeName;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_model::conditions::observe::workload;
 use swarm_model::paths::{ClientService, client_service_meant};
 use swarm_model::vitals::{Connection, Part, Vital};
+use swarm_model::{CheckContext, Severity};
 use swarm_model::{Condition, Finding, Subject};
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
@@ -159,12 +161,14 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             Subject::workload(&to.server),
         );
         let has_failed = vital.failed_hops().next().is_some() || vital.state() == State::Broken;
+        let on_link = error_on_link(vital, self.diagnosis, self.ctx);
         self.relate(|finding| {
             let is_of_route = matches!(vital.part, Part::Route(_))
                 && (finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded))
                 && finding.connections.is_empty()
                 && finding.cuts_off(&server);
-            finding.connections.contains(&ends)
+            on_link == Some(finding)
+                || finding.connections.contains(&ends)
                 || is_of_route
                 || has_failed && vital.is_explained_by(finding)
         })
@@ -177,4 +181,18 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             workload::unseen(Condition::Reach, client, reason, self.ctx),
         );
     }
+}
+
+/// The error that explains why the nodes at the two ends of a connection do not reach each other.
+pub(super) fn error_on_link<'d>(
+    connection: &Vital,
+    diagnosis: &'d Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<&'d Finding> {
+    let link = diagnosis.vitals.broken_link_of(connection, ctx)?;
+    diagnosis.all_findings().find(|finding| {
+        finding.severity == Severity::Error
+            && finding.breaks_any(link.part.conditions())
+            && link.is_explained_by(finding)
+    })
 }

@@ -5,6 +5,7 @@ use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
 use std::collections::BTreeSet;
+use swarm_facts::TaskState;
 use swarm_facts::service::Service;
 use swarm_facts::{ServiceId, SignedDuration};
 use swarm_model::conditions::observe::workload::{rolled_back, unseen};
@@ -130,7 +131,7 @@ impl Deployment {
         let services = self.services.iter().filter_map(|id| ctx.service(id));
         let newest = services
             .flat_map(|service| ctx.tasks_of(service))
-            .filter(|task| task.state == swarm_facts::TaskState::Running)
+            .filter(|task| task.state == TaskState::Running)
             .filter_map(|task| task.since)
             .max();
         let is_of_connection = [Condition::Reach, Condition::Request, Condition::Serving]
@@ -184,7 +185,8 @@ impl Deployment {
                 && self
                     .others(service, ctx)
                     .any(|other| is_starting(other, diagnosis));
-            return standing(own.observation(), own.health == Health::Broken && !waits);
+            let is_final = own.health == Health::Broken && !waits && !is_only_slow(service, ctx);
+            return standing(own.observation(), is_final);
         }
         let relied_on = || {
             diagnosis
@@ -192,6 +194,10 @@ impl Deployment {
                 .iter()
                 .filter(|vital| vital.belongs_to(name))
         };
+        if let Some(cut) = relied_on().find_map(|vital| cut_connection(vital, diagnosis, ctx)) {
+            return Some(cut);
+        }
+
         let ways: Vec<WayIn<'_>> = service
             .ports
             .iter()
@@ -354,4 +360,31 @@ fn is_starting(service: &Service, diagnosis: &Diagnosis) -> bool {
         .vitals
         .of_service(&service.name)
         .is_some_and(|vital: &Vital| vital.health == Health::Starting)
+}
+
+/// Whether its tasks still pull their image or wait for their health check. The user says how long that may take.
+fn is_only_slow<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let state = ctx.state_of(service);
+    let mut stuck = state.stuck().iter().filter_map(|id| ctx.task(id));
+    !state.stuck().is_empty()
+        && stuck.all(|task| matches!(task.state, TaskState::Preparing | TaskState::Starting))
+}
+
+/// A connection between two nodes that do not reach each other fails, even before the client has tried it.
+fn cut_connection<'d>(
+    connection: &Vital,
+    diagnosis: &'d Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<Standing<'d>> {
+    let error = super::connection::error_on_link(connection, diagnosis, ctx)?;
+    let seen = Observation {
+        state: State::Broken,
+        evidence: connection.part.failure(),
+        ..connection.observation()
+    };
+    Some(Standing {
+        seen,
+        is_final: true,
+        error: Some(error),
+    })
 }

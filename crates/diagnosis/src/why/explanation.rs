@@ -1,5 +1,6 @@
 //! `why`: one question, answered from a run.
 
+use crate::judge::Outcome;
 use crate::judge::{Cause, Diagnosis};
 use crate::why::{Hop, Question, State, WhyAnswer};
 use swarm_facts::connection::request::{Reply, Url};
@@ -36,9 +37,25 @@ pub struct Explanation {
 }
 
 impl Explanation {
-    /// Adds an unknown hop for each node that was to be examined and was not.
+    /// Adds what the run could not see: an unknown hop for each node that was to be examined and was not, and the limits
+    /// of its vantage.
     pub fn with_missing_nodes(mut self, diagnosis: &Diagnosis) -> Self {
-        for (subject, gap) in diagnosis.not_examined() {
+        if diagnosis.header.vantage == swarm_facts::Vantage::Api {
+            let earlier = self.note.map(|note| note + " ").unwrap_or_default();
+            self.note = Some(format!(
+                "{earlier}Note that {}.",
+                crate::judge::LIMITS_OF_API
+            ));
+            self.elsewhere.clear();
+        }
+
+        let not_seen = diagnosis
+            .open()
+            .filter(|verdict| verdict.check == crate::judge::NOT_SEEN);
+        for (subject, gap) in diagnosis
+            .not_examined()
+            .chain(not_seen.flat_map(|verdict| verdict.open()))
+        {
             let observer = Observer {
                 vantage: diagnosis.header.host.clone(),
                 at: diagnosis.header.taken,
@@ -61,13 +78,18 @@ impl Explanation {
             .unwrap_or(State::Unknown)
     }
 
+    /// The verdict, in the terms of a narrowed run.
+    pub fn outcome(&self) -> Outcome {
+        match self.state() {
+            State::Holds => Outcome::NoFaultFound,
+            State::Broken => Outcome::Unhealthy,
+            State::Unknown => Outcome::Incomplete,
+        }
+    }
+
     /// 0 if all holds, 1 if something is broken, 3 if something is unknown.
     pub fn exit_code(&self) -> ExitCode {
-        match self.state() {
-            State::Holds => ExitCode::Healthy,
-            State::Broken => ExitCode::Errors,
-            State::Unknown => ExitCode::Unknown,
-        }
+        self.outcome().exit_code()
     }
 }
 

@@ -16,6 +16,7 @@ impl Explanation {
             artifact: String::new(),
             origin: format!("why {}", self.question),
         };
+        diagnosis.extent = crate::judge::Extent::Narrowed(vec![self.question.clone()]);
         let broken = self.hops.iter().find(|hop| hop.state == State::Broken);
         diagnosis.findings = if broken.is_some() {
             self.causes.clone()

@@ -35,9 +35,9 @@ impl First {
         keep: bool,
     ) -> Result<Self, ExpectedError> {
         let Some(login) = Login::of(source)? else {
-            return Ok(Self::Direct(Box::new(Session::new(options(
-                source, asked,
-            )?))));
+            return Ok(Self::Direct(Box::new(
+                Session::open(options(source, asked)?).await,
+            )));
         };
         let bundle = login.bundle(source, arguments.to_vec(), keep).await?;
         Ok(Self::Ssh(login, Box::new(bundle)))
@@ -54,7 +54,7 @@ impl First {
     /// Whether its files and kernel are seen, and not its engine alone.
     pub(super) fn shows_host(&self) -> bool {
         match self {
-            Self::Direct(session) => session.options.endpoint.is_local(),
+            Self::Direct(session) => session.vantage != swarm_facts::Vantage::Api,
             Self::Ssh(..) => true,
         }
     }

@@ -10,12 +10,14 @@ use std::path::Path;
 use std::time::Duration;
 use swarm_collect::EndpointError;
 use swarm_diagnosis::policy::Policy;
+use swarm_facts::Vantage;
+use swarm_facts::artifact::{Artifact as _, RecordedVantage};
 use swarm_facts::bundle::Bundle;
 use swarm_options::{Source, SshArguments};
 use swarm_terminal::error::ExpectedError;
 
 /// Time to connect, to copy the program over a slow link, and to collect.
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How ssh reaches one host.
 #[derive(Clone, Debug)]
@@ -34,21 +36,28 @@ pub async fn collect(
     asked: ExtraFacts,
 ) -> Result<Bundle, ExpectedError> {
     let source = &crate::masking_listed(source, policy);
-    // A preflight has a token or files of this host.
-    let is_preflight = asked.join.is_some() || asked.stack.is_some();
-    let login = if is_preflight {
+
+    // A join is checked from the host that joins, and an offline stack needs no engine.
+    let login = if asked.join.is_some() || asked.is_offline() {
         None
     } else {
         Login::of(source)?
     };
-    match login {
-        Some(login) => {
-            login
-                .bundle(source, arguments(source, &asked, None), false)
-                .await
-        }
-        None => request::collect(source, policy, asked).await,
+    let Some(login) = login else {
+        return request::collect(source, policy, asked).await;
+    };
+
+    let mut arguments = arguments(source, &asked, None);
+    let api_only = policy.selection.coverage().api_only;
+    if api_only {
+        arguments.push("--api-only".to_owned());
     }
+    let mut bundle = login.bundle(source, arguments, false).await?;
+
+    if asked.stack.is_some() {
+        super::remote_stack::add_stack(&mut bundle, &login, asked).await?;
+    }
+    Ok(bundle)
 }
 
 impl Login {
@@ -106,14 +115,20 @@ impl Login {
     ) -> Result<Bundle, ExpectedError> {
         let timeout = TIMEOUT.saturating_add(source.listen.unwrap_or_default());
         let ssh = Ssh::new(self.template.clone(), timeout, keep, collecting(arguments))?;
-        ssh.bundle(&self.target, &Stage::hidden())
+        let mut bundle = ssh
+            .bundle(&self.target, &Stage::hidden())
             .await
             .map_err(|why| {
                 let (name, command) = (&self.target.name, ssh.shown(&self.target));
                 ExpectedError::usage(format!(
                     "cannot examine {name}: {why}; `{command}` has to work without a question"
                 ))
-            })
+            })?;
+
+        if RecordedVantage::read(&bundle).peek() == Some(&Vantage::Node) {
+            bundle.set_vantage(Vantage::Ssh);
+        }
+        Ok(bundle)
     }
 
     /// Runs a command of swarm-doctor for the engine of the host. With `keep` a copied program stays there.

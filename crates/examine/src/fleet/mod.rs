@@ -17,6 +17,7 @@ mod pool;
 mod progress;
 mod registry_auth;
 mod relay;
+mod remote_stack;
 mod ssh;
 mod swarm;
 
@@ -25,3 +26,4 @@ pub use login::{Login, collect};
 pub use missing::{Missing, report};
 pub use pool::sharing_connections;
 pub use relay::{collect_as_lines, relay};
+pub use remote_stack::stored_objects_as_json;

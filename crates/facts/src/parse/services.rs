@@ -104,6 +104,7 @@ fn service(answer: ServiceAnswer) -> Service {
         job: spec.mode.replicated_job.is_some() || spec.mode.global_job.is_some(),
         command: container.command,
         args: container.args,
+        health_deadline: container.healthcheck.deadline(),
         health_test: container.healthcheck.test,
         env,
         duplicate_variables,

@@ -70,7 +70,8 @@ async fn info(
             .canonicalize()
             .map_err(|error| ExpectedError::file("open", named, &error))?,
         None => {
-            swarm_collect::data_root(&Session::new(options(source, ExtraFacts::default())?)).await
+            swarm_collect::data_root(&Session::open(options(source, ExtraFacts::default())?).await)
+                .await
         }
     };
     // The engine reports its data root with links resolved.

@@ -16,6 +16,7 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use swarm_checks::forecast::StrandedData;
+use swarm_collect::SocketOwner;
 use swarm_collect::{self, Engine, Options, Session};
 use swarm_facts::Snapshot;
 use swarm_facts::join::TlsHandshake;
@@ -251,7 +252,7 @@ impl System for RealSystem {
         if Path::new("/run/systemd/system").is_dir() {
             let has_socket = swarm_collect::has_socket_unit(Path::new("/"));
             return Some(ServiceManager::Systemd {
-                unit: unit(self.engine_pid()),
+                unit: swarm_collect::engine_unit(),
                 has_socket,
             });
         }
@@ -319,29 +320,22 @@ impl System for RealSystem {
         let Some(socket) = options.endpoint.local_socket() else {
             return Some(format!("{} may lead to another host", options.endpoint));
         };
-        let pid = match swarm_collect::listener_pid(socket) {
-            Some(0) => {
+        let pid = match SocketOwner::of(socket) {
+            SocketOwner::OtherPidNamespace => {
                 return Some(format!(
                     "{} is served from another PID namespace",
                     socket.display()
                 ));
             }
-            Some(peer) => match fs::read_to_string(format!("/proc/{peer}/comm"))
-                .unwrap_or_default()
-                .trim()
-            {
-                "dockerd" => Some(peer),
-                // With socket activation the service manager listens.
-                "systemd" | "init" if peer == 1 => self.engine_pid(),
-                name => {
-                    return Some(format!(
-                        "{} is served by {name} (pid {peer}) and not by dockerd: it may be forwarded from another host",
-                        socket.display()
-                    ));
-                }
-            },
-            // Nothing listens: there may be a dockerd that hangs or is stopped.
-            None => self.engine_pid(),
+            SocketOwner::Program(name) => {
+                return Some(format!(
+                    "{} is served by {name} and not by dockerd: it may be forwarded from another host",
+                    socket.display()
+                ));
+            }
+            SocketOwner::Engine(pid) => Some(pid),
+            // If nothing listens, there may be a dockerd that hangs or is stopped.
+            SocketOwner::ServiceManager | SocketOwner::Nobody => self.engine_pid(),
         };
         pid.and_then(other_host)
     }
@@ -404,13 +398,13 @@ impl System for RealSystem {
             };
             options.request_deadline = options.request_deadline.max(SURVEY_TIMEOUT);
             options.deadline = options.deadline.max(SURVEY_TIMEOUT * 3);
-            Snapshot::from_bundle(&Session::new(options).bundle().await)
+            Snapshot::from_bundle(&Session::open(options).await.bundle().await)
         })
     }
 
     fn engine_log(&self) -> Pending<'_, Option<Log>> {
         Box::pin(async {
-            let session = Session::new(self.options.clone()?);
+            let session = Session::open(self.options.clone()?).await;
             let log = session.fact::<swarm_facts::artifact::EngineLog>().await;
             log.get().ok().map(|log| log.value.clone())
         })
@@ -446,7 +440,15 @@ fn other_host(pid: u32) -> Option<String> {
     };
     let process = swarm_collect::dockerd().filter(|process| process.pid == pid);
     let configured = ["config-file", "data-root"].map(|name| process.as_ref()?.flag(name));
-    for shared in SHARED.into_iter().chain(
+
+    // An engine with its own mounts, such as the snap, hides some of the host's folders from itself.
+    let mounts = |of: &str| fs::read_link(format!("/proc/{of}/ns/mnt")).ok();
+    let has_own_config = configured[0].is_some()
+        && mounts("self") == mounts("1")
+        && mounts("1") != mounts(&pid.to_string());
+    let usual = if has_own_config { &[][..] } else { &SHARED };
+
+    for shared in usual.iter().copied().chain(
         configured
             .into_iter()
             .flatten()
@@ -460,20 +462,6 @@ fn other_host(pid: u32) -> Option<String> {
         }
     }
     None
-}
-
-/// The systemd unit of the running dockerd: that of snap has another name.
-fn unit(pid: Option<u32>) -> String {
-    let group = pid.and_then(|pid| fs::read_to_string(format!("/proc/{pid}/cgroup")).ok());
-    let unit = group
-        .as_deref()
-        .unwrap_or_default()
-        .lines()
-        .find_map(|line| {
-            let name = line.rsplit('/').next()?;
-            name.ends_with(".service").then(|| name.to_owned())
-        });
-    unit.unwrap_or_else(|| "docker.service".to_owned())
 }
 
 /// The file of a kernel parameter: no name leads out of `/proc/sys`.
@@ -540,10 +528,6 @@ mod tests {
         // A forwarded socket is served by ssh, here by this test.
         let socket = directory.path().join("docker.sock");
         let _listener = UnixListener::bind(&socket).unwrap();
-        assert_eq!(
-            swarm_collect::listener_pid(&socket),
-            Some(std::process::id())
-        );
         let why = foreign(&["-H", &format!("unix://{}", socket.display())]).unwrap();
         assert!(why.contains("not by dockerd"), "{why}");
     }

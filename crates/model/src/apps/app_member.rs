@@ -212,7 +212,7 @@ pub fn members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member
 }
 
 /// The same outside a check. `unseen` gets what could not be read.
-pub(crate) fn visible_members<'a>(
+pub fn visible_members<'a>(
     ctx: &CheckContext<'a>,
     unseen: &mut dyn FnMut(Subject, Gap),
 ) -> Vec<Member<'a>> {

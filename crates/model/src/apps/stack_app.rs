@@ -83,6 +83,25 @@ impl Member<'_> {
         }
     }
 
+    /// A config with the name of its configuration file, which exists and is too large to be read.
+    pub fn oversized_config(&self) -> Option<String> {
+        let sizes = &self.stack.surroundings.peek()?.sizes;
+        let is_own = |path: &str| {
+            self.program
+                .files
+                .iter()
+                .any(|file| file.rsplit('/').next() == path.rsplit('/').next())
+        };
+        let is_oversized = |path: &String| {
+            sizes
+                .get(path)
+                .is_some_and(|size| *size > swarm_facts::stack::MAX_FILE_BYTES)
+        };
+        mounted_paths(self.stack, self.service)
+            .into_iter()
+            .find(|path| is_own(path) && is_oversized(path))
+    }
+
     /// A file of the node that it mounts as its configuration, and that was not read.
     pub fn unread_file(&self) -> Option<String> {
         let is_own = |target: &str| {
@@ -176,15 +195,7 @@ pub fn mounted<'a>(
     stack: &'a Stack,
     service: &'a StackService,
 ) -> impl Iterator<Item = &'a Sourced<MountedFile>> {
-    let binds = service.mounts.iter().filter(|mount| mount.value.bind);
-    let mut paths: Vec<String> = binds.map(|mount| stack.path(&mount.value.source)).collect();
-    for (kind, name) in &service.uses {
-        let resources = stack.parsed.iter().flat_map(|compose| &compose.resources);
-        let file = resources
-            .filter(|it| it.kind == *kind && it.key.value == name.value)
-            .find_map(|resource| resource.file.as_ref());
-        paths.extend(file.map(|file| stack.path(&file.value)));
-    }
+    let paths = mounted_paths(stack, service);
     let folder = |path: &'a str| {
         path.rsplit_once('/')
             .filter(|(_, name)| IN_FOLDERS.contains(name))
@@ -199,4 +210,18 @@ pub fn mounted<'a>(
         .files
         .iter()
         .filter(move |file| is_mounted(&file.path))
+}
+
+/// The files and folders that a service mounts, or uses as secrets and configs.
+fn mounted_paths(stack: &Stack, service: &StackService) -> Vec<String> {
+    let binds = service.mounts.iter().filter(|mount| mount.value.bind);
+    let mut paths: Vec<String> = binds.map(|mount| stack.path(&mount.value.source)).collect();
+    for (kind, name) in &service.uses {
+        let resources = stack.parsed.iter().flat_map(|compose| &compose.resources);
+        let file = resources
+            .filter(|it| it.kind == *kind && it.key.value == name.value)
+            .find_map(|resource| resource.file.as_ref());
+        paths.extend(file.map(|file| stack.path(&file.value)));
+    }
+    paths
 }

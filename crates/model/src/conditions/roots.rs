@@ -37,6 +37,8 @@ struct Priority {
     severity: Reverse<Severity>,
     /// It is behind none of the requests that the user asked for.
     fails_no_request: bool,
+    /// It breaks a rule of the user, and nothing is seen to fail because of it.
+    is_own_rule: bool,
     /// Only old log lines show it.
     is_past: bool,
     /// It is a warning about a host or an engine that has broken nothing yet.
@@ -52,6 +54,8 @@ impl Priority {
             "it is more severe"
         } else if self.fails_no_request != next.fails_no_request {
             "it makes a request fail"
+        } else if self.is_own_rule != next.is_own_rule {
+            "the next only breaks a rule"
         } else if self.is_past != next.is_past {
             "only old log lines show the next"
         } else if self.is_risk != next.is_risk {
@@ -176,6 +180,10 @@ impl Model<'_> {
         Priority {
             severity: Reverse(severity),
             fails_no_request: cause.findings().all(|finding| finding.urls.is_empty()),
+            is_own_rule: has_no_consequence
+                && severity == Severity::Error
+                && cause.finding.grounds.is_none()
+                && cause.finding.role == super::Role::NONE,
             is_past: has_no_consequence && cause.finding.is_past(self.ctx.snapshot.taken),
             is_risk: has_no_consequence && severity < Severity::Error && is_below_swarm,
             impact: cause

@@ -32,6 +32,15 @@ pub fn is_newer_than_tested(node: &NodeName, snapshot: &Snapshot) -> bool {
         .is_some_and(|version| rank(&version.engine) > rank(NEWEST))
 }
 
+/// Whether the engine of a host is older than all of them.
+pub fn is_older_than_tested(host: &swarm_facts::Host) -> bool {
+    let own = host
+        .version
+        .peek()
+        .and_then(|version| rank(&version.engine));
+    own.is_some() && own < rank(TESTED[0])
+}
+
 fn note(engines: &BTreeSet<&str>) -> Option<String> {
     let newest = engines.iter().max_by_key(|engine| rank(engine))?;
     (rank(newest) > rank(NEWEST)).then(|| {

@@ -42,6 +42,7 @@ impl<'a> Findings<'a> {
             evidence: vec![first],
             also_affected: Vec::new(),
             remedy: None,
+            grounds: None,
             unsettled: None,
             vantage: None,
             gist: None,

@@ -24,6 +24,11 @@ pub fn report(
     let (here, port) = (&host.name, Flow::tcp(number));
     let all = blocked.len() > 1 && blocked.len() == probed;
     for (&(reach, outcome), group) in grouped(blocked, all) {
+        // The other ports of such a host matter only once it is known to be a node.
+        if is_assumed_manager(reach, ctx) && reach.peer.manager_port != Some(number) {
+            continue;
+        }
+
         let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = ends(host, &to, all);
         let manager = if reach.peer.manager_port == Some(number) {
@@ -31,7 +36,11 @@ pub fn report(
         } else {
             ""
         };
-        let summary = if all {
+        let summary = if is_assumed_manager(reach, ctx) {
+            format!(
+                "{here} cannot join through {to} because {port} is closed there; nothing shows that this host is a manager"
+            )
+        } else if all {
             format!("{port} of {peers} is unreachable from {here}")
         } else {
             format!(
@@ -69,4 +78,18 @@ pub fn report(
             .confidence(confidence)
             .remedy(finish(remedy));
     }
+}
+
+/// Whether a peer is known only from the command of an unfinished join, where its address may have been mistyped.
+pub fn is_assumed_manager(reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
+    let is_examined = ctx.roster.is_some_and(|roster| {
+        roster
+            .nodes()
+            .iter()
+            .any(|node| node.id.is_some() && node.joined == Some(reach.peer.addr))
+    });
+    reach.peer.manager_port.is_some()
+        && reach.peer.node_id.is_none()
+        && !reach.engine_answers()
+        && !is_examined
 }

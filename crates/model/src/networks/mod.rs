@@ -6,3 +6,9 @@ pub mod free_subnet;
 pub mod gateway_bridge;
 pub mod mesh_ports;
 pub mod network_names;
+
+/// The beginning of a command that runs in one of the engine's network namespaces.
+pub fn nsenter(host: &swarm_facts::Host, namespace: &str) -> String {
+    let path = format!("{}/{namespace}", host.namespace_folder());
+    format!("nsenter --net={}", crate::shell_quote(&path))
+}

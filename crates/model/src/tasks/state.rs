@@ -335,7 +335,7 @@ impl<'a> Tasks<'a, '_> {
             }
             (_, New | Pending | Assigned | Accepted) => 30,
             (_, Preparing) => 180,
-            _ => 300,
+            _ => service.health_deadline.max(300),
         };
         (seconds(task) > limit).then_some(task)
     }

@@ -213,6 +213,23 @@ impl Vitals {
         doubted.map(accept).collect()
     }
 
+    /// Marks the connections of this finding as broken where their probe has failed. Returns whether there was one.
+    pub fn confirm_connections_of(&mut self, finding: &Finding) -> bool {
+        let mut is_confirmed = false;
+        for vital in &mut self.all {
+            if let Part::Route(to) | Part::Dependency(to) = &vital.part
+                && vital.failed_hops().next().is_some()
+                && finding
+                    .connections
+                    .contains(&(to.client.clone(), to.target.clone()))
+            {
+                vital.health = Health::Broken;
+                is_confirmed = true;
+            }
+        }
+        is_confirmed
+    }
+
     /// Settles what the facts alone left open, by the findings that count.
     ///
     /// An error shows that a failure matters, and that waiting will not help. A broken vital that is left without any error is

@@ -1,6 +1,7 @@
 //! What a finding says does not work, where it has not tried that itself. A measurement on the same path overrules it.
 
 use super::{Channel, Health, Part, Vital, Vitals};
+use crate::{CheckContext, Finding};
 use crate::{Condition, Flow, Subject};
 use swarm_facts::NodeName;
 
@@ -46,6 +47,81 @@ impl Outage {
 }
 
 impl Vitals {
+    /// For each outage that a finding infers, the vitals that would show it. A finding that names none is held to the
+    /// conditions that it says are broken.
+    pub fn trials_of(&self, finding: &Finding) -> Vec<Vec<(&Vital, Health)>> {
+        if finding.outages.is_empty() {
+            finding
+                .broken()
+                .map(|condition| self.tried_for_condition(condition, finding))
+                .collect()
+        } else {
+            finding
+                .outages
+                .iter()
+                .map(|outage| self.tried_for(outage))
+                .collect()
+        }
+    }
+
+    /// It is empty where no probe covers all that the condition stands for, such as each task's interface.
+    fn tried_for_condition(
+        &self,
+        condition: Condition,
+        finding: &Finding,
+    ) -> Vec<(&Vital, Health)> {
+        match (condition, &finding.subject) {
+            (Condition::DataPort | Condition::Source, Subject::Node(node)) => {
+                self.over_link(node, &finding.peers, Channel::Overlay)
+            }
+            (Condition::ManagerPort, Subject::Node(node)) => {
+                self.over_link(node, &finding.peers, Channel::Manager)
+            }
+            (Condition::Ipvs, Subject::Node(node)) => self.through_mesh(node, None),
+            (Condition::Reach, _) => {
+                let named = self.connections().filter(|(_, to)| {
+                    finding
+                        .connections
+                        .contains(&(to.client.clone(), to.target.clone()))
+                });
+                named.map(|(vital, _)| (vital, vital.health)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The broken link between the nodes of a client and those of its server, unless a probe has got through.
+    pub fn broken_link_of(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Option<&Vital> {
+        let (Part::Dependency(to) | Part::Route(to)) = &connection.part else {
+            return None;
+        };
+        if connection.health == Health::Holds || connection.is_unused {
+            return None;
+        }
+
+        let nodes_of = |name: &str| {
+            let service = ctx
+                .known_services()
+                .iter()
+                .find(|service| service.name == name)?;
+            Some(ctx.state_of(service).nodes.clone())
+        };
+        let (clients, servers) = (nodes_of(&to.client)?, nodes_of(&to.server)?);
+        let has_failed = connection.failed_hops().next().is_some();
+
+        self.iter().find(|link| {
+            let Part::Link { from, to, channel } = &link.part else {
+                return false;
+            };
+            // Names outlast the gossip that brought them, so gossip counts only once a lookup has failed.
+            let is_needed =
+                *channel == Channel::Overlay || has_failed && *channel != Channel::Manager;
+            let is_between = clients.contains(from) && servers.contains(to)
+                || clients.contains(to) && servers.contains(from);
+            link.health == Health::Broken && is_needed && is_between
+        })
+    }
+
     /// The vitals that an outage would break, as far as they were tried on its path. The result is empty if none was.
     pub fn tried_for(&self, outage: &Outage) -> Vec<(&Vital, Health)> {
         match outage {

@@ -82,6 +82,9 @@ fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (He
         (Phase::JustStarted, Version::Present | Version::RolledBack) => {
             starting(format!("{name} has only just started"))
         }
+        (_, Version::Changing) if state.up_to_date == wanted => starting(format!(
+            "{name} has only just changed, and its new tasks may still fail"
+        )),
         (_, Version::Changing) => starting(format!(
             "{name} runs the new version in {} of {wanted} tasks",
             state.up_to_date

@@ -39,7 +39,8 @@ pub enum Part {
 }
 
 /// What nodes send each other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Channel {
     Manager,
     GossipTcp,
@@ -98,6 +99,8 @@ pub struct Vital {
     pub may_recover: bool,
     /// Whether it is a port of the routing mesh.
     pub is_in_mesh: bool,
+    /// Whether it is a connection that fails because /etc/hosts and DNS disagree.
+    pub fails_by_hosts_file: bool,
     /// The nodes on which more can be seen.
     pub elsewhere: Vec<NodeName>,
     /// Whether it is broken, and the user's configuration says that this does not count.
@@ -120,6 +123,7 @@ impl Vital {
             is_unused: false,
             may_recover: false,
             is_in_mesh: false,
+            fails_by_hosts_file: false,
             elsewhere: Vec::new(),
             is_excused: false,
             hops: Vec::new(),

@@ -17,6 +17,7 @@ macro_rules! sample {
     ($name:ident, $id:literal, $severity:ident, $title:literal, $needs:expr, $causes:expr, $run:expr) => {
         #[doc = $title]
         pub static $name: BuiltIn = BuiltIn {
+            grounds: Some(swarm_model::Grounds::Measured),
             meta: Meta {
                 id: Cow::Borrowed($id),
                 title: Cow::Borrowed($title),

@@ -336,3 +336,19 @@ pub(super) struct Port {
     #[serde(default, deserialize_with = "or_default")]
     pub(super) publish_mode: String,
 }
+
+impl HealthCheck {
+    /// The start period and all retries, in seconds. Docker takes a zero for its default.
+    pub(super) fn deadline(&self) -> i64 {
+        let number = |key: &str| self.timing.get(key)?.as_i64().filter(|value| *value > 0);
+        let seconds = |key: &str, default: i64| {
+            number(key).map_or(default, |nanoseconds| nanoseconds / 1_000_000_000)
+        };
+
+        let one_try = seconds("Interval", 30) + seconds("Timeout", 30);
+        let tries = number("Retries").unwrap_or(3).saturating_add(1);
+        one_try
+            .saturating_mul(tries)
+            .saturating_add(seconds("StartPeriod", 0))
+    }
+}

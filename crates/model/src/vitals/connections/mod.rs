@@ -178,6 +178,10 @@ fn vital<'a>(
             == Some(0);
     vital.is_unused = weight.severity() <= Some(Severity::Info)
         && (is_stopped || !is_other_workload && !trace.is_tried());
+    vital.fails_by_hosts_file = matches!(
+        fault,
+        PathFailure::Overridden(_) | PathFailure::OnlyInHosts(_) | PathFailure::OwnHostname
+    );
     vital.may_recover = weight::may_recover(fault);
     match weight {
         Weight::Matters(Severity::Error) => vital.with(Health::Broken, evidence),

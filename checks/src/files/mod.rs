@@ -1,0 +1,22 @@
+//! What a file shows alone, without the container that would use it. The findings have the ids of the checks that find
+//! the same faults in a running swarm.
+
+mod hosts;
+mod nifi;
+
+pub use hosts::check_hosts;
+pub use nifi::check_nifi_properties;
+
+use swarm_facts::{Sourced, Text};
+use swarm_model::{Evidence, Subject};
+
+/// The text of a file, with its path as the origin.
+pub type File = Sourced<Text>;
+
+fn subject(file: &File) -> Subject {
+    Subject::Node(file.source.origin.as_str().into())
+}
+
+fn quote(file: &File, line: u32) -> Evidence {
+    Evidence::line(file, line, file.line(line).unwrap_or_default().trim())
+}

@@ -1,0 +1,148 @@
+//! A nifi.properties alone.
+
+use super::{File, quote, subject};
+use crate::apps::{
+    advertises_loopback, advertises_wildcard, binds_foreign_address, binds_loopback,
+    setting_malformed,
+};
+use std::net::IpAddr;
+use swarm_facts::app::{Config, HostSetting, Origin, Program, Setting, Settings};
+use swarm_model::{BuiltIn, Evidence, Findings, Severity};
+
+const USE_HOSTNAME: &str =
+    "set it to the task's hostname, which must be unique and differ from the name of its service";
+
+/// An address with which NiFi cannot work in a task.
+struct WrongAddress {
+    check: &'static BuiltIn,
+    severity: Severity,
+    usage: Usage,
+    matches: fn(&str) -> bool,
+    effect: &'static str,
+}
+
+#[derive(Clone, Copy)]
+enum Usage {
+    Bound,
+    Advertised,
+}
+
+static WRONG_ADDRESSES: [WrongAddress; 4] = [
+    WrongAddress {
+        check: &binds_loopback::CHECK,
+        severity: Severity::Error,
+        usage: Usage::Bound,
+        matches: is_loopback,
+        effect: "which nothing outside its container reaches",
+    },
+    WrongAddress {
+        check: &advertises_loopback::CHECK,
+        severity: Severity::Error,
+        usage: Usage::Advertised,
+        matches: is_loopback,
+        effect: "so its peers connect to themselves",
+    },
+    WrongAddress {
+        check: &advertises_wildcard::CHECK,
+        severity: Severity::Error,
+        usage: Usage::Advertised,
+        matches: is_wildcard,
+        effect: "so its peers connect to themselves",
+    },
+    // A service on the host's network may bind an address of its node.
+    WrongAddress {
+        check: &binds_foreign_address::CHECK,
+        severity: Severity::Warning,
+        usage: Usage::Bound,
+        matches: is_fixed_address,
+        effect: "but no task can bind a VIP, and each new task gets another address",
+    },
+];
+
+/// Looks at the addresses that NiFi would bind and advertise.
+pub fn check_nifi_properties(file: &File) -> Vec<Findings<'static>> {
+    let Some(nifi) = Program::named("nifi") else {
+        return Vec::new();
+    };
+    let mut settings = Settings::default();
+    settings.add_file("nifi.properties", &file.0, &|name| nifi.wants(name));
+    let config = nifi.config(&settings, None, "");
+
+    let mut malformed = Findings::new(&setting_malformed::CHECK.meta);
+    for wrong in &config.malformed {
+        report(
+            file,
+            &wrong.setting,
+            format!("NiFi {}", wrong.why),
+            &wrong.advice,
+            &mut malformed,
+        );
+    }
+
+    let mut results = vec![malformed];
+    results.extend(
+        WRONG_ADDRESSES
+            .iter()
+            .map(|wrong| wrong.find(&config, file)),
+    );
+    results
+}
+
+impl WrongAddress {
+    fn find(&self, config: &Config, file: &File) -> Findings<'static> {
+        let mut out = Findings::new(&self.check.meta);
+        for endpoint in &config.endpoints {
+            let (address, verb) = match self.usage {
+                Usage::Bound => (&endpoint.bind, "listens only on"),
+                Usage::Advertised if config.clustered => (&endpoint.advertise, "advertises"),
+                Usage::Advertised => continue,
+            };
+            let Some(HostSetting { host, setting, .. }) = address
+                .as_ref()
+                .filter(|address| (self.matches)(&address.host))
+            else {
+                continue;
+            };
+
+            let reason = if setting.value.is_empty() {
+                format!("because {} is blank", setting.name)
+            } else {
+                format!("({})", setting.name)
+            };
+            let summary = format!("NiFi {verb} {host} {reason}, {}", self.effect);
+            report(file, setting, summary, USE_HOSTNAME, &mut out).severity(self.severity);
+        }
+        out
+    }
+}
+
+fn report<'f>(
+    file: &File,
+    setting: &Setting,
+    summary: String,
+    edit: &str,
+    out: &'f mut Findings<'_>,
+) -> &'f mut swarm_model::Finding {
+    let evidence = match setting.origin {
+        Origin::File { line, .. } => quote(file, line),
+        _ => Evidence::absent(file, format!("no line sets {}", setting.name)),
+    };
+    out.report(subject(file), summary, evidence).remedy(edit!(
+        "stack/correct-setting",
+        &file.source.origin,
+        name = setting.name,
+        edit
+    ))
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|addr: IpAddr| addr.is_loopback())
+}
+
+fn is_wildcard(host: &str) -> bool {
+    host.parse().is_ok_and(|addr: IpAddr| addr.is_unspecified())
+}
+
+fn is_fixed_address(host: &str) -> bool {
+    host.parse::<IpAddr>().is_ok() && !is_loopback(host) && !is_wildcard(host)
+}

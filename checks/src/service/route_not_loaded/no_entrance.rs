@@ -1,0 +1,184 @@
+//! Sites that the labels of a service declare, or declared before its last update, and that no request can get to.
+
+use crate::service::traefik_proxy::Traefik;
+use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::connection::traefik_rule;
+use swarm_facts::service::Service;
+use swarm_facts::{SignedDuration, Sourced};
+use swarm_model::networks::network_names::network_name;
+use swarm_model::paths::ClientService;
+use swarm_model::phrase::join_names;
+use swarm_model::tasks::purpose::has_clients;
+use swarm_model::{
+    CheckContext, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Target,
+};
+
+/// After this time, a site that nobody has missed was probably taken down on purpose.
+const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_hours(72);
+
+type Labels = BTreeMap<String, String>;
+
+pub(super) fn report_all(
+    proxies: &[ClientService<'_>],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return;
+    };
+    let running = || {
+        services
+            .iter()
+            .filter(|service| service.replicas != Some(0))
+    };
+
+    let mut served: BTreeSet<&str> = running()
+        .flat_map(|service| declared_sites(&service.labels))
+        .collect();
+    report_closed_proxy(&served, services, ctx, out);
+
+    for route in proxies
+        .iter()
+        .filter_map(ClientService::routing)
+        .flat_map(|table| &table.routes)
+    {
+        served.extend(route.hosts.iter().map(String::as_str));
+    }
+    for service in running() {
+        report_dropped_sites(service, &served, services, ctx, out);
+    }
+}
+
+/// The last update took all sites from a service that still runs, and nothing else has taken them over.
+fn report_dropped_sites(
+    service: &Service,
+    served: &BTreeSet<&str>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let is_switched_off = service
+        .labels
+        .get("traefik.enable")
+        .is_some_and(|value| value == "false");
+    let is_old = ctx.age_of(service.updated) > MAX_UPDATE_AGE;
+    if is_switched_off
+        || is_old
+        || service.update_state().is_rollback()
+        || !declared_sites(&service.labels).is_empty()
+    {
+        return;
+    }
+
+    let removed = removed_labels(service);
+    let lost: Vec<&str> = declared_sites(&removed)
+        .difference(served)
+        .copied()
+        .collect();
+    if lost.is_empty() {
+        return;
+    }
+
+    let (name, sites) = (&service.name, join_names(&lost));
+    let summary = format!("the last update of {name} removed the only route for {sites}");
+    let shown = format!(
+        "{name}: PreviousSpec has the labels {}",
+        join_names(&Vec::from_iter(removed.keys()))
+    );
+    let flags: Vec<String> = removed
+        .iter()
+        .map(|(key, value)| ServiceChange::Label(key.clone(), value.clone()).flag())
+        .collect();
+    let step = Step::update_by_hand(
+        name,
+        "unless you meant to take the site down, add its labels again",
+        flags.join(" "),
+    );
+
+    // Nobody releases a new image of a service in order to leave it without any client.
+    let is_release = service.previous_image.as_ref() != Some(&service.image);
+    let is_unreachable = service.ports.is_empty() && !has_clients(service, ctx);
+
+    out.report(service, summary, Evidence::value(services, shown))
+        .severity(if is_release && is_unreachable {
+            Severity::Error
+        } else {
+            Severity::Warning
+        })
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("service/restore-routes", Target::AnyManager, service = name).then([step]))
+        .leads_to
+        .push(service.into());
+}
+
+/// Sites are declared, and the only Traefik publishes no port. A tunnel may still lead to it.
+fn report_closed_proxy(
+    sites: &BTreeSet<&str>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Some(proxy) = swarm_facts::only(Traefik::all(ctx)).and_then(|traefik| traefik.service)
+    else {
+        return;
+    };
+    let is_on_host = proxy
+        .networks
+        .iter()
+        .any(|id| network_name(id, ctx) == "host");
+    let has_tunnel = services
+        .iter()
+        .any(|service| service.image.contains("cloudflared"));
+    if sites.is_empty()
+        || !proxy.ports.is_empty()
+        || is_on_host
+        || has_tunnel
+        || has_clients(proxy, ctx)
+    {
+        return;
+    }
+
+    let name = &proxy.name;
+    let summary = format!(
+        "no request reaches {} because {name} publishes no port",
+        join_names(&Vec::from_iter(sites))
+    );
+    out.report(
+        proxy,
+        summary,
+        Evidence::absent(services, format!("{name}: no port in EndpointSpec")),
+    )
+    .severity(Severity::Warning)
+    .confidence(Confidence::Medium)
+    .remedy(remedy!(
+        "service/publish-entry-points",
+        Target::AnyManager,
+        service = name
+    ));
+}
+
+/// The labels for a proxy that the service had before its last update, and no longer has.
+fn removed_labels(service: &Service) -> Labels {
+    let removed = service.edits.iter().filter(|edit| {
+        edit.new.is_none() && (edit.name.starts_with("traefik.") || edit.name.starts_with("caddy"))
+    });
+    removed
+        .filter_map(|edit| Some((edit.name.clone(), edit.old.clone()?)))
+        .collect()
+}
+
+/// The hosts in the labels for Traefik and caddy-docker-proxy.
+fn declared_sites(labels: &Labels) -> BTreeSet<&str> {
+    let mut sites = BTreeSet::new();
+    for (key, value) in labels {
+        if key.starts_with("traefik.http.routers.") && key.ends_with(".rule") {
+            sites.extend(traefik_rule::values(value, "Host"));
+        } else if key == "caddy" || key.starts_with("caddy_") && !key.contains('.') {
+            let addresses = value
+                .split([' ', ','])
+                .filter(|address| address.contains('.'));
+            sites.extend(addresses.filter_map(|address| address.rsplit("://").next()));
+        }
+    }
+    sites
+}

@@ -1,0 +1,168 @@
+//! Establishes whether the engine that a run asks is the engine of this host.
+//!
+//! A socket or a loopback address proves nothing, because ssh and proxies forward both.
+
+use crate::endpoint::Endpoint;
+use crate::engine_api::Engine;
+use crate::namespaces::{Foreign, listener_pid};
+use crate::{Options, engine_process, files, spawn_detached};
+use serde::Deserialize;
+use std::path::{Path, PathBuf};
+use swarm_facts::{GapReason, Vantage};
+
+/// The process that accepts connections at a Unix socket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SocketOwner {
+    /// Nothing accepts a connection from this user now.
+    Nobody,
+    /// The dockerd with this pid.
+    Engine(u32),
+    /// systemd, which passes its sockets on to dockerd.
+    ServiceManager,
+    /// A process that this one cannot see, as from inside a container.
+    OtherPidNamespace,
+    /// Another program, with its name. It may forward to any host.
+    Program(String),
+}
+
+impl SocketOwner {
+    /// Asks the kernel who listens at this path.
+    pub fn of(socket: &Path) -> Self {
+        let pid = match listener_pid(socket) {
+            None => return Self::Nobody,
+            Some(0) => return Self::OtherPidNamespace,
+            Some(pid) => pid,
+        };
+
+        let name = std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+        match name.trim() {
+            name if name.starts_with("dockerd") => Self::Engine(pid),
+            "systemd" | "init" if pid == 1 => Self::ServiceManager,
+            name => Self::Program(name.to_owned()),
+        }
+    }
+}
+
+/// A vantage, with what was learned on the way to it.
+#[derive(Default)]
+pub(crate) struct Established {
+    pub(crate) vantage: Vantage,
+    pub(crate) foreign: Foreign,
+    /// The connection, if the engine had to be asked who it is.
+    pub(crate) engine: Option<Result<Engine, GapReason>>,
+}
+
+pub(crate) async fn establish(options: &Options) -> Established {
+    let endpoint = &options.endpoint;
+    if let Some(vantage) = stated_by(options) {
+        return Established {
+            vantage,
+            ..Established::default()
+        };
+    }
+
+    let owner = endpoint.local_socket().map(SocketOwner::of);
+    let may_be_forwarded = matches!(owner, None | Some(SocketOwner::Program(_)));
+    if !may_be_forwarded {
+        let foreign = Foreign::new(endpoint);
+        let vantage = if foreign == Foreign::default() {
+            Vantage::Node
+        } else {
+            Vantage::Container
+        };
+        return Established {
+            vantage,
+            foreign,
+            engine: None,
+        };
+    }
+
+    let engine = Engine::connect(options).await;
+    let identity = match &engine {
+        Ok(engine) => engine.read::<Identity>("/info").await.ok(),
+        Err(_) => None,
+    };
+    let is_here = match identity {
+        Some(identity) => {
+            let is_default = endpoint.is_default_socket();
+            spawn_detached(move || Ok(identity.is_of_this_host(is_default))).await == Ok(true)
+        }
+        None => is_silent_engine_here(endpoint),
+    };
+
+    Established {
+        vantage: if is_here { Vantage::Node } else { Vantage::Api },
+        foreign: Foreign::default(),
+        engine: Some(engine),
+    }
+}
+
+/// The vantage, if the options leave no doubt about it.
+fn stated_by(options: &Options) -> Option<Vantage> {
+    if options.stack.as_ref().is_some_and(|stack| stack.offline) {
+        Some(Vantage::File)
+    } else if options.api_only || !options.endpoint.may_be_local() {
+        Some(Vantage::Api)
+    } else if options.root != Path::new("/") {
+        Some(Vantage::Copy)
+    } else {
+        None
+    }
+}
+
+/// An engine that does not answer cannot say who it is. The dockerd of this host is meant if it is down too.
+fn is_silent_engine_here(endpoint: &Endpoint) -> bool {
+    match endpoint.local_socket() {
+        Some(_) => endpoint.is_default_socket(),
+        None => engine_process::is_installed() && engine_process::running().is_none(),
+    }
+}
+
+/// The part of `GET /info` that tells one engine from another.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Identity {
+    #[serde(rename = "ID")]
+    id: String,
+    name: String,
+    docker_root_dir: PathBuf,
+    swarm: Membership,
+}
+
+#[derive(Default, Deserialize)]
+struct Membership {
+    #[serde(default, rename = "NodeID")]
+    node_id: String,
+}
+
+impl Identity {
+    /// Hostnames repeat, and cloned hosts share an engine ID, so the most specific ID that can be read decides.
+    fn is_of_this_host(&self, is_at_default_socket: bool) -> bool {
+        if self.name != files::hostname(Path::new("/")) {
+            return false;
+        }
+
+        if !self.swarm.node_id.is_empty() {
+            match self.read_local("swarm/certificates/swarm-node.crt") {
+                Ok(Some(pem)) => {
+                    let certificate = swarm_facts::parse::certificate_of_pem(&pem);
+                    return certificate.is_ok_and(|own| own.common_name == self.swarm.node_id);
+                }
+                Ok(None) => return false,
+                Err(_) => {}
+            }
+        }
+
+        // Engines before 23.0 have no such file, and only root can read it.
+        match self.read_local("engine-id") {
+            Ok(Some(id)) => id.trim_ascii() == self.id.as_bytes(),
+            Ok(None) | Err(_) => is_at_default_socket,
+        }
+    }
+
+    /// Reads a file on this host, where the engine says that it keeps its own.
+    fn read_local(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
+        let file = files::read(&self.docker_root_dir.join(path))?;
+        Ok(file.map(|file| file.content))
+    }
+}

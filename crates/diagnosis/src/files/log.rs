@@ -1,0 +1,101 @@
+//! A log as a gate. That of an engine is judged as it stands at its end, and any other by its known errors.
+
+use super::{bundle_with, combine, judge_file, judge_results};
+use crate::explain::{ExplainedError, engine_log, explain};
+use crate::judge::{Diagnosis, Outcome};
+use crate::policy::Policy;
+use swarm_facts::artifact::EngineLog;
+use swarm_facts::{FactGroup, Source};
+use swarm_model::{Check, Evidence, Findings, Severity, Subject, Target};
+
+const SCOPE: &str = "known errors; it cannot show that the node works now, and `explain` describes each of its messages";
+
+/// Examines a log. Returns `None` if the text has neither a line of dockerd nor a known error.
+pub fn examine_log(path: &str, content: &[u8], policy: &Policy) -> Option<Diagnosis> {
+    let of_engine = engine_log(content).map(|log| {
+        let checks = swarm_checks::built_in()
+            .filter(|check| check.meta.needs.contains(&FactGroup::EngineLog));
+        let mut bundle = bundle_with::<EngineLog>(path, log.lines.into_bytes(), log.end);
+        bundle.manifest.host = log.host.as_str().into();
+        judge_file(
+            path,
+            bundle,
+            checks.map(|check| check as &dyn Check),
+            SCOPE,
+            policy,
+        )
+    });
+    if of_engine.as_ref().is_some_and(|diagnosis| {
+        diagnosis.outcome() == Outcome::Unhealthy || !diagnosis.ignored.is_empty()
+    }) {
+        return of_engine;
+    }
+
+    let explained = explain(content, policy.catalogue.errors).ok()?;
+    let mut results: Vec<Findings<'static>> = Vec::new();
+    for error in explained
+        .answers
+        .iter()
+        .filter(|error| error.over.is_none())
+    {
+        let mut found = of_engine.iter().flat_map(Diagnosis::all_findings);
+        if !found.any(|finding| finding.check == error.id()) {
+            // The checks have not confirmed that it lasted to the end of the engine's log.
+            let ceiling = if of_engine.is_some() && !error.is_near_end {
+                Severity::Warning
+            } else {
+                Severity::Error
+            };
+            add_finding(error, ceiling, path, &mut results);
+        }
+    }
+
+    let of_messages = (!results.is_empty()).then(|| judge_results(path, results, SCOPE, policy));
+    let mut diagnosis = of_engine.into_iter().chain(of_messages).reduce(combine)?;
+    diagnosis.extent = crate::judge::Extent::Files(vec![path.to_owned()]);
+    if explained.unread_lines > 0 {
+        diagnosis.notes.push(format!(
+            "the first {} lines of {path} were not read",
+            explained.unread_lines
+        ));
+    }
+    Some(diagnosis)
+}
+
+fn add_finding(
+    error: &ExplainedError,
+    ceiling: Severity,
+    path: &str,
+    results: &mut Vec<Findings<'static>>,
+) {
+    let check = error
+        .check
+        .unwrap_or(swarm_checks::service::UNEXPLAINED_FAILURE);
+    let position = results
+        .iter()
+        .position(|out| out.meta.id == check.id)
+        .unwrap_or_else(|| {
+            results.push(Findings::new(check));
+            results.len() - 1
+        });
+
+    let source = Source {
+        need: FactGroup::EngineLog,
+        artifact: String::new(),
+        origin: path.to_owned(),
+    };
+    let evidence = Evidence::Line {
+        source,
+        line: error.line,
+        at: None,
+        text: error.quote.clone(),
+    };
+    results[position]
+        .report(Subject::Node(path.into()), &error.summary, evidence)
+        .severity(error.severity.min(ceiling))
+        .remedy(swarm_model::remedy!(
+            "shared/explain-file",
+            Target::Described("this host"),
+            path
+        ));
+}

@@ -1,0 +1,157 @@
+//! What a run was asked and could not see, although none of its checks is incomplete.
+
+use super::{Diagnosis, Outcome, Status, Verdict};
+use crate::policy::Selection;
+use std::time::Duration;
+use swarm_facts::bundle::{ArtifactStatus, Manifest};
+use swarm_facts::{FactGroup, Gap, GapReason, Snapshot, Source, Vantage};
+use swarm_model::Subject;
+
+/// The id under which reports list such questions.
+pub const NOT_SEEN: &str = "run/not-seen";
+
+/// Makes the run incomplete if it would pass without having seen what it was asked about.
+pub(super) fn note_open_questions(
+    diagnosis: &mut Diagnosis,
+    selection: &Selection,
+    snapshot: &Snapshot,
+    manifest: &Manifest,
+) {
+    if diagnosis.outcome() == Outcome::Unhealthy {
+        return;
+    }
+
+    let gap = match wrong_engine(diagnosis, selection, snapshot) {
+        Some(gap) => Some(gap),
+        None if diagnosis.header.is_outside_swarm || selection.words().is_empty() => None,
+        None => missing_fact(diagnosis, selection, manifest)
+            .or_else(|| failed_probe(diagnosis, selection))
+            .or_else(|| nothing_checked(diagnosis, snapshot)),
+    };
+    let Some(gap) = gap else { return };
+
+    diagnosis.verdicts.push(Verdict {
+        check: NOT_SEEN.into(),
+        title: "the run could not see what it was asked about".into(),
+        healthy: "".into(),
+        status: Status::Unknown,
+        unknown: vec![(Subject::Cluster, gap)],
+        took: Duration::ZERO,
+    });
+}
+
+/// The engine cannot answer for a swarm, and the user's options say that it has to.
+fn wrong_engine(diagnosis: &Diagnosis, selection: &Selection, snapshot: &Snapshot) -> Option<Gap> {
+    let (coverage, name) = (selection.coverage(), &diagnosis.header.host);
+    let host = snapshot.hosts.first()?;
+
+    let what = if diagnosis.header.is_outside_swarm {
+        coverage.require_swarm.then(|| {
+            format!("{name} is in no swarm; run this on a node, or name a manager with -H")
+        })?
+    } else if coverage.api_only && is_worker(snapshot) {
+        format!("{name} is a worker, whose API lists no nodes or services; name a manager with -H")
+    } else if coverage.require_swarm && host.own_id().is_none() && host.info.peek().is_none() {
+        format!(
+            "nothing shows that {name} is in a swarm; run this on a node, or name a manager with -H"
+        )
+    } else {
+        return None;
+    };
+    Some(open_question(FactGroup::Info, what))
+}
+
+/// A topic depends on a kind of fact that does not exist from this vantage.
+fn missing_fact(diagnosis: &Diagnosis, selection: &Selection, manifest: &Manifest) -> Option<Gap> {
+    for need in selection.topics().iter().flat_map(|topic| &topic.needs) {
+        let Some(entry) = manifest.entries.iter().find(|entry| entry.need == *need) else {
+            continue;
+        };
+        // On a node, a container that has just stopped leaves such an entry too.
+        let is_on_node = !matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy);
+        if is_on_node && *need != FactGroup::Nodes {
+            continue;
+        }
+
+        if let ArtifactStatus::Failed {
+            why: GapReason::NotApplicable { reason },
+        } = &entry.status
+        {
+            let (words, place) = (
+                selection.words().join(", "),
+                if is_on_node { "a manager" } else { "a node" },
+            );
+            return Some(open_question(
+                *need,
+                format!(
+                    "{words} cannot be examined from here ({reason}); run this as root on {place}"
+                ),
+            ));
+        }
+    }
+    None
+}
+
+fn failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
+    let doubt = diagnosis.vitals.iter().find(|vital| {
+        selection
+            .topics()
+            .iter()
+            .any(|topic| topic.is_doubted_by(vital))
+    })?;
+    let what = format!(
+        "{}, and the reason does not show from here; {}",
+        doubt.part.failure(),
+        diagnosis.hint_for_other_nodes()
+    );
+    Some(open_question(FactGroup::Probes, what))
+}
+
+/// Every selected check was skipped, because this vantage lacks its facts.
+fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
+    if diagnosis.count(Status::Skipped) < diagnosis.verdicts.len() {
+        return None;
+    }
+
+    let Some((_, gap)) = diagnosis
+        .verdicts
+        .iter()
+        .flat_map(|verdict| &verdict.unknown)
+        .next()
+    else {
+        let what = "none of the selected checks has facts in this run; those of stacks and joins need `preflight`";
+        return Some(open_question(FactGroup::Info, what.to_owned()));
+    };
+
+    // On a node, any other skipped check has looked, and found nothing to judge.
+    let is_blind = matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy)
+        || super::swarm::of_cluster(gap.source.need) && is_worker(snapshot);
+    is_blind.then(|| {
+        open_question(
+            gap.source.need,
+            format!(
+                "no selected check can run here ({}); run this as root on a manager",
+                gap.why
+            ),
+        )
+    })
+}
+
+fn open_question(need: FactGroup, what: String) -> Gap {
+    let source = Source {
+        need,
+        artifact: String::new(),
+        origin: need.name().to_owned(),
+    };
+    Gap {
+        source,
+        why: GapReason::Undecidable { what },
+    }
+}
+
+fn is_worker(snapshot: &Snapshot) -> bool {
+    snapshot
+        .hosts
+        .iter()
+        .all(|host| host.is_manager() == Ok(false))
+}

@@ -1,0 +1,126 @@
+//! The verdict on a whole run. Every command and every format takes it from here.
+
+use super::{Diagnosis, Status, Verdict};
+use crate::policy::{Extent, Topic};
+use swarm_facts::{GapReason, Vantage};
+use swarm_model::Severity;
+use swarm_model::vitals::{Health, Vital};
+use swarm_terminal::exit::{ExitCode, FailOn};
+
+/// How a run ends, from the worst to the best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Outcome {
+    /// There is an error.
+    Unhealthy,
+    /// It is too early to tell.
+    Starting,
+    /// Something that was asked for could not be seen.
+    Incomplete,
+    /// The host has no error, and is in no swarm.
+    OutsideSwarm,
+    /// There are warnings, remarks, ignored findings or steps that a fix has left.
+    NoErrors,
+    /// Nothing was found in the part that was examined.
+    NoFaultFound,
+    /// All of a node was examined, and nothing was found.
+    Healthy,
+}
+
+impl Outcome {
+    /// The exit code, unless the user's options make a gate stricter or milder.
+    pub fn exit_code(self) -> ExitCode {
+        match self {
+            Self::Unhealthy => ExitCode::Errors,
+            Self::Starting | Self::Incomplete => ExitCode::Unknown,
+            Self::OutsideSwarm | Self::NoErrors | Self::NoFaultFound | Self::Healthy => {
+                ExitCode::Healthy
+            }
+        }
+    }
+}
+
+impl Diagnosis {
+    /// Gives the verdict, from the question, the vantage and what was seen.
+    pub fn outcome(&self) -> Outcome {
+        let worst = self.worst_severity();
+        let has_remarks =
+            worst.is_some() || !self.ignored.is_empty() || !self.open_steps.is_empty();
+        // A preflight that has a next step expects a host outside the swarm.
+        let is_outside =
+            self.header.is_outside_swarm && self.next.is_empty() && self.open_steps.is_empty();
+        let has_seen_all_work = self.extent == Extent::Whole
+            && matches!(
+                self.header.vantage,
+                Vantage::Node | Vantage::Ssh | Vantage::Container
+            )
+            && self.count(Status::Healthy) > 0
+            && self
+                .vitals
+                .iter()
+                .all(|vital| vital.health != Health::Broken);
+
+        if worst == Some(Severity::Error) {
+            Outcome::Unhealthy
+        } else if self.is_starting() {
+            Outcome::Starting
+        } else if self.open().next().is_some() {
+            Outcome::Incomplete
+        } else if is_outside {
+            Outcome::OutsideSwarm
+        } else if has_remarks {
+            Outcome::NoErrors
+        } else if has_seen_all_work {
+            Outcome::Healthy
+        } else {
+            Outcome::NoFaultFound
+        }
+    }
+
+    /// The exit code for this diagnosis.
+    pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
+        let has_warning = self.worst_severity() == Some(Severity::Warning);
+        match (self.outcome().exit_code(), fail_on) {
+            (_, FailOn::Never) => ExitCode::Healthy,
+            (_, FailOn::Warning) if has_warning => ExitCode::Warnings,
+            (ExitCode::Unknown, _) if allow_unknown => ExitCode::Healthy,
+            (code, _) => code,
+        }
+    }
+
+    /// The severity of the worst finding that counts.
+    pub fn worst_severity(&self) -> Option<Severity> {
+        self.all_findings().map(|finding| finding.severity).max()
+    }
+
+    /// Whether the run lacks a permission or a view of the host, which no waiting will bring.
+    pub fn lacks_access(&self) -> bool {
+        let mut gaps = self.verdicts.iter().flat_map(Verdict::open);
+        gaps.any(|(_, gap)| match (&gap.why, self.header.vantage) {
+            (GapReason::Denied { .. }, _) => true,
+            (
+                GapReason::Unreachable { .. } | GapReason::Undecidable { .. },
+                Vantage::Container | Vantage::Api,
+            ) => !swarm_facts::FactGroup::OF_API.contains(&gap.source.need),
+            _ => false,
+        })
+    }
+
+    /// The vitals that bear on what the user asked.
+    pub fn asked_vitals(&self) -> Vec<&Vital> {
+        let Extent::Narrowed(words) = &self.extent else {
+            return self.vitals.iter().collect();
+        };
+
+        let topics: Vec<&Topic> = words
+            .iter()
+            .filter_map(|word| Topic::named(word))
+            .flat_map(Topic::with_included)
+            .collect();
+        self.vitals
+            .iter()
+            .filter(|vital| topics.iter().any(|topic| topic.has_vital(vital)))
+            .collect()
+    }
+}

@@ -1,0 +1,52 @@
+//! Keeps the findings that answer the user's question.
+
+use crate::policy::Selection;
+use swarm_model::conditions::Cause;
+use swarm_model::vitals::{Health, Vitals};
+use swarm_model::{CheckContext, Finding, Severity};
+
+/// Removes the findings that were not asked for, unless one is the root cause of a finding that was.
+/// Returns a note on the worst outage that the report then leaves out.
+pub(super) fn keep_selected(
+    causes: &mut Vec<Cause>,
+    selection: &Selection,
+    vitals: &Vitals,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
+    let is_in_topic = |finding: &Finding| {
+        selection
+            .topics()
+            .iter()
+            .any(|topic| topic.has_finding(finding, vitals, ctx))
+    };
+    let is_asked =
+        |finding: &Finding| selection.asks_all_of(&finding.check) || is_in_topic(finding);
+
+    let mut outage = None;
+    causes.retain_mut(|cause| {
+        // The trouble of a topic is as bad as the worst thing that follows from it.
+        if cause.findings().any(is_in_topic) {
+            return true;
+        }
+
+        let is_kept = cause.findings().any(is_asked);
+        if !is_kept && cause.severity() == Severity::Error {
+            outage.get_or_insert_with(|| cause.finding.summary.clone());
+        }
+        cause.consequences.retain(is_asked);
+        is_kept
+    });
+
+    let fails = causes
+        .iter()
+        .any(|cause| cause.severity() == Severity::Error);
+    if fails || selection.words().is_empty() {
+        return None;
+    }
+
+    let broken = vitals.iter().find(|vital| vital.health == Health::Broken);
+    let outage = outage.or_else(|| Some(broken?.part.failure()))?;
+    Some(format!(
+        "outside this selection, {outage}; a plain `run` shows more"
+    ))
+}

@@ -1,0 +1,190 @@
+//! Topics: the questions that users ask, such as "ports". `topics.toml` says what belongs to each.
+
+use serde::Deserialize;
+use std::sync::LazyLock;
+use swarm_facts::FactGroup;
+use swarm_facts::host::Protocol;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_model::apps::app_member::visible_members;
+use swarm_model::vitals::{Channel, Health, Part, Vital, Vitals};
+use swarm_model::{CheckContext, Condition, Finding, Flow, Meta, Role};
+
+#[derive(Deserialize)]
+struct Table {
+    topic: Vec<Topic>,
+}
+
+#[expect(
+    clippy::expect_used,
+    reason = "the table is embedded, and a test reads it"
+)]
+static TABLE: LazyLock<Table> =
+    LazyLock::new(|| toml::from_str(include_str!("topics.toml")).expect("topics.toml is valid"));
+
+/// One question about a swarm.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Topic {
+    /// The word that asks it.
+    pub name: String,
+    /// A scenario in which it finds a fault.
+    pub sample: String,
+    aliases: Vec<String>,
+    includes: Vec<String>,
+    checks: Vec<String>,
+    conditions: Vec<String>,
+    channels: Vec<Channel>,
+    hosts_file: bool,
+    program: Option<String>,
+    pub(crate) needs: Vec<FactGroup>,
+}
+
+impl Topic {
+    /// Every topic.
+    pub fn all() -> &'static [Self] {
+        &TABLE.topic
+    }
+
+    /// The topic that this word asks about.
+    pub fn named(word: &str) -> Option<&'static Self> {
+        let word = word.to_ascii_lowercase();
+        Self::all()
+            .iter()
+            .find(|topic| topic.name == word || topic.aliases.contains(&word))
+    }
+
+    /// This topic, and those that it includes.
+    pub(crate) fn with_included(&'static self) -> impl Iterator<Item = &'static Self> {
+        std::iter::once(self).chain(self.includes.iter().filter_map(|name| Self::named(name)))
+    }
+
+    /// Whether a check looks for this topic's trouble.
+    pub(crate) fn has_check(&self, check: &Meta) -> bool {
+        self.lists(&check.id, check.role)
+    }
+
+    /// Whether a finding is this topic's trouble, whichever check made it.
+    pub(crate) fn has_finding(
+        &self,
+        finding: &Finding,
+        vitals: &Vitals,
+        ctx: &CheckContext<'_>,
+    ) -> bool {
+        if self.is_about_other_ports(finding) {
+            return false;
+        }
+
+        let mut broken = vitals.iter().filter(|vital| vital.health == Health::Broken);
+        self.lists(&finding.check, finding.role)
+            || self.is_about_program(finding, ctx)
+            || broken.any(|vital| self.has_vital(vital) && vital.is_explained_by(finding))
+    }
+
+    /// Whether this vital answers the topic's question.
+    pub(crate) fn has_vital(&self, vital: &Vital) -> bool {
+        match &vital.part {
+            Part::Link { channel, .. } => self.channels.contains(channel),
+            Part::Route(_) | Part::Dependency(_) => {
+                let passes_own_condition = vital.hops().any(|hop| {
+                    hop.condition == Condition::Vip && self.has_condition(hop.condition)
+                });
+                passes_own_condition || self.hosts_file && vital.fails_by_hosts_file
+            }
+            Part::Control => self.has_condition(Condition::Quorum),
+            Part::Member { program, .. } => self
+                .program
+                .as_ref()
+                .is_some_and(|own| own.eq_ignore_ascii_case(program)),
+            _ => false,
+        }
+    }
+
+    /// Whether a vital keeps the topic from passing, although no check blames the topic for it.
+    pub(crate) fn is_doubted_by(&self, vital: &Vital) -> bool {
+        match &vital.part {
+            // A manager cannot probe its own port from a worker. It only sees that the heartbeats have stopped.
+            Part::Node(_) => {
+                self.channels.contains(&Channel::Manager)
+                    && vital.state() == swarm_model::conditions::State::Broken
+            }
+            // A setting that leads nowhere may be unused.
+            Part::Route(_) | Part::Dependency(_) => false,
+            _ => {
+                self.has_vital(vital)
+                    && vital.health != Health::Broken
+                    && vital.failed_hops().next().is_some()
+            }
+        }
+    }
+
+    fn lists(&self, check: &str, role: Role) -> bool {
+        let category = check.split('/').next();
+        self.checks
+            .iter()
+            .any(|listed| listed == check || Some(listed.as_str()) == category)
+            || role.broken().any(|condition| self.has_condition(condition))
+    }
+
+    fn has_condition(&self, condition: Condition) -> bool {
+        self.conditions
+            .iter()
+            .any(|name| Condition::named(name) == Some(condition))
+    }
+
+    /// One check reports the rules for all ports of the swarm, and a rule for 4789 is no fault of 2377.
+    fn is_about_other_ports(&self, finding: &Finding) -> bool {
+        let is_own = |flow: &Flow| self.channels.contains(&channel_of(*flow));
+        !self.channels.is_empty() && !finding.flows.is_empty() && !finding.flows.iter().any(is_own)
+    }
+
+    fn is_about_program(&self, finding: &Finding, ctx: &CheckContext<'_>) -> bool {
+        let Some(program) = &self.program else {
+            return false;
+        };
+
+        // An error that only this program writes shows it in an image of any name.
+        let is_its_error = finding
+            .known_error
+            .is_some_and(|row| row.split(['/', '-']).any(|word| word == program));
+        let members = visible_members(ctx, &mut |_, _| ());
+        is_its_error
+            || members.iter().any(|member| {
+                member.program.name == program
+                    && finding.places().any(|place| *place == member.subject())
+            })
+    }
+}
+
+/// The ports of the managers and of the overlays can be changed, and that of gossip cannot.
+fn channel_of(flow: Flow) -> Channel {
+    match (flow.protocol, flow.port) {
+        (Protocol::Tcp, GOSSIP_PORT) => Channel::GossipTcp,
+        (_, GOSSIP_PORT) => Channel::GossipUdp,
+        (Protocol::Tcp, _) => Channel::Manager,
+        _ => Channel::Overlay,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Condition, Topic};
+
+    #[test]
+    fn each_name_in_the_table_exists() {
+        for topic in Topic::all() {
+            for name in &topic.includes {
+                assert!(Topic::named(name).unwrap().includes.is_empty(), "{name}");
+            }
+            for name in &topic.conditions {
+                assert!(Condition::named(name).is_some(), "{name}");
+            }
+            for name in &topic.checks {
+                let mut ids = swarm_checks::built_in().map(|check| &check.meta.id);
+                assert!(
+                    ids.any(|id| id == name || id.starts_with(&format!("{name}/"))),
+                    "{name}"
+                );
+            }
+        }
+    }
+}

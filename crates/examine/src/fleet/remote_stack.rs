@@ -1,0 +1,48 @@
+//! The preflight of a stack over ssh: its files are on this host, and the swarm is on the other.
+
+use super::login::{Login, TIMEOUT};
+use crate::request::{ExtraFacts, options};
+use swarm_collect::{Session, StoredObjects};
+use swarm_facts::FactGroup;
+use swarm_facts::bundle::Bundle;
+use swarm_options::Source;
+use swarm_terminal::error::ExpectedError;
+
+/// Adds the stack to the facts that came over ssh.
+pub(super) async fn add_stack(
+    bundle: &mut Bundle,
+    login: &Login,
+    asked: ExtraFacts,
+) -> Result<(), ExpectedError> {
+    let command = ["collect", "--file", "-", "--api-only", "--stored-objects"];
+    let answer = login.run(&command, TIMEOUT, false).await?;
+
+    // This session only reads files, and never connects to the engine that it names.
+    let local = Source {
+        host: Some("unix://".to_owned()),
+        ..Source::default()
+    };
+    let mut options = options(&local, asked)?;
+    options.api_only = true;
+    // Without an answer both lists are unknown, and so are the checks that need them.
+    options.stored_objects = Some(serde_json::from_slice(&answer.bytes).unwrap_or_default());
+
+    bundle
+        .manifest
+        .entries
+        .retain(|entry| entry.need != FactGroup::Stack);
+    for artifact in Session::open(options)
+        .await
+        .artifacts(FactGroup::Stack)
+        .await
+    {
+        bundle.put(artifact.entry.clone(), artifact.content.clone());
+    }
+    Ok(())
+}
+
+/// What the other host answers to `add_stack`.
+pub async fn stored_objects_as_json(source: &Source) -> Result<String, ExpectedError> {
+    let session = Session::open(options(source, ExtraFacts::default())?).await;
+    Ok(serde_json::json!(StoredObjects::list(&session).await).to_string())
+}

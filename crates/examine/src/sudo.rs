@@ -1,0 +1,109 @@
+//! Notices that sudo has dropped the user's choice of an engine, so that a gate would examine the runner instead.
+
+use crate::request::{ExtraFacts, names_default_engine, options};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, UdpSocket};
+use swarm_collect::{Endpoint, EndpointError, Session};
+use swarm_facts::Vantage;
+use swarm_options::Source;
+use swarm_terminal::error::ExpectedError;
+
+/// How many processes, such as `env` or `timeout`, may stand between sudo and this one.
+const MAX_WRAPPERS: usize = 4;
+
+/// Refuses to go on if the shell that called sudo talks to the engine of another host.
+pub async fn ensure_same_engine(source: &Source) -> Result<(), ExpectedError> {
+    let is_named =
+        source.host.is_some() || source.context.is_some() || !names_default_engine(source);
+    if is_named {
+        return Ok(());
+    }
+    let Some(variables) = variables_before_sudo() else {
+        return Ok(());
+    };
+
+    let address = match Endpoint::resolve(None, None, &|name| variables.get(name).cloned()) {
+        Ok(endpoint) if !leads_here(&endpoint, source).await? => endpoint.to_string(),
+        Err(EndpointError::Ssh(address)) if !names_this_host(&address) => address,
+        Ok(_) | Err(_) => return Ok(()),
+    };
+
+    let setting = if variables.contains_key("DOCKER_HOST") {
+        "DOCKER_HOST"
+    } else {
+        "your docker context"
+    };
+    Err(ExpectedError::usage(format!(
+        "sudo has dropped {setting}, which names {address}. To examine that engine, run this without sudo; \
+         to examine this host, add --context default"
+    )))
+}
+
+async fn leads_here(endpoint: &Endpoint, source: &Source) -> Result<bool, ExpectedError> {
+    if endpoint.is_default_socket() {
+        return Ok(true);
+    }
+    if !endpoint.may_be_local() {
+        return Ok(names_this_host(&endpoint.to_string()));
+    }
+
+    let mut options = options(source, ExtraFacts::default())?;
+    options.endpoint = endpoint.clone();
+    Ok(Session::open(options).await.vantage != Vantage::Api)
+}
+
+fn names_this_host(address: &str) -> bool {
+    let Ok(url) = url::Url::parse(address) else {
+        return false;
+    };
+    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+
+    // The kernel binds a socket only to an address of its own.
+    if let Ok(addr) = host.parse::<IpAddr>() {
+        return !addr.is_loopback() && UdpSocket::bind((addr, 0)).is_ok();
+    }
+
+    let own = nix::unistd::gethostname().unwrap_or_default();
+    own == host || host.split_once('.').is_some_and(|(first, _)| own == first)
+}
+
+/// The environment with which sudo was started. Only root can read it.
+fn variables_before_sudo() -> Option<BTreeMap<String, String>> {
+    // Whoever has opened a shell with `sudo -i` works on this host.
+    let command = std::env::var("SUDO_COMMAND").ok()?;
+    if !command.contains(' ')
+        && command
+            .rsplit('/')
+            .next()
+            .is_some_and(|name| ["sh", "bash", "zsh", "su"].contains(&name))
+    {
+        return None;
+    }
+
+    let environment = std::fs::read(format!("/proc/{}/environ", pid_of_sudo()?)).ok()?;
+    let mut variables = BTreeMap::new();
+    for entry in String::from_utf8_lossy(&environment).split('\0') {
+        if let Some((name, value)) = entry.split_once('=') {
+            variables.insert(name.to_owned(), value.to_owned());
+        }
+    }
+    Some(variables)
+}
+
+fn pid_of_sudo() -> Option<u32> {
+    let mut pid = std::os::unix::process::parent_id();
+    for _ in 0..=MAX_WRAPPERS {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        let field = |name: &str| {
+            status
+                .lines()
+                .find_map(|line| line.strip_prefix(name))
+                .map(str::trim)
+        };
+        if field("Name:")?.starts_with("sudo") {
+            return Some(pid);
+        }
+        pid = field("PPid:")?.parse().ok()?;
+    }
+    None
+}

@@ -1,0 +1,169 @@
+//! `run FILE...`: which words of the command line are files, and their report.
+
+use crate::cli::{Chosen, Run};
+use crate::collect::StackFile;
+use crate::error::{ExpectedError, notice};
+use crate::exit::ExitCode;
+use crate::judge::Diagnosis;
+use crate::policy::{Policy, Selection};
+use crate::rules::{Catalogue, check_id};
+use std::io;
+use std::path::Path;
+use std::time::Instant;
+use swarm_diagnosis::files::{self, FileKind};
+use swarm_os::input;
+
+/// The files among the arguments of `run`.
+pub(super) struct NamedFiles {
+    paths: Vec<String>,
+    exclusions: Vec<String>,
+}
+
+impl NamedFiles {
+    /// Returns `None` if the arguments select checks instead.
+    pub(super) fn find(chosen: &Chosen) -> Result<Option<Self>, ExpectedError> {
+        let (exclusions, words): (Vec<String>, Vec<String>) = chosen
+            .checks
+            .iter()
+            .cloned()
+            .partition(|word| word.starts_with('!'));
+        if !words
+            .iter()
+            .any(|word| looks_like_path(word) || exists(word))
+        {
+            return Ok(None);
+        }
+
+        let catalogue = Catalogue::load(&chosen.run.gate.rules.rules)?;
+        let needs_engine = asks_for_engine(&chosen.run) || chosen.coverage.api_only;
+        let (paths, checks): (Vec<String>, Vec<String>) = words
+            .into_iter()
+            .partition(|word| is_file(word, needs_engine, &catalogue));
+
+        match (paths.first(), checks.first()) {
+            (None, _) => Ok(None),
+            (Some(path), Some(check)) => Err(ExpectedError::usage(format!(
+                "{path} is taken for a file, and {check} for a check; run them separately, or write ./{check} for a file"
+            ))),
+            (Some(path), None) if needs_engine => Err(ExpectedError::usage(format!(
+                "{path} is taken for a file, which is examined alone; leave out the options that name an engine, wait or fix"
+            ))),
+            (Some(_), None) => Ok(Some(Self { paths, exclusions })),
+        }
+    }
+
+    pub(super) fn run(&self, chosen: &Chosen, began: Instant) -> Result<ExitCode, ExpectedError> {
+        let policy =
+            Policy::of(&chosen.run.gate, &self.exclusions)?.for_question(Default::default());
+        super::interruptible(async {
+            let mut diagnoses = Vec::new();
+            for path in &self.paths {
+                diagnoses.push(examine(path, read(path)?, &policy).await?);
+            }
+
+            let all = diagnoses
+                .into_iter()
+                .reduce(files::combine)
+                .ok_or_else(|| ExpectedError::usage("name a file"))?;
+            super::report::show(&all, &policy, &chosen.run.output, false, began)
+        })
+    }
+}
+
+/// A name of a check or a topic always selects, so that no stray file changes a gate.
+fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
+    if Selection::is_name(word, catalogue) {
+        if exists(word) {
+            notice(&format!(
+                "{word} selects checks; to examine the file, write ./{word}"
+            ));
+        }
+        return false;
+    }
+
+    if check_id::about(word, catalogue).next().is_none() {
+        return exists(word) || looks_like_path(word);
+    }
+
+    // Words in the titles of checks select too, and daemon.json and messages are such words.
+    if looks_like_path(word) && !exists(word) {
+        notice(&format!(
+            "there is no file {word} here, so it selects the checks with that word in their title"
+        ));
+    }
+    exists(word) && !needs_engine
+}
+
+fn looks_like_path(word: &str) -> bool {
+    word == "-" || word.starts_with('/') || word.contains('.') && !word.contains("://")
+}
+
+fn exists(path: &str) -> bool {
+    Path::new(path).symlink_metadata().is_ok() && !Path::new(path).is_dir()
+}
+
+fn asks_for_engine(run: &Run) -> bool {
+    let names_source = run.source.host.is_some()
+        || run.source.context.is_some()
+        || run.source.root != Path::new("/")
+        || !run.bundle.is_empty();
+    let collects_more = run.fleet.all_nodes || run.sites || run.save.is_some();
+    let repeats = run.wait.is_some() || run.watch.is_some();
+    let fixes = run.fix.is_some() || run.fixing.dry_run || run.fixing.emit_script.is_some();
+    names_source || collects_more || repeats || fixes
+}
+
+/// Reads a file, or standard input for `-`.
+pub(super) fn read(path: &str) -> Result<Vec<u8>, ExpectedError> {
+    let (read, name) = match path {
+        "-" => (input::PASTE.read(io::stdin().lock()), "standard input"),
+        _ => (input::PASTE.bytes(Path::new(path)), path),
+    };
+    read.map_err(|error| {
+        // An error without a number is that of the limit.
+        let hint = if error.raw_os_error().is_none() {
+            "; pass its end, as with tail -n 20000"
+        } else {
+            ""
+        };
+        ExpectedError::usage(format!("cannot read {name}: {error}{hint}"))
+    })
+}
+
+/// Examines one file, whatever its kind.
+pub(super) async fn examine(
+    path: &str,
+    content: Vec<u8>,
+    policy: &Policy,
+) -> Result<Diagnosis, ExpectedError> {
+    let name = if path == "-" { "standard input" } else { path };
+    let Some(kind) = FileKind::recognise(Path::new(path), &content) else {
+        return files::examine_log(name, &content, policy).ok_or_else(|| {
+            ExpectedError::usage(format!(
+                "{name} is not a daemon.json, a nifi.properties, a hosts file or a stack, and has no log line of dockerd \
+                 and no known error; unpack a compressed log first, and open a bundle with --bundle"
+            ))
+        });
+    };
+    if !input::CONFIGURATION.allows(content.len()) {
+        return Err(ExpectedError::usage(format!(
+            "cannot read {name}: larger than 1 MiB"
+        )));
+    }
+
+    Ok(match kind {
+        FileKind::DaemonJson => files::examine_daemon_json(name, content, policy),
+        FileKind::NifiProperties => files::examine_nifi_properties(name, &content, policy),
+        FileKind::Hosts => files::examine_hosts(name, &content, policy),
+        FileKind::Stack => {
+            let stack = StackFile {
+                path: path.into(),
+                content,
+                overrides: Vec::new(),
+                name: None,
+                offline: true,
+            };
+            crate::preflight::stack_alone(stack, None, policy).await?.1
+        }
+    })
+}

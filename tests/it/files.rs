@@ -1,0 +1,175 @@
+//! `run FILE` examines the user's own files, however they were saved.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use std::fs;
+use std::path::Path;
+use swarm_support::fixtures;
+
+/// Each file in `fixtures/files`, with the exit code and words of its report.
+const SAMPLES: [(&str, i32, &str); 5] = [
+    ("daemon.json", 1, "live restore is on"),
+    ("nifi.properties", 1, "nifi.web.http.host is blank"),
+    ("messages", 1, "ingress"),
+    ("hosts", 3, "whether a VIP is overridden for nifi1"),
+    ("stack.yml", 1, "resolves to the VIP"),
+];
+
+/// Returns the exit code, and the report or else the error.
+pub(crate) fn doctor_in(folder: &Path, arguments: &[&str]) -> (i32, String) {
+    let output = crate::isolated::doctor()
+        .current_dir(folder)
+        .env("COLUMNS", "900")
+        .args(arguments)
+        .output()
+        .unwrap();
+    let text = String::from_utf8(if output.stdout.is_empty() {
+        output.stderr
+    } else {
+        output.stdout
+    })
+    .unwrap();
+    (
+        output.status.code().unwrap(),
+        Vec::from_iter(text.split_whitespace()).join(" "),
+    )
+}
+
+#[track_caller]
+fn expect(folder: &Path, arguments: &[&str], code: i32, words: &str) {
+    let answer = doctor_in(folder, arguments);
+    assert!(
+        answer.0 == code && answer.1.contains(words) && !answer.1.contains("Healthy"),
+        "{arguments:?}: {answer:?}"
+    );
+}
+
+fn sample(name: &str) -> String {
+    fs::read_to_string(fixtures().join("files").join(name)).unwrap()
+}
+
+fn as_people_save_it(text: &str) -> Vec<Vec<u8>> {
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let indented = format!("    {}", text.replace('\n', "\n    "));
+    vec![
+        text.into(),
+        text.replace('\n', "\r").into(),
+        indented.into(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.into(),
+    ]
+}
+
+#[test]
+fn each_kind_is_recognised_by_its_content() {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, code, words) in SAMPLES {
+        for (content, mounted) in as_people_save_it(&sample(name))
+            .into_iter()
+            .zip(as_people_save_it(&sample("nifi.properties")))
+        {
+            fs::write(folder.path().join("copy.txt"), content).unwrap();
+            fs::write(folder.path().join("nifi.properties"), mounted).unwrap();
+            expect(folder.path(), &["run", "copy.txt"], code, words);
+        }
+        expect(folder.path(), &["explain", "copy.txt"], 0, words);
+    }
+}
+
+#[test]
+fn a_sound_file_is_named_with_what_it_was_checked_for() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(
+        folder.path().join("daemon.json"),
+        r#"{"live-restore": false}"#,
+    )
+    .unwrap();
+    expect(
+        folder.path(),
+        &["run", "daemon.json"],
+        0,
+        "No fault found in daemon.json",
+    );
+    expect(folder.path(), &["run", "daemon.json"], 0, "was checked for");
+
+    fs::write(folder.path().join("messages"), sample("messages")).unwrap();
+    expect(
+        folder.path(),
+        &["run", "daemon.json", "messages"],
+        1,
+        "ingress",
+    );
+}
+
+#[test]
+fn a_file_that_cannot_be_examined_is_an_error() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("notes.txt"), "Buy milk.\n").unwrap();
+    fs::write(
+        folder.path().join("nifi.properties"),
+        sample("nifi.properties") + &"# padding\n".repeat(110_000),
+    )
+    .unwrap();
+
+    expect(
+        folder.path(),
+        &["run", "notes.txt"],
+        2,
+        "is not a daemon.json",
+    );
+    expect(folder.path(), &["run", "./daemon.json"], 2, "No such file");
+    expect(
+        folder.path(),
+        &["run", "nifi.properties"],
+        2,
+        "larger than 1 MiB",
+    );
+    expect(
+        folder.path(),
+        &["run", "notes.txt", "--fix"],
+        2,
+        "examined alone",
+    );
+}
+
+#[test]
+fn a_stack_does_not_pass_with_a_configuration_that_was_not_read() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("stack.yml"), sample("stack.yml")).unwrap();
+    fs::write(
+        folder.path().join("nifi.properties"),
+        sample("nifi.properties") + &"# padding\n".repeat(30_000),
+    )
+    .unwrap();
+    expect(
+        folder.path(),
+        &["run", "stack.yml"],
+        3,
+        "larger than the 256 KiB",
+    );
+}
+
+#[test]
+fn a_copied_host_answers_for_a_topic() {
+    let root = swarm_support::host_with_log("files/messages");
+    expect(
+        root.path(),
+        &["run", "--root", ".", "ingress"],
+        1,
+        "ingress",
+    );
+
+    fs::create_dir_all(root.path().join("etc/docker")).unwrap();
+    fs::write(
+        root.path().join("etc/docker/daemon.json"),
+        " ".repeat(2 << 20),
+    )
+    .unwrap();
+    fs::remove_dir_all(root.path().join("var")).unwrap();
+    expect(
+        root.path(),
+        &["run", "--root", ".", "live-restore"],
+        3,
+        "larger than the 1 MiB",
+    );
+}
