@@ -88,7 +88,7 @@ fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
     // Words in the titles of checks select too, and daemon.json and messages are such words.
     if looks_like_path(word) && !exists(word) {
         notice(&format!(
-            "there is no file {word} here, so it selects the checks with that word in their title"
+            "there is no file {word} here, so this host is examined with the checks for that word"
         ));
     }
     exists(word) && !needs_engine

@@ -2,9 +2,7 @@
 
 use super::output;
 use super::{interruptible, interruptible_with, to_the_end};
-use crate::cli::{
-    Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via, When,
-};
+use crate::cli::{Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via};
 use crate::report::{self, Progress};
 use crate::{preflight as preflights, serve as server, watch};
 use std::io::{self, IsTerminal as _};
@@ -305,7 +303,15 @@ pub(super) fn undo(
 
 pub(super) fn history(receipts: &Receipts) -> Result<ExitCode, ExpectedError> {
     let (lines, readable) = fixes::history(receipts)?;
-    Console::new(Terminal::stdout(When::Auto), Stream::Output).lines(&lines);
+    let console = super::console();
+    if io::stdout().is_terminal() {
+        lines
+            .iter()
+            .for_each(|line| console.say(MessageKind::Plain, line));
+    } else {
+        console.lines(&lines);
+    }
+
     Ok(if readable {
         ExitCode::Healthy
     } else {

@@ -173,3 +173,28 @@ fn a_copied_host_answers_for_a_topic() {
         "larger than the 1 MiB",
     );
 }
+
+#[test]
+fn a_log_is_judged_by_how_it_ends() {
+    let line = |level: &str, message: &str| {
+        format!("time=\"2026-04-02T09:30:01Z\" level={level} msg=\"{message}\"\n")
+    };
+    let started = line("info", "Starting up")
+        + &line(
+            "warning",
+            r#"git source cannot be enabled: exec: \"git\": executable file not found in $PATH"#,
+        )
+        + &line("info", "API listen on /run/docker.sock");
+    let stopped = started.clone()
+        + &line("info", "Processing signal 'terminated'")
+        + &line("info", "Daemon shutdown complete");
+
+    let folder = tempfile::tempdir().unwrap();
+    for (log, code, words) in [
+        (started, 0, "No fault found"),
+        (stopped, 3, "ends with dockerd stopped"),
+    ] {
+        fs::write(folder.path().join("docker.log"), log).unwrap();
+        expect(folder.path(), &["run", "docker.log"], code, words);
+    }
+}

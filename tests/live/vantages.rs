@@ -281,6 +281,8 @@ fn without_the_option(lab: &Lab) {
         "4789/udp on",
     );
 
+    expect(lab, GROUP, "why web --wait 1m", 3, "add --api-only");
+    expect(lab, RUNNER, "run -H tcp://127.0.0.1:2379", 1, "any tunnel");
     expect(lab, SUDO, "run", 2, "sudo has dropped DOCKER_HOST");
     expect(lab, SUDO, "run --context default", 0, "Not in a swarm");
     expect(
@@ -301,13 +303,14 @@ fn without_the_option(lab: &Lab) {
 fn an_engine_with_its_own_mounts_is_examined_and_repaired() {
     needs_a_lab!();
     let lab = servers(0);
-    let (manager, worker) = (lab.node("node1"), lab.node("node2"));
+    let manager = lab.node("node1");
     shell(manager, RUN_AS_SNAP);
+    expect(&lab, ROOT, "run 4789 --wait 3m -v", 0, "1 of 1 reachable");
     expect(&lab, ROOT, "run --wait 3m", 0, "node1");
 
-    shell(worker, &format!("iptables -I {BLOCK}"));
+    shell(manager, &format!("iptables -I {BLOCK}"));
     expect(&lab, ROOT, "run", 1, "4789/udp");
-    shell(worker, &format!("iptables -D {BLOCK}"));
+    shell(manager, &format!("iptables -D {BLOCK}"));
 
     let (file, wrong) = (
         "/var/snap/docker/1/config/daemon.json",

@@ -72,7 +72,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                 .filter(|line| !is_outdated(line, host))
                 .map(|line| Evidence::log(log, line)),
         );
-        by_flag = true;
+        // A log alone does not say where the option is set, and daemon.json is the usual place.
+        by_flag = !is_file;
     }
     if set.is_empty() {
         // File, flags and the running configuration all count, so without one of them the state is unknown. An engine that

@@ -51,10 +51,12 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
 /// `first` is the first line with this name, which most programs use.
 fn fault_of(name: &str, line: &HostsLine, first: &HostsLine) -> Option<String> {
     // Docker writes a container's hostname once for each of its networks.
+    let is_container_id = name.len() == 12 && name.chars().all(|digit| digit.is_ascii_hexdigit());
     let is_alike = |kind: fn(IpAddr) -> bool| kind(first.addr) && kind(line.addr);
     let is_usual = is_alike(is_in_default_pool)
         || is_alike(|addr| addr.is_loopback())
-        || name.starts_with("localhost");
+        || name.starts_with("localhost")
+        || is_container_id;
 
     if name.starts_with("tasks.") && is_in_default_pool(line.addr) {
         Some(format!(

@@ -21,6 +21,15 @@ pub enum Command {
         #[serde(skip)]
         service: EngineService,
     },
+    /// The engine's log, through a filter: `{ log = "tail" }`.
+    Log {
+        /// The command that reads it.
+        #[serde(rename = "log")]
+        filter: String,
+        /// What prints the log, if the node is seen not to have it in the journal of `docker.service`.
+        #[serde(skip)]
+        reader: Option<String>,
+    },
     /// The return of a service to its previous specification.
     Rollback {
         /// Its name, as one word for the shell.
@@ -51,6 +60,10 @@ impl Command {
         match self {
             Self::Shell(line) => line.clone(),
             Self::Engine { action, service } => service.command(*action),
+            Self::Log { filter, reader } => format!(
+                "{} | {filter}",
+                reader.as_deref().unwrap_or("journalctl -u docker")
+            ),
             Self::Rollback { service } => format!("docker service rollback {service}"),
             Self::Examine {
                 nodes: Examined::ThisNode,
@@ -73,7 +86,7 @@ impl Command {
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {
             Self::Shell(template) => Self::Shell(fill(template)),
-            Self::Engine { .. } | Self::Examine { .. } => self.clone(),
+            Self::Engine { .. } | Self::Log { .. } | Self::Examine { .. } => self.clone(),
             Self::Rollback { service } => Self::Rollback {
                 service: fill(service),
             },

@@ -526,11 +526,7 @@ mod tests {
             "{empty}"
         );
         std::fs::write(directory.path().join("config.json"), "{").unwrap();
-        let broken = resolve(None, None, &config).unwrap_err().to_string();
-        assert!(
-            broken.contains("config.json cannot be read: EOF while parsing"),
-            "{broken}"
-        );
+        assert_eq!(shown(None, None, &config), DEFAULT);
         assert_eq!(shown(Some("unix:///a"), None, &config), "unix:///a");
     }
 

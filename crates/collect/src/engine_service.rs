@@ -205,8 +205,8 @@ pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitM
     if is_oneshot { None } else { mistake }
 }
 
-/// The last change of a file that configures the engine. A removed file shows in the time of its directory.
-pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<Timestamp> {
+/// The files that configure the engine, and the folders in which more can be added.
+fn settings_paths(root: &Path, service: &EngineService) -> Vec<PathBuf> {
     let drop_ins = format!("etc/systemd/system/{}.d", service.name);
     let usual = [
         "etc/docker",
@@ -219,6 +219,28 @@ pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<T
         .iter()
         .map(|path| root.join(path))
         .chain(unit_files(root, service));
+    paths.collect()
+}
+
+/// Whether the settings of the engine have a TCP address with this port.
+pub(super) fn is_set_to_listen_on(root: &Path, port: u16) -> bool {
+    let names_port = |line: &str| {
+        !line.trim_start().starts_with('#')
+            && line.contains("tcp://")
+            && line.contains(&format!(":{port}"))
+    };
+    let paths = settings_paths(root, &service(root, None));
+    let mut settings = paths.iter().filter_map(|path| files::read(path).ok()?);
+    settings.any(|file| {
+        String::from_utf8_lossy(&file.content)
+            .lines()
+            .any(names_port)
+    })
+}
+
+/// The last change of a file that configures the engine. A removed file shows in the time of its directory.
+pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<Timestamp> {
+    let paths = settings_paths(root, service).into_iter();
     let changed = |path: PathBuf| {
         let metadata = path.metadata().ok()?;
         Timestamp::new(metadata.ctime(), metadata.ctime_nsec().try_into().ok()?).ok()

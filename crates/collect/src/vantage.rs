@@ -2,10 +2,10 @@
 //!
 //! A socket or a loopback address proves nothing, because ssh and proxies forward both.
 
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Address, Endpoint};
 use crate::engine_api::Engine;
 use crate::namespaces::{Foreign, listener_pid};
-use crate::{Options, engine_process, files, spawn_detached};
+use crate::{Options, files, spawn_detached};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use swarm_facts::{GapReason, Vantage};
@@ -110,11 +110,11 @@ fn stated_by(options: &Options) -> Option<Vantage> {
     }
 }
 
-/// An engine that does not answer cannot say who it is. The dockerd of this host is meant if it is down too.
+/// An engine that does not answer cannot say who it is. The dockerd of this host is meant if it is set to listen there.
 fn is_silent_engine_here(endpoint: &Endpoint) -> bool {
-    match endpoint.local_socket() {
-        Some(_) => endpoint.is_default_socket(),
-        None => engine_process::is_installed() && engine_process::running().is_none(),
+    match &endpoint.address {
+        Address::Unix(_) => endpoint.is_default_socket(),
+        Address::Tcp(tcp) => crate::engine_service::is_set_to_listen_on(Path::new("/"), tcp.port),
     }
 }
 

@@ -58,6 +58,11 @@ fn names_this_host(address: &str) -> bool {
     };
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
 
+    // Another port of localhost is usually forwarded, as to a virtual machine.
+    if ["localhost", "127.0.0.1"].contains(&host) {
+        return url.port().is_none();
+    }
+
     // The kernel binds a socket only to an address of its own.
     if let Ok(addr) = host.parse::<IpAddr>() {
         return !addr.is_loopback() && UdpSocket::bind((addr, 0)).is_ok();

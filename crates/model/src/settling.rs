@@ -6,6 +6,7 @@ use crate::links::reachability::{Reach, by_peer};
 use crate::members::managers::old_entries;
 use crate::{CheckContext, Condition, Finding, Subject};
 use swarm_facts::link::Outcome;
+use swarm_facts::log::{Level, Program};
 use swarm_facts::service::RestartCondition;
 use swarm_facts::swarm::{LocalState, NodeState};
 use swarm_facts::{Fact, Gap, GapReason, Host, NodeName, SignedDuration, Source, Timestamp};
@@ -234,6 +235,45 @@ fn is_never_restarted(subject: &Subject, ctx: &CheckContext<'_>) -> bool {
         .is_some_and(|service| service.restart == RestartCondition::None)
 }
 
+/// False for an engine that has just started and logs only errors, as the snap does.
+fn shows_present_start(log: &swarm_facts::log::Log, host: &Host) -> bool {
+    let started = host
+        .engine
+        .peek()
+        .and_then(|engine| engine.running()?.started);
+    let Some(started) = started.filter(|at| host.taken.duration_since(*at) < REJOIN_LIMIT) else {
+        return true;
+    };
+    log.lines.iter().any(|line| {
+        line.level == Level::Info && line.program == Program::Engine && line.at >= Some(started)
+    })
+}
+
+/// Without the log, a restart shows in a young process whose gossip lacks a node that answers.
+fn unlogged_return(host: &Host) -> Option<Return> {
+    let Fact::Seen(engine) = &host.engine else {
+        return None;
+    };
+    let started = engine.running()?.started?;
+    let ingress = host
+        .networks
+        .peek()?
+        .iter()
+        .find(|network| network.ingress)?;
+    let answering = by_peer(host.probes.peek()?)
+        .into_iter()
+        .filter(answers)
+        .count();
+
+    // The peers of a network include this node.
+    let lacks_peer = answering > 0 && ingress.peers.iter().flatten().count() <= answering;
+    (lacks_peer && host.taken.duration_since(started) < REJOIN_LIMIT).then(|| Return {
+        node: host.name.clone(),
+        at: None,
+        source: engine.source.clone(),
+    })
+}
+
 /// The last return of this node itself, and of each of its peers.
 fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     // A manager opens its API only once it has a session.
@@ -245,8 +285,9 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     if !runs {
         return Vec::new();
     }
-    let Fact::Seen(log) = &host.log else {
-        return Vec::new();
+    let log = match &host.log {
+        Fact::Seen(log) if shows_present_start(log, host) => log,
+        _ => return Vec::from_iter(unlogged_return(host)),
     };
     if host
         .info

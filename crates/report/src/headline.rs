@@ -61,6 +61,12 @@ fn describe(outcome: Outcome, diagnosis: &Diagnosis, tally: &Tally) -> (&'static
         count(tally.passed, "check"),
         scope(diagnosis),
     );
+    let found_in = if scope.is_empty() {
+        String::new()
+    } else {
+        format!(" found{scope}")
+    };
+
     match outcome {
         Outcome::Unhealthy => ("Unhealthy", count_causes(diagnosis, tally)),
         Outcome::Starting => (
@@ -90,13 +96,15 @@ fn describe(outcome: Outcome, diagnosis: &Diagnosis, tally: &Tally) -> (&'static
             "Not in a swarm",
             format!(": no errors on this host, {findings}."),
         ),
-        Outcome::NoErrors if tally.warnings > 0 => ("No errors", format!("{scope}, {findings}.")),
+        Outcome::NoErrors if tally.warnings > 0 => {
+            ("No errors", format!("{found_in}, {findings}."))
+        }
         Outcome::NoErrors if tally.infos > 0 => {
-            ("No errors or warnings", format!("{scope}, {findings}."))
+            ("No errors or warnings", format!("{found_in}, {findings}."))
         }
         Outcome::NoErrors if diagnosis.open_steps.is_empty() => (
             "No active findings",
-            format!("{scope} ({} ignored).", tally.ignored),
+            format!(" ({} ignored).", tally.ignored),
         ),
         Outcome::NoErrors => (
             "Not finished",

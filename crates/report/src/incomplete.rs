@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_diagnosis::judge::Header;
+use swarm_diagnosis::judge::Extent;
 use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
 use swarm_facts::Vantage;
 use swarm_facts::{FactGroup, Gap, GapReason};
@@ -37,7 +37,7 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
         .filter(|verdict| verdict.check != NOT_EXAMINED)
     {
         for (_, gap) in verdict.open() {
-            let Reason { what, mut advice } = reason(gap, denied.as_deref(), &diagnosis.header);
+            let Reason { what, mut advice } = reason(gap, denied.as_deref(), diagnosis);
             // While something starts, the headline's advice to wait is the only one.
             if is_starting && !matches!(gap.why, GapReason::Denied { .. }) {
                 advice = None;
@@ -85,14 +85,17 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     })
 }
 
-fn reason(gap: &Gap, denied: Option<&str>, header: &Header) -> Reason {
+fn reason(gap: &Gap, denied: Option<&str>, diagnosis: &Diagnosis) -> Reason {
+    let header = &diagnosis.header;
     let engine_answers = header.api.is_some();
     let of_engine = FactGroup::OF_API.contains(&gap.source.need);
     let (what, advice) = match &gap.why {
         GapReason::Denied { .. } if denied.is_some() => {
             let advice = match header.vantage {
                 Vantage::Ssh => "log in as a user with sudo, or add --api-only",
-                _ if engine_answers => "run as root, or add --api-only",
+                _ if engine_answers && diagnosis.extent == Extent::Whole => {
+                    "run as root, or add --api-only"
+                }
                 _ => "run as root",
             };
             (denied.unwrap_or_default().to_owned(), Some(advice))

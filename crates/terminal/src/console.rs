@@ -33,6 +33,22 @@ pub enum MessageKind {
     Plain,
 }
 
+/// Starts a new line before a sentence that would not fit, so that the terminal breaks no word.
+fn break_between_sentences(text: &str, width: usize) -> String {
+    let mut sentences = text
+        .split_inclusive("? ")
+        .flat_map(|part| part.split_inclusive(". "));
+    let mut broken = sentences.next().unwrap_or_default().to_owned();
+    for sentence in sentences {
+        let used = broken.lines().last().unwrap_or_default().chars().count();
+        if used + sentence.chars().count() >= width {
+            broken.push('\n');
+        }
+        broken.push_str(sentence);
+    }
+    broken
+}
+
 impl Console {
     /// A console on one of the standard streams.
     pub fn new(terminal: Terminal, stream: Stream) -> Self {
@@ -76,7 +92,8 @@ impl Console {
     /// can be interrupted.
     pub async fn ask(&self, question: &str) -> Option<String> {
         let mut out = io::stderr();
-        let question = Printable::new(question);
+        let question = break_between_sentences(question, self.terminal.width.into());
+        let question = Printable::new(&question);
         drop(write!(out, "{question} ").and_then(|()| out.flush()));
         let answer = tokio::task::spawn_blocking(|| {
             let mut line = String::new();
@@ -115,5 +132,18 @@ impl Drop for Hidden {
     fn drop(&mut self) {
         // A terminal that is gone shows nothing anyway.
         tcsetattr(io::stdin(), SetArg::TCSAFLUSH, &self.0).ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_long_question_is_broken_between_its_sentences() {
+        let question = "Is 192.0.2.2 gone? Its tasks restart. Type node1 to confirm";
+        assert_eq!(super::break_between_sentences(question, 80), question);
+        assert_eq!(
+            super::break_between_sentences(question, 40),
+            "Is 192.0.2.2 gone? Its tasks restart. \nType node1 to confirm"
+        );
     }
 }

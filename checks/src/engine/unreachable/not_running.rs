@@ -5,6 +5,7 @@ use crate::engine::exit_reason::{
     ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, is_outdated,
 };
 use swarm_catalogue::{Kind, shows};
+use swarm_facts::Vantage;
 use swarm_facts::engine::{EngineProcess, EngineService};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Gap, Host, Sourced};
@@ -53,6 +54,11 @@ pub(super) fn ended(
             if stopped_with_containerd(log, line) && left_stopped(log, line) =>
         {
             left_behind(host, gap, log, line, out);
+        }
+        Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_))
+            if host.vantage() == Vantage::File =>
+        {
+            return Err(log.undecidable("the log ends with dockerd stopped; run swarm-doctor on its host to see whether it runs again"));
         }
         // The kernel's victim is started again, and who stops an engine knows it.
         Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_)) | None => return Err(gap.clone()),
@@ -187,6 +193,14 @@ fn left_behind(host: &Host, gap: &Gap, log: &Sourced<Log>, signal: &Line, out: &
 }
 
 fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
+    if host.vantage() == Vantage::Api {
+        return remedy!(
+            "engine/reach-engine",
+            swarm_model::Target::Described("this host"),
+            other_site = swarm_model::Target::Described("the host of the engine")
+        );
+    }
+
     let Some(service) = masked else {
         return if seen {
             remedy!("engine/start", host)

@@ -197,7 +197,7 @@ fn report<'f>(
                 None
             };
             let on_vmware = is_vmware && reserved.is_some();
-            if lost_on_the_way {
+            if lost_on_the_way || path == Some(EchoPath::OneWay) {
                 remedy = open_on_the_way(&here, port);
                 remedy.steps.extend(reserved);
             }
@@ -262,7 +262,7 @@ fn report<'f>(
         let reason = "if the port is open everywhere, an earlier rule or bridge network may have changed the addresses of open flows";
         steps.push(forget_flows(to.clone(), [echo.plane.port], reason));
         steps.extend(reserved_port(echo, is_vmware(host)));
-    } else {
+    } else if path != Some(EchoPath::OneWay) {
         steps.append(&mut remedy.steps);
     }
     remedy.steps = steps;

@@ -78,8 +78,6 @@ pub struct ExplainedError {
     pub follows: bool,
     /// The line in which dockerd is ready again, for a problem that kept it from running.
     pub over: Option<u32>,
-    /// Whether its message is definite, and still occurs in the last lines of the text.
-    pub(crate) is_near_end: bool,
     is_vague: bool,
     /// It sends the reader to another text for the reason.
     is_pointer: bool,
@@ -132,7 +130,7 @@ impl ExplainedError {
             is_withheld: false,
             follows: false,
             over: None,
-            is_near_end: false,
+
             is_vague: false,
             is_pointer: false,
             is_assumed: false,
@@ -147,6 +145,17 @@ impl ExplainedError {
             .map(|check| &*check.id)
             .or(self.row.map(|row| &*row.id))
             .unwrap_or_default()
+    }
+
+    /// How much it weighs in a log of the engine in which the checks have found no outage. Healthy engines log warnings,
+    /// and go on after errors.
+    pub(crate) fn weight_in_engine_log(&self) -> Option<Severity> {
+        match self.level? {
+            _ if self.is_vague => None,
+            Level::Fatal => Some(self.severity),
+            Level::Error => Some(self.severity.min(Severity::Warning)),
+            _ => None,
+        }
     }
 
     /// Whether the program went on after its line.
@@ -229,7 +238,6 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     explained.drop_vague_twins();
     explained.mark_over(&paste);
     explained.add_unknown_end(&paste);
-    explained.mark_near_end(&paste);
     let mut answers = order::ordered(explained.answers);
     if let Some(first) = answers.first_mut() {
         order::sort_meanings(first, &paste);
@@ -481,27 +489,6 @@ impl Explained {
             advice,
             ..ExplainedError::new(meta(CRASHING), Severity::Error, summary, entry)
         });
-    }
-
-    fn mark_near_end(&mut self, paste: &Paste) {
-        const LAST_LINES: u32 = 5;
-
-        let end = paste
-            .entries
-            .iter()
-            .filter_map(|entry| entry.numbers.last())
-            .max()
-            .copied()
-            .unwrap_or(0);
-        for answer in &mut self.answers {
-            let entry = paste
-                .entries
-                .iter()
-                .find(|entry| entry.numbers.first() == Some(&answer.line));
-            let last = entry.and_then(|entry| entry.numbers.last());
-            answer.is_near_end =
-                !answer.is_vague && last.is_some_and(|last| end - last < LAST_LINES);
-        }
     }
 
     /// Marks what kept dockerd from running, where it serves its API further down.

@@ -77,7 +77,10 @@ fn kind_of_json(text: &str) -> Option<FileKind> {
     {
         return Some(FileKind::Stack);
     }
-    let options = object.keys().filter(|key| is_daemon_option(key)).count();
+    let options = object
+        .keys()
+        .filter(|key| is_daemon_option(&key.replace('_', "-")))
+        .count();
     (options * 2 >= object.len()).then_some(FileKind::DaemonJson)
 }
 

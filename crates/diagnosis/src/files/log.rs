@@ -39,14 +39,15 @@ pub fn examine_log(path: &str, content: &[u8], policy: &Policy) -> Option<Diagno
         .filter(|error| error.over.is_none())
     {
         let mut found = of_engine.iter().flat_map(Diagnosis::all_findings);
-        if !found.any(|finding| finding.check == error.id()) {
-            // The checks have not confirmed that it lasted to the end of the engine's log.
-            let ceiling = if of_engine.is_some() && !error.is_near_end {
-                Severity::Warning
-            } else {
-                Severity::Error
-            };
-            add_finding(error, ceiling, path, &mut results);
+        let severity = if of_engine.is_some() {
+            error.weight_in_engine_log()
+        } else {
+            Some(error.severity)
+        };
+        if let Some(severity) = severity
+            && !found.any(|finding| finding.check == error.id())
+        {
+            add_finding(error, severity, path, &mut results);
         }
     }
 
@@ -64,7 +65,7 @@ pub fn examine_log(path: &str, content: &[u8], policy: &Policy) -> Option<Diagno
 
 fn add_finding(
     error: &ExplainedError,
-    ceiling: Severity,
+    severity: Severity,
     path: &str,
     results: &mut Vec<Findings<'static>>,
 ) {
@@ -92,10 +93,10 @@ fn add_finding(
     };
     results[position]
         .report(Subject::Node(path.into()), &error.summary, evidence)
-        .severity(error.severity.min(ceiling))
+        .severity(severity)
         .remedy(swarm_model::remedy!(
             "shared/explain-file",
             Target::Described("this host"),
-            path
+            message = error.quote
         ));
 }

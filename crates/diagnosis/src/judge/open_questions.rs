@@ -6,6 +6,7 @@ use std::time::Duration;
 use swarm_facts::bundle::{ArtifactStatus, Manifest};
 use swarm_facts::{FactGroup, Gap, GapReason, Snapshot, Source, Vantage};
 use swarm_model::Subject;
+use swarm_model::vitals::{Health, Part};
 
 /// The id under which reports list such questions.
 pub const NOT_SEEN: &str = "run/not-seen";
@@ -26,6 +27,7 @@ pub(super) fn note_open_questions(
         None if diagnosis.header.is_outside_swarm || selection.words().is_empty() => None,
         None => missing_fact(diagnosis, selection, manifest)
             .or_else(|| failed_probe(diagnosis, selection))
+            .or_else(|| untried_links(diagnosis, selection))
             .or_else(|| nothing_checked(diagnosis, snapshot)),
     };
     let Some(gap) = gap else { return };
@@ -44,12 +46,14 @@ pub(super) fn note_open_questions(
 fn wrong_engine(diagnosis: &Diagnosis, selection: &Selection, snapshot: &Snapshot) -> Option<Gap> {
     let (coverage, name) = (selection.coverage(), &diagnosis.header.host);
     let host = snapshot.hosts.first()?;
+    let wants_manager =
+        coverage.api_only || coverage.require_swarm && diagnosis.header.vantage == Vantage::Api;
 
     let what = if diagnosis.header.is_outside_swarm {
         coverage.require_swarm.then(|| {
             format!("{name} is in no swarm; run this on a node, or name a manager with -H")
         })?
-    } else if coverage.api_only && is_worker(snapshot) {
+    } else if wants_manager && is_worker(snapshot) {
         format!("{name} is a worker, whose API lists no nodes or services; name a manager with -H")
     } else if coverage.require_swarm && host.own_id().is_none() && host.info.peek().is_none() {
         format!(
@@ -100,11 +104,36 @@ fn failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
             .any(|topic| topic.is_doubted_by(vital))
     })?;
     let what = format!(
-        "{}, and the reason does not show from here; {}",
+        "{} ({}), and no check confirms a cause; {}",
         doubt.part.failure(),
+        doubt.evidence,
         diagnosis.hint_for_other_nodes()
     );
     Some(open_question(FactGroup::Probes, what))
+}
+
+/// A port between the nodes was not seen to work on any link, as before gossip has brought an endpoint to probe.
+fn untried_links(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
+    if diagnosis.open().next().is_some() {
+        return None;
+    }
+
+    for topic in selection.topics() {
+        let mut links = diagnosis
+            .vitals
+            .iter()
+            .filter(|vital| matches!(vital.part, Part::Link { .. }) && topic.has_vital(vital));
+        if links.clone().all(|link| link.health == Health::NotTried)
+            && let Some(link) = links.next()
+        {
+            let what = format!(
+                "{} was not tried ({}); after a restart, add --wait 2m",
+                link.part, link.evidence
+            );
+            return Some(open_question(FactGroup::Probes, what));
+        }
+    }
+    None
 }
 
 /// Every selected check was skipped, because this vantage lacks its facts.

@@ -106,7 +106,7 @@ impl Selection {
 
     /// Whether a word is the name of a check, a category or a topic. No file of that name takes its place.
     pub fn is_name(word: &str, catalogue: &Catalogue) -> bool {
-        Topic::named(word).is_some()
+        Topic::named(word).is_some() && !word.contains('.')
             || check_id::exact(word, catalogue).is_ok()
             || named(word, catalogue).is_ok()
     }

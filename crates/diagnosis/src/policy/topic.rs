@@ -3,9 +3,8 @@
 use serde::Deserialize;
 use std::sync::LazyLock;
 use swarm_facts::FactGroup;
-use swarm_facts::host::Protocol;
-use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_model::apps::app_member::visible_members;
+use swarm_model::conditions::port_of;
 use swarm_model::vitals::{Channel, Health, Part, Vital, Vitals};
 use swarm_model::{CheckContext, Condition, Finding, Flow, Meta, Role};
 
@@ -107,8 +106,9 @@ impl Topic {
                 self.channels.contains(&Channel::Manager)
                     && vital.state() == swarm_model::conditions::State::Broken
             }
-            // A setting that leads nowhere may be unused.
-            Part::Route(_) | Part::Dependency(_) => false,
+            Part::Route(_) | Part::Dependency(_) => {
+                self.hosts_file && vital.fails_by_hosts_file && vital.health == Health::NotTried
+            }
             _ => {
                 self.has_vital(vital)
                     && vital.health != Health::Broken
@@ -133,7 +133,7 @@ impl Topic {
 
     /// One check reports the rules for all ports of the swarm, and a rule for 4789 is no fault of 2377.
     fn is_about_other_ports(&self, finding: &Finding) -> bool {
-        let is_own = |flow: &Flow| self.channels.contains(&channel_of(*flow));
+        let is_own = |flow: &Flow| self.has_condition(port_of(*flow));
         !self.channels.is_empty() && !finding.flows.is_empty() && !finding.flows.iter().any(is_own)
     }
 
@@ -152,16 +152,6 @@ impl Topic {
                 member.program.name == program
                     && finding.places().any(|place| *place == member.subject())
             })
-    }
-}
-
-/// The ports of the managers and of the overlays can be changed, and that of gossip cannot.
-fn channel_of(flow: Flow) -> Channel {
-    match (flow.protocol, flow.port) {
-        (Protocol::Tcp, GOSSIP_PORT) => Channel::GossipTcp,
-        (_, GOSSIP_PORT) => Channel::GossipUdp,
-        (Protocol::Tcp, _) => Channel::Manager,
-        _ => Channel::Overlay,
     }
 }
 

@@ -6,6 +6,7 @@ use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
 use std::collections::BTreeSet;
 use swarm_facts::TaskState;
+use swarm_facts::Vantage;
 use swarm_facts::service::Service;
 use swarm_facts::{ServiceId, SignedDuration};
 use swarm_model::conditions::observe::workload::{rolled_back, unseen};
@@ -228,12 +229,23 @@ impl Deployment {
                 error: Some(error),
             });
         }
+        let is_blind =
+            diagnosis.header.vantage == Vantage::Container || diagnosis.header.unprivileged;
+        let is_untried = |vital: &Vital| {
+            matches!(vital.part, Part::Dependency(_))
+                && vital.health == Health::NotTried
+                && !vital.is_unused
+        };
         let awaited = relied_on().find(|vital| vital.is_awaited());
         match awaited
             .map(|vital| vital.evidence.clone())
             .or_else(|| Some(diagnosis.start_of(&service.into())?.why.to_string()))
         {
             Some(reason) => standing(unseen(Condition::Progress, name, reason, ctx), false),
+            None if is_blind && relied_on().any(is_untried) => {
+                let reason = "its connections cannot be probed with these rights; run this as root on the node, or add --api-only";
+                standing(unseen(Condition::Progress, name, reason, ctx), true)
+            }
             // A program that has ended by itself may be a migration.
             None if ctx.state_of(service).phase == Phase::Ended => {
                 standing(own.observation(), true)

@@ -19,7 +19,7 @@ pub use evaluate::{Evaluation, Model};
 pub use hop::{Hop, Statement};
 pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
-pub use spread::possible_causes;
+pub use spread::{port_of, possible_causes};
 
 /// What the findings of a check say about conditions. Advice, and a fault that has no effect yet, say nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

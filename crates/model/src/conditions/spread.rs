@@ -300,7 +300,7 @@ pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -
 }
 
 /// The condition that a flow between nodes belongs to.
-fn port_of(flow: Flow) -> Condition {
+pub fn port_of(flow: Flow) -> Condition {
     match (flow.protocol, flow.port) {
         (_, GOSSIP_PORT) => Condition::GossipPort,
         (Protocol::Tcp, _) => Condition::ManagerPort,

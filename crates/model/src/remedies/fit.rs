@@ -1,11 +1,15 @@
 //! Fits the remedies that checks write to the nodes that were examined.
 
 use crate::engine_history::has_unit_failed;
+use crate::shell_quote;
 use crate::{
     CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target,
 };
+use swarm_facts::Host;
 use swarm_facts::Snapshot;
 use swarm_facts::engine::EngineService;
+use swarm_facts::engine::ServiceManager;
+use swarm_facts::log::Program;
 
 /// Gives each step its manager, and the commands of the service manager of its node.
 pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
@@ -138,18 +142,50 @@ fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
         has_failed: host.log.peek().is_some_and(has_unit_failed),
         ..host.engine_service()
     };
+    let is_unusual = !own.is_usual() || own.has_failed;
     match step {
-        _ if own.is_usual() && !own.has_failed => {}
         Step::ReloadEngine { service, .. }
         | Step::StartEngine { service, .. }
-        | Step::RestartEngine { service, .. } => *service = own,
+        | Step::RestartEngine { service, .. }
+            if is_unusual =>
+        {
+            *service = own
+        }
         Step::Manual(instruction) | Step::Alternative(instruction) => {
             for command in &mut instruction.commands {
-                if let Command::Engine { service, .. } = command {
-                    service.clone_from(&own);
+                match command {
+                    Command::Engine { service, .. } if is_unusual => service.clone_from(&own),
+                    Command::Log { reader, .. } => *reader = log_reader(host, &own),
+                    _ => {}
                 }
             }
         }
         _ => {}
+    }
+}
+
+/// The command that prints the engine's log, unless that is in the journal of `docker.service`.
+fn log_reader(host: &Host, service: &EngineService) -> Option<String> {
+    match service.manager {
+        ServiceManager::Systemd => None,
+        ServiceManager::Snap => Some(format!(
+            "journalctl -u {}",
+            shell_quote(&format!("snap.{}", service.name))
+        )),
+        _ => {
+            let last = host
+                .log
+                .peek()?
+                .lines
+                .iter()
+                .rfind(|line| line.program == Program::Engine)?;
+            // The name of a log can have a remark behind its path.
+            let path = last
+                .file
+                .split(' ')
+                .next()
+                .filter(|path| path.starts_with("/var/log/"))?;
+            Some(format!("cat {}", shell_quote(path)))
+        }
     }
 }

@@ -144,7 +144,9 @@ fn severity(
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Severity> {
-    let (client_service, tried) = (trace.client_service, trace.is_tried());
+    // Nobody pins a name that is not used, so a probe that fails at a pinned address counts as the client's own attempt.
+    let is_pin_dead = matches!(fault, PathFailure::Overridden(_));
+    let (client_service, tried) = (trace.client_service, trace.is_tried() || is_pin_dead);
     let is_route = trace.dependency.origin == Origin::Label;
     // The members of a cluster name each other; the checks of applications know their rules.
     if trace
