@@ -330,19 +330,13 @@ fn an_engine_with_its_own_mounts_is_examined_and_repaired() {
         manager,
         "systemctl restart snap.docker.dockerd; while systemctl -q is-active snap.docker.dockerd; do sleep 1; done",
     );
-    expect(
-        &lab,
-        ROOT,
-        "run",
-        1,
-        "/var/snap/docker/current/config/daemon.json",
-    );
+    expect(&lab, ROOT, "run", 1, file);
     expect(
         &lab,
         ROOT,
         "run --fix=disruptive --yes",
         0,
-        "Fixed: live restore is off",
+        "Fixed: node1 takes part in the swarm",
     );
 
     shell(manager, "systemctl stop snap.docker.dockerd");

@@ -9,6 +9,7 @@ use std::io::Read as _;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use swarm_facts::bundle::ArtifactStatus;
+use swarm_facts::engine::{EngineService, ServiceManager};
 use swarm_facts::host::OsRelease;
 use swarm_facts::{GapReason, Timestamp, artifact};
 
@@ -30,10 +31,22 @@ pub(super) async fn daemon_json(session: &Session) -> Vec<Artifact> {
         Some(path) => path.clone(),
         None => match flag(session, &["--config-file"]).await {
             Some(path) => path,
-            None => service(session).await.default_daemon_json().into(),
+            None => default_daemon_json(&service(session).await),
         },
     };
     vec![keep::<artifact::DaemonJson>(session, &path).await]
+}
+
+/// The snap's `current` is a link to the folder of its revision, and a fix writes through no link.
+fn default_daemon_json(service: &EngineService) -> PathBuf {
+    let path = PathBuf::from(service.default_daemon_json());
+    let folder = path
+        .parent()
+        .filter(|_| service.manager == ServiceManager::Snap);
+    match folder.and_then(|folder| folder.canonicalize().ok()) {
+        Some(revision) => revision.join("daemon.json"),
+        None => path,
+    }
 }
 
 /// What the engine remembers of how it came into the swarm.
@@ -183,7 +196,7 @@ pub(super) async fn namespace_folder(session: &Session) -> PathBuf {
 }
 
 /// The service that starts the engine. It decides the paths of an engine that does not run.
-async fn service(session: &Session) -> swarm_facts::engine::EngineService {
+async fn service(session: &Session) -> EngineService {
     let engine = session.fact::<artifact::EngineProcess>().await.peek();
     engine
         .and_then(|engine| engine.service.clone())
