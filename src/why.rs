@@ -48,6 +48,16 @@ pub(crate) async fn deployed(
     let (save, scope) = (why.save.as_deref(), masking(why, &policy));
     let mut policy = policy.for_question(Interest::default());
     let (began, mut seen) = (Instant::now(), examination_by(&scope, save, &policy).await?);
+    while Deployment::awaits_managers(&seen) {
+        if began.elapsed() >= limit {
+            let answer = explain(name, None, &seen.snapshot, &seen.diagnosis)?;
+            return Ok((answer, seen.diagnosis));
+        }
+        console.say(MessageKind::Plain, "Waiting for the managers to answer.");
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        seen = examination_by(&scope, save, &policy).await?;
+    }
+
     let (deployment, mut printed) = (Deployment::find(name, &seen)?, Vec::new());
     loop {
         let Progress {

@@ -47,6 +47,16 @@ struct Standing<'d> {
 }
 
 impl Deployment {
+    /// Whether a manager was asked and has not listed the services, as happens while there is no leader.
+    pub fn awaits_managers(seen: &Examination) -> bool {
+        let mut engines = seen
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.info.peek());
+        seen.snapshot.services.peek().is_none() && engines.any(|info| info.swarm.control_available)
+    }
+
     /// The stack or the service with this name.
     ///
     /// # Errors
