@@ -18,7 +18,7 @@ pub(crate) async fn what_if(
             live(
                 &preflight.source,
                 preflight.save.as_deref(),
-                &Policy::default(),
+                &Policy::default().covering(policy.selection.coverage()),
                 ExtraFacts::default(),
             )
             .await?,

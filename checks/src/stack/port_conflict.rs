@@ -88,9 +88,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                     (theirs || ingress).then_some(Holder::Stack(first, line))
                 }
                 _ if ingress && is_swarm_port(number, protocol) => Some(Holder::Swarm),
-                (None, Ok(_), Ok(listeners)) => match deployed.get(&number) {
+                (None, Ok(_), listeners) => match deployed.get(&number) {
                     Some(deployed) => deployed_holder(stack, service, &port.value, deployed),
-                    None => program(listeners, protocol, number),
+                    None => listeners
+                        .as_ref()
+                        .ok()
+                        .and_then(|all| program(all, protocol, number)),
                 },
                 // Where no swarm is known, the file alone is judged.
                 _ => None,
