@@ -158,6 +158,13 @@ fn shows_request(lines: &[Line]) -> bool {
 }
 
 impl JoinProgress<'_> {
+    /// The error, if the engine retries after it and the log has no step that would show a success.
+    /// An engine that logs only errors writes such a log.
+    pub fn retried_error(&self) -> Option<&Line> {
+        self.error
+            .filter(|line| self.reached.is_none() && recovery(line).flatten().is_some())
+    }
+
     /// Whether the log has the request itself.
     pub fn has_request(log: &Log) -> bool {
         shows_request(since_start(log))

@@ -173,6 +173,16 @@ fn worker(
     {
         return Ok(());
     }
+    // An engine that still failed would have said so again.
+    if join
+        .retried_error()
+        .is_some_and(|line| older(line, ctx, JOIN_GRACE))
+    {
+        return Err(
+            log.undecidable("whether the join has ended, because the log has none of its steps")
+        );
+    }
+
     let summary = "this worker has no ingress network";
     // A step that is absent from the log proves nothing where lines are missing.
     if join.error.is_none() && join.missing.is_some() {
