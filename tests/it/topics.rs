@@ -29,6 +29,7 @@ fn words_for(finding: &Finding) -> Vec<&'static str> {
         "network/ingress-missing" | "network/ingress-sandbox-missing" | "swarm/join-stalled" => {
             vec!["ingress"]
         }
+        "network/fdb-stale" if finding.summary.contains("network ingress") => vec!["ingress"],
         "dns/vip-pinned-in-hosts" => vec!["vip", "hosts"],
         "network/vip-unreachable" => vec!["vip"],
         "swarm/lost-quorum" => vec!["quorum"],

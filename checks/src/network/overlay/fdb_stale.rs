@@ -119,6 +119,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             };
             let listed = joined(lacking.iter());
             out.report(subject, summary, Evidence::value(overlays, echo.describe()))
+                .also_affects(Subject::Network(overlay.name.clone()))
                 .confidence(Confidence::Medium)
                 .with(Evidence::value(
                     networks,
@@ -162,6 +163,7 @@ fn lost_entries(
             summary,
             Evidence::value(overlays, entries),
         )
+        .also_affects(network)
         .with(Evidence::value(
             networks,
             format!("{name}: {lost} on {}", peer.node),
@@ -402,6 +404,7 @@ fn missing(
     );
     let lacking = joined(lacking.iter());
     out.report(subject, summary, Evidence::value(overlays, entries))
+        .also_affects(Subject::Network(name.clone()))
         .confidence(Confidence::Medium)
         .with(Evidence::value(
             networks,

@@ -73,11 +73,13 @@ pub(super) fn conclude(
         finding.withhold(&withheld, snapshot);
     }
 
-    // Decide which findings count.
+    // Decide which findings count. What the API cannot show may still be there.
+    let is_out_of_sight =
+        |out: &Findings<'_>| header.vantage == Vantage::Api && !out.unknown.is_empty();
     let is_complete = |id: &str| {
         results
             .iter()
-            .any(|(out, _)| out.meta.id == id && !is_incomplete(out))
+            .any(|(out, _)| out.meta.id == id && !is_incomplete(out) && !is_out_of_sight(out))
     };
     let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
     let counts: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();

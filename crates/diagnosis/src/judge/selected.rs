@@ -1,8 +1,8 @@
 //! Keeps the findings that answer the user's question.
 
 use crate::policy::Selection;
-use swarm_model::conditions::Cause;
-use swarm_model::vitals::{Health, Vitals};
+use swarm_model::conditions::{Cause, State};
+use swarm_model::vitals::Vitals;
 use swarm_model::{CheckContext, Finding, Severity};
 
 /// Removes the findings that were not asked for, unless one is the root cause of a finding that was.
@@ -44,7 +44,7 @@ pub(super) fn keep_selected(
         return None;
     }
 
-    let broken = vitals.iter().find(|vital| vital.health == Health::Broken);
+    let broken = vitals.iter().find(|vital| vital.state() == State::Broken);
     let outage = outage.or_else(|| Some(broken?.part.failure()))?;
     Some(format!(
         "outside this selection, {outage}; a plain `run` shows more"

@@ -6,7 +6,7 @@ use swarm_facts::FactGroup;
 use swarm_model::apps::app_member::visible_members;
 use swarm_model::conditions::port_of;
 use swarm_model::vitals::{Channel, Health, Part, Vital, Vitals};
-use swarm_model::{CheckContext, Condition, Finding, Flow, Meta, Role};
+use swarm_model::{CheckContext, Condition, Finding, Flow, Meta, Role, Subject};
 
 #[derive(Deserialize)]
 struct Table {
@@ -34,6 +34,7 @@ pub struct Topic {
     conditions: Vec<String>,
     channels: Vec<Channel>,
     hosts_file: bool,
+    network: Option<String>,
     program: Option<String>,
     pub(crate) needs: Vec<FactGroup>,
 }
@@ -75,6 +76,7 @@ impl Topic {
 
         let mut broken = vitals.iter().filter(|vital| vital.health == Health::Broken);
         self.lists(&finding.check, finding.role)
+            || self.is_about_network(finding)
             || self.is_about_program(finding, ctx)
             || broken.any(|vital| self.has_vital(vital) && vital.is_explained_by(finding))
     }
@@ -135,6 +137,12 @@ impl Topic {
     fn is_about_other_ports(&self, finding: &Finding) -> bool {
         let is_own = |flow: &Flow| self.has_condition(port_of(*flow));
         !self.channels.is_empty() && !finding.flows.is_empty() && !finding.flows.iter().any(is_own)
+    }
+
+    fn is_about_network(&self, finding: &Finding) -> bool {
+        finding.places().any(
+            |place| matches!(place, Subject::Network(name) if Some(name) == self.network.as_ref()),
+        )
     }
 
     fn is_about_program(&self, finding: &Finding, ctx: &CheckContext<'_>) -> bool {

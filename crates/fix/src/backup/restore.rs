@@ -50,7 +50,8 @@ pub(super) fn restore_for<'a>(
     Box::pin(async move {
         on_this_host(&restore.source, async |mut context| {
             (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
-            context.key = moved.as_ref().and_then(|moved| moved.key.clone()); let scratch = &restore.receipts.state_dir;
+            context.key = moved.as_ref().and_then(|moved| moved.key.clone());
+            let scratch = &restore.receipts.state_dir;
             let state = State::lock(scratch)?;
             let unreadable = |error: io::Error| {
                 if is_unwritable(&error) {
