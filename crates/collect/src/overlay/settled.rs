@@ -5,12 +5,24 @@ use crate::Session;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
-use swarm_facts::GapReason;
 use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::overlay::DataPlane;
+use swarm_facts::{GapReason, SignedDuration, Timestamp};
 
 /// The engine forgets an endpoint within this time after it has removed its entries.
-const CATCH_UP: Duration = Duration::from_millis(200);
+pub(super) const CATCH_UP: Duration = Duration::from_millis(200);
+
+/// The engine lists a new overlay first, and has made its namespaces within this time.
+const SETUP: SignedDuration = SignedDuration::from_secs(3);
+
+/// Whether a probe may have failed only because the engine is still making the namespaces of the overlay.
+pub(super) fn may_be_set_up_soon(network: &Network, failure: &GapReason) -> bool {
+    let age = network
+        .created
+        .map(|created| Timestamp::now().duration_since(created));
+    matches!(failure, GapReason::Unreachable { .. })
+        && age.is_some_and(|age| age.is_positive() && age < SETUP)
+}
 
 /// Passes the data plane on, unless it lacks the entries of endpoints that were being removed.
 pub(super) async fn confirm(
