@@ -195,6 +195,20 @@ pub(super) async fn namespace_folder(session: &Session) -> PathBuf {
         .into()
 }
 
+/// Whether the engine may have mounted a network namespace. The files of removed ones stay in their folder for a while.
+pub(super) async fn may_have_namespaces(session: &Session) -> bool {
+    let engine = session.fact::<artifact::EngineProcess>().await.peek();
+    let Some(dockerd) = engine.and_then(|engine| engine.running()) else {
+        return true;
+    };
+
+    let path = format!("/proc/{}/mountinfo", dockerd.pid);
+    let Ok(Some(mounts)) = read(Path::new(&path)) else {
+        return true;
+    };
+    String::from_utf8_lossy(&mounts.content).contains(" - nsfs ")
+}
+
 /// The service that starts the engine. It decides the paths of an engine that does not run.
 async fn service(session: &Session) -> EngineService {
     let engine = session.fact::<artifact::EngineProcess>().await.peek();

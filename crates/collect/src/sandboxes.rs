@@ -35,6 +35,7 @@ pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
         return vec![place.unavailable(why)];
     }
     let (networks, firewall) = (networks(session).await, Reader::of(session).await);
+    let may_have_any = files::may_have_namespaces(session).await;
     // The thread ends in the last namespace that it entered.
     let all = spawn_detached(move || {
         let mut sandboxes = Vec::new();
@@ -45,7 +46,7 @@ pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
                 sandboxes.push((read(name, firewall, &networks)?, path));
             }
         }
-        if listed > 1 && sandboxes.is_empty() {
+        if may_have_any && listed > 1 && sandboxes.is_empty() {
             let what = format!(
                 "no namespace in {} can be entered from here",
                 directory.display()

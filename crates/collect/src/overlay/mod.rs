@@ -63,72 +63,33 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
         Some(peers) if swarm_facts::is_probed_whole(peers) => BTreeSet::new(),
         _ => session.not_probed().await,
     };
-    let (names, skipped) = (&names, &skipped);
-    let probes = networks
-        .into_iter()
-        .enumerate()
-        .map(|(at, network)| async move {
-            let mut data_plane = probe(
-                session,
-                &network,
-                Paths::new(&network, names, containers),
-                skipped,
-                at,
-            )
-            .await;
-            while data_plane
-                .as_ref()
-                .is_err_and(|why| settled::may_be_set_up_soon(&network, why))
-            {
-                tokio::time::sleep(settled::CATCH_UP).await;
-                let paths = namespaces(session)
-                    .await
-                    .and_then(|names| Paths::new(&network, &names, containers));
-                data_plane = probe(session, &network, paths, skipped, at).await;
-            }
-
-            let Network {
-                id,
-                name,
-                ingress,
-                encrypted,
-                ..
-            } = network;
+    let probes = networks.into_iter().enumerate().map(|(at, network)| {
+        let paths = Paths::new(&network, &names, containers);
+        let (skipped, left_out) = (&skipped, skipped.clone());
+        async move {
+            let data_plane = match paths {
+                _ if at >= MAX_OVERLAYS => {
+                    Err(GapReason::NotAsked { reason: format!("only {MAX_OVERLAYS} overlays are probed") })
+                }
+                Ok(paths) => {
+                    let (most, encrypted) = (MAX_NODES[usize::from(!network.ingress)], network.encrypted);
+                    // The first overlay is enough to measure the path.
+                    match spawn_detached(move || paths.probe(&left_out, most, encrypted, at == 0)).await {
+                        Ok(plane) => settled::confirm(session, &network, plane, skipped).await,
+                        Err(why) => Err(why),
+                    }
+                }
+                Err(why) => Err(why),
+            };
+            let data_plane = data_plane.map_err(|why| settled::reason_for(&network, why));
+            let Network { id, name, ingress, encrypted, .. } = network;
             for peer in data_plane.iter().flat_map(|plane| &plane.peers) {
-                let (small, full, node) = (&peer.small, &peer.full, peer.node);
-                debug!(?small, ?full, "probe overlay {name} to {node}:");
+                debug!(small = ?peer.small, full = ?peer.full, "probe overlay {name} to {}:", peer.node);
             }
-            Overlay {
-                id,
-                name,
-                ingress,
-                encrypted,
-                data_plane,
-            }
-        });
+            Overlay { id, name, ingress, encrypted, data_plane }
+        }
+    });
     vec![place.collected_as_json(&join_all(probes).await)]
-}
-
-/// Probes the overlay at this position of the list.
-async fn probe(
-    session: &Session,
-    network: &Network,
-    paths: Result<Paths, GapReason>,
-    skipped: &BTreeSet<IpAddr>,
-    position: usize,
-) -> Result<DataPlane, GapReason> {
-    if position >= MAX_OVERLAYS {
-        return Err(GapReason::NotAsked {
-            reason: format!("only {MAX_OVERLAYS} overlays are probed"),
-        });
-    }
-
-    let (paths, left_out) = (paths?, skipped.clone());
-    let (most, encrypted) = (MAX_NODES[usize::from(!network.ingress)], network.encrypted);
-    // The first overlay is enough to measure the path.
-    let plane =
-        spawn_detached(move || paths.probe(&left_out, most, encrypted, position == 0)).await?;
-    settled::confirm(session, network, plane, skipped).await
 }
 
 /// The VXLAN devices in the network namespaces of the engine.
@@ -169,6 +130,9 @@ fn here(networks: &[Network]) -> Vec<Network> {
 
 /// The network namespaces of the engine by name.
 pub(super) async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, GapReason> {
+    if !files::may_have_namespaces(session).await {
+        return Ok(BTreeMap::new());
+    }
     let directory = files::namespace_folder(session).await;
     spawn_detached(move || names(&directory)).await
 }

@@ -10,18 +10,27 @@ use swarm_facts::overlay::DataPlane;
 use swarm_facts::{GapReason, SignedDuration, Timestamp};
 
 /// The engine forgets an endpoint within this time after it has removed its entries.
-pub(super) const CATCH_UP: Duration = Duration::from_millis(200);
+const CATCH_UP: Duration = Duration::from_millis(200);
 
 /// The engine lists a new overlay first, and has made its namespaces within this time.
-const SETUP: SignedDuration = SignedDuration::from_secs(3);
+const SETUP_GRACE: SignedDuration = SignedDuration::from_secs(30);
 
-/// Whether a probe may have failed only because the engine is still making the namespaces of the overlay.
-pub(super) fn may_be_set_up_soon(network: &Network, failure: &GapReason) -> bool {
+/// Why an overlay could not be probed. For a new one, it is too early to tell.
+pub(super) fn reason_for(network: &Network, failure: GapReason) -> GapReason {
     let age = network
         .created
         .map(|created| Timestamp::now().duration_since(created));
-    matches!(failure, GapReason::Unreachable { .. })
-        && age.is_some_and(|age| age.is_positive() && age < SETUP)
+    let is_new = age.is_some_and(|age| age.abs() < SETUP_GRACE);
+
+    match failure {
+        GapReason::Unreachable { .. } if is_new => GapReason::Starting {
+            what: format!(
+                "the engine is still setting up the network {}",
+                network.name
+            ),
+        },
+        failure => failure,
+    }
 }
 
 /// Passes the data plane on, unless it lacks the entries of endpoints that were being removed.
