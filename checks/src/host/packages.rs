@@ -87,6 +87,9 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
         .chain(&os.id_like)
         .any(|family| family == "ubuntu");
     let (wanted, reboot): (Vec<String>, bool) = match packages {
+        PackageManager::Apt if ubuntu && has_no_extra_modules(release) => {
+            (vec![format!("linux-modules-{release}")], false)
+        }
         PackageManager::Apt if ubuntu && release.ends_with("-raspi") => {
             (vec!["linux-modules-extra-raspi".into()], false)
         }
@@ -115,6 +118,20 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
         command: packages.install(&wanted),
         reboot,
     }
+}
+
+/// Ubuntu has merged linux-modules-extra into linux-modules: by kernel 6.8 for the Raspberry Pi, and by 7.0 for all.
+fn has_no_extra_modules(release: &str) -> bool {
+    let numbers: Vec<u32> = release
+        .split('.')
+        .map_while(|part| part.parse().ok())
+        .collect();
+    let merged_by = if release.ends_with("-raspi") {
+        [6, 8]
+    } else {
+        [7, 0]
+    };
+    numbers[..] >= merged_by[..]
 }
 
 /// The steps that install and load a module which the running kernel does not have.
@@ -175,6 +192,14 @@ mod tests {
         is(
             command("ubuntu", &["debian"], "5.15.0-1005-raspi"),
             "apt-get install linux-modules-extra-raspi",
+        );
+        is(
+            command("ubuntu", &["debian"], "6.8.0-1004-raspi"),
+            "apt-get install linux-modules-6.8.0-1004-raspi",
+        );
+        is(
+            command("ubuntu", &["debian"], "7.0.0-14-generic"),
+            "apt-get install linux-modules-7.0.0-14-generic",
         );
         is(
             command("debian", &[], "6.1.0-18-cloud-amd64"),

@@ -114,6 +114,16 @@ mod tests {
     }
 
     #[test]
+    fn a_downgrade_and_red_hats_iptables_count() {
+        let log = "2020-05-01T14:00:00+0200 SUBDEBUG Downgrade: iptables-nft-1.8.8-6.el9.x86_64\n";
+        let found = read("dnf.rpm.log", 0, log.as_bytes()).unwrap();
+        assert_eq!(
+            (&*found[0].package, &*found[0].version),
+            ("iptables-nft", "1.8.8")
+        );
+    }
+
+    #[test]
     fn what_was_not_read_is_unknown() {
         assert!(
             read("dpkg.log.1.gz", 0, b"\x1f\x8b").is_err()

@@ -5,7 +5,7 @@ use jiff::{Timestamp, civil};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-const PACKAGES: [&str; 12] = [
+const PACKAGES: [&str; 14] = [
     "docker-ce",
     "docker.io",
     "docker",
@@ -15,6 +15,8 @@ const PACKAGES: [&str; 12] = [
     "moby-containerd",
     "runc",
     "iptables",
+    "iptables-legacy",
+    "iptables-nft",
     "nftables",
     "firewalld",
     "ufw",
@@ -43,7 +45,7 @@ impl Upgrade {
                     new,
                 )
             }
-            [time, _, "Upgrade:", name_version_release] => {
+            [time, _, "Upgrade:" | "Downgrade:", name_version_release] => {
                 let (package, version) =
                     name_version_release.rsplit_once('-')?.0.rsplit_once('-')?;
                 (time.parse().ok()?, package, version)
