@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use swarm_facts::firewall::{Chain, Expr, Family, Net, Range16, Rule, Ruleset, Table, Verdict, Xt};
+use swarm_facts::firewall::{
+    Chain, Expr, Family, Fib, Net, Range16, Rule, Ruleset, Table, Verdict, Xt,
+};
 use swarm_facts::host::Address;
 use swarm_model::FirewallChange;
 
@@ -249,6 +251,13 @@ fn parse_rule(text: &str) -> Option<Rule> {
             "--dport" | "dport" | "port" => {
                 let port = words.next()?.parse().ok()?;
                 Xt::DestinationPorts(Range16(port, port))
+            }
+            "--ctorigdstport" => {
+                let port = words.next()?.parse().ok()?;
+                Xt::FirstPorts {
+                    which: Fib::Destination,
+                    ports: Range16(port, port),
+                }
             }
             "tcp" => Xt::Protocol(6),
             "udp" => Xt::Protocol(17),

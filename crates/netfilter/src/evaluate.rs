@@ -56,9 +56,29 @@ const JUMP_LIMIT: usize = 16;
 
 /// Evaluates all chains that a packet passes between the wire and a program.
 pub fn evaluate<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
+    follow_connection(ruleset, packet, None)
+}
+
+/// Like [`evaluate`], for a connection that was made to `original_port` before DNAT changed its destination port.
+pub fn evaluate_after_dnat<'a>(
+    ruleset: &'a Ruleset,
+    packet: &Packet,
+    original_port: u16,
+) -> Outcome<'a> {
+    follow_connection(ruleset, packet, Some(original_port))
+}
+
+fn follow_connection<'a>(
+    ruleset: &'a Ruleset,
+    packet: &Packet,
+    original_port: Option<u16>,
+) -> Outcome<'a> {
     let mut packet_state = PacketState::new(packet, &ruleset.ipsets);
+    packet_state.original_port = original_port;
+
     for before in packet.before() {
         let mut past = PacketState::new(&before, &ruleset.ipsets);
+        past.original_port = original_port;
         go(ruleset, &mut past, Layer::Ip);
         packet_state.continue_from(&past);
     }

@@ -21,7 +21,9 @@ use std::net::IpAddr;
 
 pub use bpf::{Instruction, Number, Step};
 pub use bytes::Bytes;
-pub use evaluate::{Location, Outcome, evaluate, evaluate_before_routing, evaluate_on_bridge};
+pub use evaluate::{
+    Location, Outcome, evaluate, evaluate_after_dnat, evaluate_before_routing, evaluate_on_bridge,
+};
 pub use expr::{Expr, Fib, Load, Net, Op, Ports, Range16, Side, Xt};
 pub use header::{Direction, Flow, Link, Packet, Protocol};
 pub use ipset::{IpSet, Member, Part, Reach};

@@ -9,6 +9,8 @@ use super::{Base, Bytes, Element, Hook, IpSet, Rule, Set, Table, Verdict, xt};
 pub(super) struct PacketState<'a> {
     pub(super) packet: &'a Packet,
     pub(super) ipsets: &'a [IpSet],
+    /// The destination port that connection tracking remembers, if DNAT has changed it.
+    pub(super) original_port: Option<u16>,
     mark: Bits,
     ct_mark: Bits,
     /// Whether connection tracking has seen it.
@@ -43,6 +45,7 @@ impl<'a> PacketState<'a> {
         Self {
             packet,
             ipsets,
+            original_port: None,
             mark: packet.load(Load::Mark),
             ct_mark: packet.load(Load::CtMark),
             looked_up: false,

@@ -71,6 +71,9 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
             .negated(true),
         Xt::Reply if packet_state.is_tracked() => Tristate::new(packet.flow == Flow::Answer),
         Xt::FirstPorts { which, ports } if packet_state.is_tracked() => {
+            if let (Fib::Destination, Some(port)) = (which, packet_state.original_port) {
+                return ports.holds(&Bits::known(port.to_be_bytes()));
+            }
             let source = (*which == Fib::Source) != (packet.flow == Flow::Answer);
             ports.holds(&packet.load(if source { SOURCE } else { DESTINATION }))
         }

@@ -90,7 +90,7 @@ impl Obstacle<'_> {
             return remedy!("host/review-allow-list", self.host);
         }
         let rule = |port| arguments(&self.accept_rule(&chain, port));
-        // Tasks that use the same port inside share a rule.
+        // The tasks of one service share a rule. With nft, so do all that use the same port inside.
         let distinct = BTreeMap::from_iter(
             opened
                 .iter()
@@ -102,6 +102,7 @@ impl Obstacle<'_> {
         let repairs = distinct.values().map(|port| Repair::AcceptPort {
             protocol: port.protocol.to_string(),
             port: port.forwarded(),
+            only_published: sole_port_opened(&chain, port),
             chain: chain.clone(),
             rule: rule(port),
         });
@@ -177,7 +178,10 @@ impl Obstacle<'_> {
             (port.protocol, port.forwarded(), self.iptables_verdict());
         match (chain, is_routed) {
             (RuleChain::Iptables { .. }, true) => {
-                format!("-o {GATEWAY} -p {protocol} --dport {inside} -j {verdict}")
+                let origin = sole_port_opened(chain, port)
+                    .map(|published| format!(" -m conntrack --ctorigdstport {published}"))
+                    .unwrap_or_default();
+                format!("-o {GATEWAY} -p {protocol} --dport {inside}{origin} -j {verdict}")
             }
             (RuleChain::Iptables { .. }, false) => {
                 format!("-p {protocol} --dport {} -j ACCEPT", port.port)
@@ -216,7 +220,7 @@ impl Obstacle<'_> {
             ),
             // Where it is strict, firewalld judges forwarded ports before zones.
             RuleOwner::Firewalld { .. } if self.location.chain.name.ends_with("_dnat") => self.by_hand(
-                "StrictForwardPorts is on, the default of RHEL 10: firewalld accepts only ports that it forwards itself, \
+                "StrictForwardPorts is on, so firewalld accepts only ports that it forwards itself, \
                  and none that Docker publishes; switch it off and restart firewalld",
                 "sed -i 's/^StrictForwardPorts=.*/StrictForwardPorts=no/' /etc/firewalld/firewalld.conf \
                  && systemctl restart firewalld",
@@ -254,6 +258,12 @@ impl Obstacle<'_> {
         let step = Step::manual(self.host, Effect::ChangesTraffic, text, [command.into()]);
         remedy!("host/allow-forwarding", self.host).then([step])
     }
+}
+
+/// The published port that a new rule is limited to. Several published ports may lead to the same port of their containers.
+fn sole_port_opened(chain: &RuleChain, port: &Published<'_>) -> Option<u16> {
+    let is_iptables = matches!(chain, RuleChain::Iptables { .. });
+    (is_iptables && port.port != port.forwarded()).then_some(port.port)
 }
 
 /// The engine writes the rules for a port in host mode when it starts the container.

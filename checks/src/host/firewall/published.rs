@@ -8,7 +8,7 @@ use super::rule_owner::render;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
-    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate,
+    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate, evaluate_after_dnat,
     evaluate_before_routing,
 };
 use swarm_facts::host::{Interface, Protocol};
@@ -146,7 +146,7 @@ impl Published<'_> {
             }
             _ => {}
         }
-        match evaluate(rules, forwarded) {
+        match evaluate_after_dnat(rules, forwarded, self.port) {
             Outcome::Blocked {
                 location, rejected, ..
             } => {

@@ -45,7 +45,20 @@ impl Planned {
             }
             Repair::AcceptPort {
                 protocol,
+                only_published: Some(published),
+                chain,
+                rule,
+                ..
+            } => {
+                self.notes.push(format!(
+                    "This opens the published port {published}/{protocol}."
+                ));
+                super::firewall::plan(self, &[chain.insert(rule.clone())], context)
+            }
+            Repair::AcceptPort {
+                protocol,
                 port,
+                only_published: None,
                 chain,
                 rule,
             } => opening::plan(self, chain.insert(rule.clone()), protocol, *port, context).await,

@@ -100,8 +100,8 @@ pub fn is_private(addr: IpAddr) -> bool {
     }
 }
 
-/// A documentation address, which stands for any host behind the default route.
-pub const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 51, 100, 1));
+/// Stands for any host behind the default route. It is an address for benchmarks, because examples put those for documentation on allow lists.
+pub const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 19, 255, 254));
 
 /// Whether an address can be reached from the Internet.
 pub fn is_public(addr: IpAddr) -> bool {

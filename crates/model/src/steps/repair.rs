@@ -57,6 +57,9 @@ pub enum Repair {
     AcceptPort {
         protocol: String,
         port: u16,
+        /// The published port, if the rule opens no other that leads to `port`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        only_published: Option<u16>,
         chain: RuleChain,
         /// The new rule, as arguments of the command.
         rule: Vec<String>,
