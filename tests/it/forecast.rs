@@ -9,7 +9,7 @@ use swarm_facts::engine::DaemonJson;
 use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
-use swarm_facts::{Availability, Snapshot};
+use swarm_facts::{Availability, Fact, Snapshot};
 use swarm_model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
 use swarm_support::{Scenario, as_json, fixtures, folder_bundle, scenarios};
 
@@ -449,5 +449,157 @@ fn crashed_tasks_do_not_show_where_the_data_was_before_a_move() {
     assert!(
         loss.kind == LossKind::LocalData && loss.prevention.is_none(),
         "{loss:?}"
+    );
+}
+
+/// The errors of a node whose port 9000 leads to port 8080, with a rule that drops connections made to `original_port`.
+fn errors_with_dropped_original_port(original_port: u16) -> (Snapshot, Vec<swarm_model::Finding>) {
+    use swarm_facts::firewall::{Expr, Fib, Range16, Verdict, Xt};
+
+    let scenario = Scenario::named("host/forward-drop/fires-host-mode");
+    let mut snapshot = scenario.snapshot().clone();
+    let Fact::Seen(firewall) = &mut snapshot.hosts[0].firewall else {
+        unreachable!("the scenario has a firewall");
+    };
+
+    let mut chains = firewall
+        .value
+        .tables
+        .iter_mut()
+        .flat_map(|table| &mut table.chains);
+    let ask = Xt::FirstPorts {
+        which: Fib::Destination,
+        ports: Range16(original_port, original_port),
+    };
+    chains
+        .find(|chain| chain.name == "DOCKER-USER")
+        .unwrap()
+        .rules[0]
+        .exprs = vec![
+        Expr::Match {
+            ask,
+            negated: false,
+        },
+        Expr::Verdict {
+            verdict: Verdict::Drop,
+        },
+    ];
+
+    let diagnosis =
+        swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Default::default());
+    let errors = diagnosis
+        .all_findings()
+        .filter(|finding| finding.check == scenario.check && finding.summary.contains("9000"))
+        .cloned()
+        .collect();
+    (snapshot, errors)
+}
+
+#[test]
+fn a_rule_for_the_original_port_concerns_the_published_port_alone() {
+    assert!(errors_with_dropped_original_port(8080).1.is_empty());
+
+    let (snapshot, errors) = errors_with_dropped_original_port(9000);
+    let commands = errors[0].remedy.as_ref().unwrap().steps[0].commands();
+    assert!(commands[0].contains("--ctorigdstport 9000"), "{commands:?}");
+
+    let change = swarm_model::FirewallChange::IptablesInsert {
+        program: "iptables".into(),
+        table: "filter".into(),
+        chain: "DOCKER-USER".into(),
+        rule: commands[0].split(' ').skip(3).map(str::to_owned).collect(),
+    };
+    let edit = swarm_checks::forecast::RuleEdit::new(&change).unwrap();
+    let ctx = CheckContext::new(&snapshot);
+    let plan = [(
+        Site::named(&snapshot.hosts[0].name, &ctx),
+        Impact::EditFirewall(edit),
+    )];
+    let losses = Forecast::new(&plan, &ctx).losses;
+    assert!(
+        matches!(&losses[..], [loss] if loss.kind == LossKind::Opening && !loss.is_unknown),
+        "{losses:?}"
+    );
+}
+
+#[test]
+fn a_restart_names_a_guard_that_dockerd_would_overtake() {
+    use swarm_facts::firewall::{Expr, Range16, Rule, Verdict, Xt};
+
+    let guard = Rule {
+        exprs: vec![
+            Expr::Match {
+                ask: Xt::DestinationPorts(Range16(5432, 5432)),
+                negated: false,
+            },
+            Expr::Verdict {
+                verdict: Verdict::Drop,
+            },
+        ],
+        ..Rule::default()
+    };
+    for (chain, expected) in [
+        ("FORWARD", &[LossKind::Opening][..]),
+        ("DOCKER", &[LossKind::Opening]),
+        ("DOCKER-USER", &[]),
+    ] {
+        let mut snapshot = swarm();
+        let tables = &mut seen(&mut snapshot.hosts[0].firewall).tables;
+        let filter = tables
+            .iter_mut()
+            .find(|table| table.name == "filter")
+            .unwrap();
+        filter
+            .chains
+            .iter_mut()
+            .find(|own| own.name == chain)
+            .unwrap()
+            .rules
+            .insert(0, guard.clone());
+
+        assert_eq!(
+            kinds(&snapshot, &[Impact::RestartEngine]),
+            expected,
+            "{chain}"
+        );
+    }
+}
+
+#[test]
+fn a_restart_pins_a_host_port_to_its_node() {
+    let mut snapshot = swarm();
+    database(&mut snapshot)
+        .ports
+        .push(swarm_facts::service::PublishedPort {
+            published: 80,
+            target: 80,
+            protocol: None,
+            ingress: false,
+        });
+
+    let losses = losses(&snapshot, &[Impact::RestartEngine]);
+    assert!(
+        matches!(&losses[..], [Loss { kind: LossKind::Address, prevention: Some(Prevention::Pin(pin)), .. }] if pin.constraint == "node.hostname==node1"),
+        "{losses:?}"
+    );
+}
+
+#[test]
+fn a_folder_on_a_node_that_was_not_examined_is_unknown() {
+    let mut snapshot = swarm();
+    snapshot.hosts.clear();
+    database(&mut snapshot).mounts.push(Mount {
+        kind: "bind".into(),
+        source: "/srv/site".into(),
+        read_only: true,
+        ..Mount::default()
+    });
+
+    let losses = losses(&snapshot, &[update(ServiceChange::Force)]);
+    assert!(
+        losses
+            .iter()
+            .any(|loss| loss.kind == LossKind::Start && loss.is_unknown),
+        "{losses:?}"
     );
 }

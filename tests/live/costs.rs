@@ -15,6 +15,16 @@ const UNATTENDED: &str = "--fix=disruptive --yes";
 /// The remedy for this fault is a restart of dockerd.
 const FLUSH_NAT: &str = "iptables -t nat -F";
 
+/// What people do on a node beside the swarm, and a restart of dockerd would undo.
+const CHANGES_BY_HAND: &str = "\
+docker run -d --restart on-failure --name retired lab/busybox:1 sleep 9999
+docker stop -t 0 retired
+docker create --name unit -v /rows lab/busybox:1 sh -c 'touch /rows/one; exec sleep 9999'
+docker start unit
+until docker exec unit test -e /rows/one; do sleep 1; done
+docker run -d --restart always --name chosen -p 80 lab/busybox:1 sleep 9999
+iptables -I FORWARD -p tcp --dport 5432 -j DROP";
+
 fn swarm(managers: usize, workers: usize) -> Lab {
     let lab = Lab::builder()
         .managers(managers)
@@ -225,7 +235,7 @@ fn data_that_no_pin_protects_needs_a_decision() {
     }
     shell(
         worker,
-        &format!("mv /srv/conf /srv/old; docker rmi -f own:1; {FLUSH_NAT}"),
+        &format!("mv /srv/conf /srv/old; docker rmi -f own:1; {CHANGES_BY_HAND}; {FLUSH_NAT}"),
     );
 
     let said = one_line(&expect_refusal(
@@ -238,6 +248,10 @@ fn data_that_no_pin_protects_needs_a_decision() {
         "task of untagged on node2",
         "/srv/conf no longer exists",
         "stopped the container off",
+        "stopped the container retired",
+        "container unit on node2 has files in an anonymous volume",
+        "container chosen on node2 may get another port",
+        "--dport 5432",
     ] {
         assert!(said.contains(words), "{words}");
     }

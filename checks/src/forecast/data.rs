@@ -180,7 +180,7 @@ fn loses_constraint(before: &Service, after: &Service) -> bool {
     !before.placement.constraints.iter().all(is_kept)
 }
 
-fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
+pub(super) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
     let state = outlook.ctx.state_of(service);
     !state.running.is_empty() && state.phase != Phase::AfterCrash
 }

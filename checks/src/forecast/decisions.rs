@@ -39,7 +39,7 @@ pub(super) fn whose_decision_is_undone(
             }
             Impact::WakeContainer(name) => {
                 let summary = format!(
-                    "somebody has stopped the container {name}, and dockerd would start it because its restart policy is always"
+                    "somebody has stopped the container {name}, and dockerd would start it because of its restart policy"
                 );
                 forecast.add(
                     Loss::new(LossKind::Decision, name, summary).avoided_by([format!(

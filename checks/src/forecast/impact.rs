@@ -30,8 +30,10 @@ pub enum Impact {
     Unlock,
     /// The plain containers that ran before are started again.
     StartContainers,
-    /// dockerd starts this stopped container, because its restart policy is `always`.
+    /// dockerd starts this stopped container, because of its restart policy.
     WakeContainer(String),
+    /// A new task of this service pulls another image, because its tag has moved in the registry.
+    PullOtherImage(String),
     /// A task of this service stops, and the worker's own records do not show that swarm always replaces it.
     LimitedRestart(String),
     /// The plain container with this name stops.

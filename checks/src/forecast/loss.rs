@@ -34,6 +34,8 @@ pub enum LossKind {
     Image,
     /// A plain container does not come back.
     Container,
+    /// A published port moves to another node, or gets another number.
+    Address,
     /// A task may start away from its volume or folder.
     LocalData,
     /// A new task gets an empty anonymous volume.

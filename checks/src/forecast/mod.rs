@@ -8,6 +8,7 @@ mod anonymous_volumes;
 mod control;
 mod data;
 mod decisions;
+mod displaced_rules;
 mod images;
 mod impact;
 mod loss;

@@ -91,6 +91,7 @@ impl<'a> Outlook<'a> {
             | Impact::StartContainers
             | Impact::StopContainer(_)
             | Impact::WakeContainer(_)
+            | Impact::PullOtherImage(_)
             | Impact::LimitedRestart(_)
             | Impact::RemoveNode(_)
             | Impact::HandOver

@@ -9,19 +9,19 @@ use crate::host::firewall::policy::{
 };
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use swarm_facts::firewall::{Direction, Field, Link, Outcome, Packet, Protocol, Ruleset, evaluate};
+use swarm_facts::firewall::{
+    Direction, Expr, Fib, Field, Link, Outcome, Packet, Protocol, Rule, Ruleset, Xt, evaluate,
+    evaluate_after_dnat,
+};
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT, Node};
 use swarm_facts::{Gap, Host};
-use swarm_model::links::local_addresses::{is_docker_bridge, is_public, is_routable};
+use swarm_model::links::local_addresses::{OUTSIDE, is_docker_bridge, is_public, is_routable};
 use swarm_model::networks::gateway_bridge;
 use swarm_model::phrase::joined;
 
 /// The ports that are tried for a rule that names none.
 const SAMPLE_PORTS: [u16; 2] = [22, 443];
-
-/// An address for benchmarks, which stands for a stranger. Examples and tests put documentation addresses on allow lists.
-const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 19, 255, 254));
 
 /// A documentation address, which stands for any host behind the default route of IPv6.
 const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
@@ -29,6 +29,15 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
 ));
 
 pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    for site in outlook.restarted() {
+        // A boot loads the rules anew, and `preflight --reboot` compares those files itself.
+        if !outlook.does(site, &Impact::Boot)
+            && let Some(loss) = super::displaced_rules::lost_guard(site)
+        {
+            forecast.add(loss);
+        }
+    }
+
     for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
         let name = &site.name;
         let openings = match site.host {
@@ -80,6 +89,8 @@ struct Comparison<'a> {
     after: Ruleset,
     /// The ports that the changed rules can concern.
     ports: BTreeSet<u16>,
+    /// The ports before DNAT that they name.
+    original_ports: BTreeSet<u16>,
     swarm_ports: BTreeSet<u16>,
     nodes: BTreeSet<IpAddr>,
 }
@@ -89,6 +100,7 @@ impl<'a> Comparison<'a> {
         let before = host.firewall.get()?;
         let mut after = before.value.clone();
         let mut ports = BTreeSet::new();
+        let mut original_ports = BTreeSet::new();
         let mut nodes: BTreeSet<IpAddr> = outlook.nodes.iter().flat_map(Node::addresses).collect();
         nodes.extend(host.probes.listed()?.iter().map(|probe| probe.peer.addr));
 
@@ -105,6 +117,7 @@ impl<'a> Comparison<'a> {
             } else {
                 named
             });
+            original_ports.extend(original_port_in(rule));
             // A remedy names a single sender only if that is a node.
             nodes.extend(named_in::<IpAddr>(table, rule, &Field::Source));
         }
@@ -133,6 +146,7 @@ impl<'a> Comparison<'a> {
             before,
             after,
             ports,
+            original_ports,
             swarm_ports,
             nodes,
         })
@@ -140,12 +154,12 @@ impl<'a> Comparison<'a> {
 
     /// Whether the packet has a better chance afterwards.
     fn opens(&self, packet: &Packet) -> bool {
-        let chance = |ruleset| match evaluate(ruleset, packet) {
-            Outcome::Blocked { .. } => 0,
-            Outcome::Undetermined { .. } => 1,
-            Outcome::Passes | Outcome::Redirected { .. } => 2,
+        let opens_by_way_of = |port: &u16| {
+            chance(&evaluate_after_dnat(&self.after, packet, *port))
+                > chance(&evaluate_after_dnat(self.before, packet, *port))
         };
-        chance(&self.after) > chance(self.before)
+        chance(&evaluate(&self.after, packet)) > chance(&evaluate(self.before, packet))
+            || packet.redirected && self.original_ports.iter().any(opens_by_way_of)
     }
 
     /// The ports that open for such a packet, as a list in words. `is_intended` can excuse those of the swarm.
@@ -254,6 +268,30 @@ impl<'a> Comparison<'a> {
         })?;
         Some(format!("strangers from {ports} of containers"))
     }
+}
+
+/// Ranks outcomes by how likely the packet is to pass.
+fn chance(outcome: &Outcome<'_>) -> u8 {
+    match outcome {
+        Outcome::Blocked { .. } => 0,
+        Outcome::Undetermined { .. } => 1,
+        Outcome::Passes | Outcome::Redirected { .. } => 2,
+    }
+}
+
+/// The port of `--ctorigdstport`.
+fn original_port_in(rule: &Rule) -> Option<u16> {
+    rule.exprs.iter().find_map(|expr| match expr {
+        Expr::Match {
+            ask:
+                Xt::FirstPorts {
+                    which: Fib::Destination,
+                    ports,
+                },
+            ..
+        } => Some(ports.0),
+        _ => None,
+    })
 }
 
 fn outside(own: Address) -> IpAddr {

@@ -1,6 +1,8 @@
 //! What stops, and does it come back?
 
-use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site};
+use super::data::pin_constraint;
+use super::outlook::Stop;
+use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::Inventory;
 use swarm_facts::service::name_and_tag;
@@ -11,6 +13,9 @@ use swarm_model::service_change::update_command;
 pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
+        if let Some(loss) = moved_host_port(fate, outlook) {
+            forecast.add(loss);
+        }
         if super::schedule::blocks_its_own_update(fate, outlook) {
             forecast.add(hanging_update(&fate.service.name));
         }
@@ -48,6 +53,12 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
                 "the restart policy of {service} may keep swarm from replacing its task. With --all-nodes, --fix checks that"
             );
             forecast.add(Loss::unknown(LossKind::Task, service, summary));
+        }
+        if let Impact::PullOtherImage(service) = impact {
+            let summary = format!(
+                "a new task of {service} would run another image, because its tag has moved in the registry"
+            );
+            forecast.add(Loss::new(LossKind::Start, service, summary));
         }
         if let Impact::StopContainer(name) = impact {
             forecast.add(Loss::new(
@@ -99,6 +110,52 @@ fn hanging_update(service: &str) -> Loss {
         .avoided_by([update_command(ServiceChange::StopFirst.flag(), service)])
 }
 
+/// Clients reach a port in host mode at the address of one node, and a restart of that node lets swarm choose another.
+fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+    let service = fate.service;
+    let port = service
+        .ports
+        .iter()
+        .find(|port| !port.ingress && port.published != 0)?;
+    let [task] = fate.stopped[..] else {
+        return None;
+    };
+    let is_restarted =
+        outlook.stop_of(task, outlook.present_service(&service.name)?) == Some(Stop::EngineRestart);
+    if !is_restarted
+        || service.replicas != Some(1)
+        || service.job
+        || task.state != TaskState::Running
+    {
+        return None;
+    }
+
+    let node = outlook.ctx.node(task.node.as_ref()?).ok()??;
+    let eligible = outlook.eligible_nodes(service);
+    if eligible.len() < 2 || eligible.iter().all(|other| other.id != node.id) {
+        return None;
+    }
+
+    let name = &service.name;
+    let reason = format!(
+        "{name} serves the host port {} on {}",
+        port.published, node.name
+    );
+    let constraint = pin_constraint(node, outlook);
+    let command = update_command(ServiceChange::Constraint(constraint.clone()).flag(), name);
+    let summary = format!("{reason}, and a new task may start on a node with another address");
+    let pin = Pin {
+        service: name.clone(),
+        constraint,
+        reason,
+    };
+    Some(
+        Loss::new(LossKind::Address, name, summary)
+            .avoided_by([command])
+            .prevented_by(Prevention::Pin(pin)),
+    )
+}
+
 fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
     let name = &fate.service.name;
     if let Some(obstacle) = fate.stranded.first() {
@@ -134,12 +191,22 @@ fn add_plain_containers(
     let mut started_again = Vec::new();
     for container in &inventory.plain {
         let name = &container.name;
+        if container.has_chosen_port {
+            let summary = format!(
+                "the container {name} on {} may get another port, because the engine has chosen its present one",
+                site.name
+            );
+            forecast.add(Loss::new(LossKind::Address, name, summary));
+        }
+
         let outcome = if container.is_auto_removed {
             "would be deleted because it was started with --rm"
         } else if let Some(source) = container.missing_sources.first() {
             &format!("would not get its files back, because {source} no longer exists")
         } else if container.is_paused {
             "is paused, and would lose its frozen processes"
+        } else if container.is_attached && !container.anonymous_volumes.is_empty() {
+            "has files in an anonymous volume, and the program that runs it may create it anew without them"
         } else if container.starts_with_engine {
             continue;
         } else if outlook.does(site, &Impact::StartContainers) {

@@ -35,6 +35,8 @@ pub struct TaskContainer {
     pub is_global: bool,
     /// Whether the container has [`NO_AUTO_FIX_LABEL`].
     pub forbids_auto_fix: bool,
+    /// The ID of the image that it runs.
+    pub image_id: String,
     /// What has become of its image on this node.
     pub image: ImageState,
     /// The sources of its bind mounts that no longer exist.
@@ -55,6 +57,12 @@ pub struct PlainContainer {
     pub is_auto_removed: bool,
     /// The sources of its bind mounts that no longer exist.
     pub missing_sources: Vec<String>,
+    /// Whether `docker run` runs it in the foreground, as a systemd unit does. That command ends with dockerd.
+    pub is_attached: bool,
+    /// Whether it publishes a port whose number the engine chooses at each start.
+    pub has_chosen_port: bool,
+    /// Its volumes without a name, unless they were seen to be empty.
+    pub anonymous_volumes: Vec<DataMount>,
     /// Whether `docker pause` has frozen it.
     pub is_paused: bool,
     /// Whether the container has [`NO_AUTO_FIX_LABEL`].

@@ -135,6 +135,7 @@ impl Comparison {
             self.lost_data(service, &contexts)
                 .or_else(|| self.lost_tasks(service, &contexts))
                 .or_else(|| self.lost_anonymous_volume(service, &contexts))
+                .or_else(|| self.lost_image(service, before, after))
         })
     }
 
@@ -156,21 +157,28 @@ impl Comparison {
 
     fn lost_container(&self, old: &Host, new: &Host) -> Option<String> {
         let running = &new.inventory.peek()?.plain;
-        let mut names = old
-            .inventory
-            .peek()?
-            .plain
-            .iter()
-            .map(|container| &container.name);
-        let lost = names.find(|name| {
-            running.iter().all(|container| container.name != **name)
-                && !self.finished.contains(*name)
-                && !self.has_accepted(name, &[LossKind::Container])
-        })?;
-        Some(format!(
-            "the container {lost} on {} no longer runs",
-            old.name
-        ))
+
+        for before in &old.inventory.peek()?.plain {
+            let name = &before.name;
+            if self.finished.contains(name) || self.has_accepted(name, &[LossKind::Container]) {
+                continue;
+            }
+
+            let Some(after) = running.iter().find(|container| container.name == *name) else {
+                return Some(format!(
+                    "the container {name} on {} no longer runs",
+                    old.name
+                ));
+            };
+            let mut volumes = before.anonymous_volumes.iter();
+            if let Some(volume) = volumes.find(|volume| !after.anonymous_volumes.contains(volume)) {
+                return Some(format!(
+                    "the container {name} on {} runs without its files in {}",
+                    old.name, volume.target
+                ));
+            }
+        }
+        None
     }
 
     fn lost_data<'a>(
@@ -195,6 +203,34 @@ impl Comparison {
                 .any(|node| self.restarted.contains(&node.name));
         let has_moved = !earlier.is_empty() && earlier.iter().all(|node| node.name != now.name);
         (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
+    }
+
+    /// Without a digest, the name of an image can stand for another build on another node or after a pull.
+    fn lost_image(&self, old: &Service, before: &Snapshot, after: &Snapshot) -> Option<String> {
+        let name = &old.name;
+        let is_same_tag = find_service(name, after)?.image == old.image && !old.image.contains('@');
+        if !is_same_tag
+            || self.has_accepted(name, &STAYS_DOWN)
+            || self.is_deployed_by_others(name, after)
+        {
+            return None;
+        }
+
+        let (earlier, now) = (running_images(name, before), running_images(name, after));
+        let was_restarted = earlier
+            .iter()
+            .any(|(host, _)| self.restarted.contains(&host.name));
+        let (host, _) = now.iter().find(|(host, image)| {
+            earlier.iter().all(|(old_host, old_image)| {
+                has_same_image_ids(old_host, host, before) && old_image != image
+            })
+        })?;
+        was_restarted.then(|| {
+            format!(
+                "{name} runs another build of {} on {}",
+                old.image, host.name
+            )
+        })
     }
 
     /// Whether a service ran steadily until the fix restarted its node, or a server that it may use.
@@ -312,6 +348,27 @@ impl Comparison {
         })
     }
 
+    /// A service that the plan has updated, if swarm is still replacing its tasks and the new ones work.
+    pub(crate) fn update_under_way<'a>(&self, after: &'a Snapshot) -> Option<&'a str> {
+        let ctx = CheckContext::new(after);
+        let is_under_way = |service: &&'a Service| {
+            let states: Vec<TaskState> = ctx
+                .tasks_of(service)
+                .filter(|task| task.unplaced_template == service.unplaced_template)
+                .map(|task| task.state.clone())
+                .collect();
+
+            self.updated.contains(&service.name)
+                && service.update_state() == UpdateState::Updating
+                && states.contains(&TaskState::Running)
+                && !states
+                    .iter()
+                    .any(|state| matches!(state, TaskState::Failed | TaskState::Rejected))
+        };
+        let service = after.services.items().iter().find(is_under_way)?;
+        Some(&service.name)
+    }
+
     /// When the facts of a node were taken, by its own clock.
     pub(crate) fn measured_at(&self, node: &NodeName) -> Option<Timestamp> {
         Some(
@@ -363,6 +420,35 @@ fn find_service<'a>(name: &str, facts: &'a Snapshot) -> Option<&'a Service> {
         .items()
         .iter()
         .find(|service| service.name == name)
+}
+
+/// The examined hosts that run tasks of a service, each with the ID of the image.
+fn running_images<'a>(service: &str, facts: &'a Snapshot) -> Vec<(&'a Host, &'a str)> {
+    let mut images = Vec::new();
+    for host in &facts.hosts {
+        let tasks = host
+            .inventory
+            .peek()
+            .into_iter()
+            .flat_map(|inventory| &inventory.tasks);
+        for task in tasks.filter(|task| task.service == service && !task.image_id.is_empty()) {
+            images.push((host, task.image_id.as_str()));
+        }
+    }
+    images
+}
+
+/// The ID of one image differs between architectures, and between the two image stores.
+fn has_same_image_ids(one: &Host, other: &Host, facts: &Snapshot) -> bool {
+    let kind = |host: &Host| {
+        let node = facts
+            .nodes
+            .items()
+            .iter()
+            .find(|node| Some(&node.id) == host.own_id().as_ref())?;
+        Some((host.info.peek()?.containerd_store, node.platform.clone()))
+    };
+    kind(one).is_some() && kind(one) == kind(other)
 }
 
 /// Whether a workload shares a network with the server. A plain container is taken to do so.

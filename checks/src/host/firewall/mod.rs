@@ -9,7 +9,7 @@ pub(super) mod logged;
 pub(super) mod mesh;
 pub(crate) mod policy;
 pub(super) mod published;
-pub(super) mod remedy;
+pub(crate) mod remedy;
 pub(super) mod required_flow;
 pub(crate) mod rule_owner;
 pub(super) mod source_nat;

@@ -528,7 +528,7 @@ fn is_specific(one: &BlockingRule<'_>) -> bool {
 }
 
 /// Whether a rule drops or rejects the packets that it matches.
-pub(super) fn turns_away(table: &Table, rule: &Rule) -> bool {
+pub(crate) fn turns_away(table: &Table, rule: &Rule) -> bool {
     let (_, actions) = conditions(table, rule);
     actions
         .iter()

@@ -78,6 +78,7 @@ struct HealthRun {
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct Config {
+    pub(super) attach_stdout: bool,
     pub(super) image: String,
     pub(super) env: Option<Vec<String>>,
     pub(super) working_dir: String,
@@ -99,6 +100,7 @@ pub(super) struct HostConfig {
     pub(super) log_config: LogConfig,
     pub(super) mounts: Option<Vec<AskedMount>>,
     pub(super) port_bindings: Option<BTreeMap<String, Option<Vec<PortBinding>>>>,
+    pub(super) publish_all_ports: bool,
     pub(super) restart_policy: RestartPolicy,
     pub(super) auto_remove: bool,
 }

@@ -62,8 +62,27 @@ async fn read_plain(
 ) -> Result<PlainContainer, GapReason> {
     let path = format!("/containers/{}/json", container.id);
     let Inspected {
-        state, host_config, ..
+        state,
+        config,
+        host_config,
+        ..
     } = session.engine().await?.read(&path).await?;
+
+    // Compose sets the same flag on containers that it leaves in the background.
+    let is_of_compose = config
+        .labels
+        .is_some_and(|labels| labels.contains_key("com.docker.compose.service"));
+    let mut bindings = host_config
+        .port_bindings
+        .iter()
+        .flatten()
+        .flat_map(|(_, bindings)| bindings)
+        .flatten();
+    let has_chosen_port = bindings.any(|binding| matches!(binding.host_port.as_str(), "" | "0"))
+        || host_config.publish_all_ports && !container.public_ports().is_empty();
+
+    let mut anonymous_volumes = data_mounts(session, container).await;
+    anonymous_volumes.retain(|mount| mount.kind == MountKind::Anonymous);
 
     Ok(PlainContainer {
         name: container.name().to_owned(),
@@ -72,17 +91,16 @@ async fn read_plain(
             "always" | "unless-stopped"
         ),
         is_auto_removed: host_config.auto_remove,
+        is_attached: config.attach_stdout && !is_of_compose,
+        has_chosen_port,
+        anonymous_volumes,
         is_paused: state.paused,
         missing_sources: missing_sources(session, container).await,
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
     })
 }
 
-async fn read_task(
-    session: &Session,
-    container: &RunningContainer,
-    service: &str,
-) -> TaskContainer {
+async fn data_mounts(session: &Session, container: &RunningContainer) -> Vec<DataMount> {
     let mut mounts = Vec::new();
     for mount in container.mounts.iter().flatten() {
         let (kind, source) = match mount.r#type.as_str() {
@@ -100,17 +118,25 @@ async fn read_task(
         }
     }
     mounts.sort_by(|one, other| one.target.cmp(&other.target));
+    mounts
+}
 
+async fn read_task(
+    session: &Session,
+    container: &RunningContainer,
+    service: &str,
+) -> TaskContainer {
     // The name is SERVICE.SLOT.TASK. A global service has the ID of the node in place of the slot.
     let slot = container.name().rsplit('.').nth(1);
     TaskContainer {
         id: container.id.clone(),
         service: service.to_owned(),
+        image_id: container.image_id.clone(),
         image: image_state(session, container).await,
         missing_sources: missing_sources(session, container).await,
         is_global: slot.is_some_and(|slot| slot.parse::<u64>().is_err()),
         forbids_auto_fix: container.labels.as_ref().is_some_and(forbids_auto_fix),
-        mounts,
+        mounts: data_mounts(session, container).await,
     }
 }
 

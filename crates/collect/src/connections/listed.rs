@@ -15,6 +15,8 @@ pub(crate) struct RunningContainer {
     pub(super) labels: Option<BTreeMap<String, String>>,
     /// The id of the image in place of its name, once the name stands for another one or for none.
     pub(super) image: String,
+    #[serde(rename = "ImageID")]
+    pub(super) image_id: String,
     ports: Option<Vec<Port>>,
     network_settings: Option<NetworkSettings>,
     pub(super) mounts: Option<Vec<super::inspected::Mount>>,
