@@ -333,6 +333,17 @@ fn one_of_two_managers_leaves() {
             &first_cause(lab, "node2", &["--all-nodes"], "node1 left it"),
             false,
         );
-        &lab.nodes()[1..]
+
+        // The step ends with this advice, because a forced cluster can leave gossip dead (moby#36860).
+        let members = &lab.nodes()[1..];
+        if lab
+            .wait("the overlay", LIMIT / 4, || Ok(carries_traffic(members)))
+            .is_err()
+        {
+            run_script(&members[0], "swarm-doctor run -v");
+            members[0].stop_engine().unwrap();
+            members[0].start_engine(&[]).unwrap();
+        }
+        members
     });
 }
