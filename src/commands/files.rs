@@ -35,7 +35,9 @@ impl NamedFiles {
         }
 
         let catalogue = Catalogue::load(&chosen.run.gate.rules.rules)?;
-        let needs_engine = asks_for_engine(&chosen.run) || chosen.coverage.api_only;
+        let needs_engine = asks_for_engine(&chosen.run)
+            || chosen.coverage.api_only
+            || chosen.coverage.require_swarm;
         let (paths, checks): (Vec<String>, Vec<String>) = words
             .into_iter()
             .partition(|word| is_file(word, needs_engine, &catalogue));

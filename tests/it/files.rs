@@ -198,3 +198,29 @@ fn a_log_is_judged_by_how_it_ends() {
         expect(folder.path(), &["run", "docker.log"], code, words);
     }
 }
+
+#[test]
+fn each_engine_in_a_log_counts_and_no_other_program_does() {
+    let line = |host: &str, text: &str| format!("Apr  2 09:30:01 {host} {text}\n");
+    let ready = line(
+        "node2",
+        r#"dockerd[7]: time="2026-04-02T09:30:01Z" level=info msg="API listen on /run/docker.sock""#,
+    );
+    let died = line(
+        "node1",
+        "dockerd[5]: failed to start cluster component: --live-restore daemon configuration is incompatible with swarm mode",
+    );
+    let foreign = line(
+        "node2",
+        "modprobe[3]: modprobe: FATAL: Module overlay not found in directory /lib/modules/6.1.0",
+    );
+
+    let folder = tempfile::tempdir().unwrap();
+    for (log, code, words) in [
+        (died + &ready, 1, "live restore"),
+        (foreign + &ready, 0, ""),
+    ] {
+        fs::write(folder.path().join("central.log"), log).unwrap();
+        expect(folder.path(), &["run", "central.log"], code, words);
+    }
+}

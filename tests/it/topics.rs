@@ -183,12 +183,16 @@ fn a_required_swarm_is_not_met_by_a_host_outside_one() {
     };
 
     assert_eq!(judge(&policy), Outcome::OutsideSwarm);
+
+    let strict = policy.covering(Coverage {
+        require_swarm: true,
+        api_only: false,
+    });
+    let diagnosis = swarm_diagnosis::judged(&outside.snapshot, &outside.manifest, &strict);
+    assert_eq!(diagnosis.outcome(), Outcome::Incomplete);
     assert_eq!(
-        judge(&policy.covering(Coverage {
-            require_swarm: true,
-            api_only: false
-        })),
-        Outcome::Incomplete
+        diagnosis.exit_code(strict.fail_on, true),
+        swarm_doctor::exit::ExitCode::Unknown
     );
 }
 
@@ -219,4 +223,44 @@ fn run_on_demo(folder: &Path, arguments: &[&str]) -> (i32, String) {
         folder,
         &[&["run", "--bundle", demo.to_str().unwrap()], arguments].concat(),
     )
+}
+
+/// The answer of `why SERVICE --wait` on a recorded swarm.
+fn deployment_in(recording: &str, service: &str) -> Outcome {
+    let path = fixtures().join(format!("field/{recording}.tar.zst"));
+    let bundle = swarm_bundle::embedded(&std::fs::read(path).unwrap()).unwrap();
+    let seen = Examination::of(vec![bundle.into()]).unwrap();
+
+    let deployment = swarm_diagnosis::why::Deployment::find(service, &seen).unwrap();
+    deployment.verdict(&seen).answer.outcome()
+}
+
+#[test]
+fn a_deployment_does_not_pass_over_a_failure_on_its_way() {
+    assert_eq!(
+        deployment_in("dependency-crashes", "needcrash"),
+        Outcome::Unhealthy
+    );
+    assert_eq!(
+        deployment_in("gossip-blocked-before-deploy", "g"),
+        Outcome::Unhealthy
+    );
+    assert_eq!(
+        deployment_in("host-port-silent-on-worker", "pub"),
+        Outcome::Incomplete
+    );
+}
+
+#[test]
+fn a_silent_host_port_leaves_the_firewall_in_doubt_and_no_other_topic() {
+    let path = fixtures().join("field/host-port-silent-on-worker.tar.zst");
+    let outcome = |word| {
+        swarm_diagnosis::offline(std::slice::from_ref(&path), &selecting(word))
+            .unwrap()
+            .1
+            .outcome()
+    };
+
+    assert_eq!(outcome("firewall"), Outcome::Incomplete);
+    assert_eq!(outcome("advertise"), Outcome::NoFaultFound);
 }

@@ -71,6 +71,7 @@ mkdir -p /srv
 runuser -u admin -- ssh 192.0.2.1 sudo tar -C /srv -c . | tar -C /srv -x
 docker context create production --docker host=tcp://192.0.2.1:2376,ca=/srv/ca.pem,cert=/srv/cert.pem,key=/srv/key.pem
 runuser -u admin -- ssh -fN -L 2375:/run/docker.sock -L /tmp/forwarded.sock:/run/docker.sock deploy@192.0.2.1 >/dev/null 2>&1
+systemd-run -q --socket-property=ListenStream=/run/proxied.sock /usr/lib/systemd/systemd-socket-proxyd 127.0.0.1:2375
 ";
 
 /// The snap's unit, flags and paths, and a mount namespace with its own /etc/docker.
@@ -283,6 +284,27 @@ fn without_the_option(lab: &Lab) {
 
     expect(lab, GROUP, "why web --wait 1m", 3, "add --api-only");
     expect(lab, RUNNER, "run -H tcp://127.0.0.1:2379", 1, "any tunnel");
+    expect(
+        lab,
+        RUNNER,
+        "run -H unix:///tmp/closed.sock",
+        1,
+        "any tunnel",
+    );
+    expect(
+        lab,
+        RUNNER,
+        "run -H unix:///run/proxied.sock",
+        0,
+        "No fault found through the API",
+    );
+    expect(
+        lab,
+        TLS,
+        "run network/vxlan-blocked swarm/lost-quorum",
+        3,
+        "network/vxlan-blocked cannot run here",
+    );
     expect(lab, SUDO, "run", 2, "sudo has dropped DOCKER_HOST");
     expect(lab, SUDO, "run --context default", 0, "Not in a swarm");
     expect(

@@ -54,6 +54,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     tasks_elsewhere(host, containers, ctx, out);
+    entries_elsewhere(ctx, out);
     Ok(())
 }
 
@@ -279,6 +280,69 @@ fn tasks_elsewhere(
         finding.confidence(Confidence::Medium).remedy(remedy);
         if deliberate {
             finding.severity(Severity::Info);
+        }
+    }
+}
+
+/// The `extra_hosts` of services that have no task on an examined node.
+fn entries_elsewhere(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return;
+    };
+    let is_examined = |service: &Service| {
+        let mut containers = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| host.containers.items());
+        containers.any(|container| container.service == service.id)
+    };
+    let is_vip = |addr: IpAddr| {
+        services
+            .iter()
+            .flat_map(|service| &service.vips)
+            .any(|(_, vip)| *vip == addr)
+    };
+
+    for client in services
+        .iter()
+        .filter(|service| !service.hosts.is_empty() && !is_examined(service))
+    {
+        let subject = Subject::from(client);
+        if out.found.iter().any(|finding| finding.subject == subject) {
+            continue;
+        }
+
+        for entry in &client.hosts {
+            let Some((Ok(addr), name)) = entry
+                .split_once(' ')
+                .map(|(addr, name)| (addr.parse::<IpAddr>(), name))
+            else {
+                continue;
+            };
+            let server = services.iter().find(|other| {
+                other.id != client.id
+                    && !other.vips.is_empty()
+                    && other.is_called(name)
+                    && other
+                        .networks
+                        .iter()
+                        .any(|network| client.networks.contains(network))
+            });
+            let Some(server) = server.filter(|_| !is_vip(addr)) else {
+                continue;
+            };
+
+            let summary = format!(
+                "/etc/hosts of {} maps {name} to {addr}, which is not the VIP of {}",
+                client.name, server.name
+            );
+            out.report(
+                client,
+                summary,
+                Evidence::value(services, format!("extra_hosts: {name}:{addr}")),
+            )
+            .remedy(remove_entry(&client.name, name, addr, ctx));
         }
     }
 }

@@ -37,7 +37,9 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
     }
 
     let in_pool = hosts.0.iter().filter(|line| is_in_default_pool(line.addr));
-    let names: Vec<&String> = in_pool.filter_map(|line| line.names.first()).collect();
+    let mut names: Vec<&String> = in_pool.filter_map(|line| line.names.first()).collect();
+    names.sort();
+    names.dedup();
     if !names.is_empty() {
         let what = format!(
             "only the swarm knows whether a VIP is overridden for {}; use `swarm-doctor run hosts` on a node",

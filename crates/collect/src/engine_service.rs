@@ -222,19 +222,17 @@ fn settings_paths(root: &Path, service: &EngineService) -> Vec<PathBuf> {
     paths.collect()
 }
 
-/// Whether the settings of the engine have a TCP address with this port.
-pub(super) fn is_set_to_listen_on(root: &Path, port: u16) -> bool {
-    let names_port = |line: &str| {
-        !line.trim_start().starts_with('#')
-            && line.contains("tcp://")
-            && line.contains(&format!(":{port}"))
+/// Whether the settings of the engine have an address with this scheme, and this path or `:PORT`.
+pub(super) fn is_set_to_listen_on(root: &Path, scheme: &str, place: &str) -> bool {
+    let names_place = |line: &str| {
+        !line.trim_start().starts_with('#') && line.contains(scheme) && line.contains(place)
     };
     let paths = settings_paths(root, &service(root, None));
     let mut settings = paths.iter().filter_map(|path| files::read(path).ok()?);
     settings.any(|file| {
         String::from_utf8_lossy(&file.content)
             .lines()
-            .any(names_port)
+            .any(names_place)
     })
 }
 

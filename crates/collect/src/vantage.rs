@@ -10,6 +10,8 @@ use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use swarm_facts::{GapReason, Vantage};
 
+const DEFAULT_SOCKET: &str = "/var/run/docker.sock";
+
 /// The process that accepts connections at a Unix socket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SocketOwner {
@@ -61,9 +63,7 @@ pub(crate) async fn establish(options: &Options) -> Established {
         };
     }
 
-    let owner = endpoint.local_socket().map(SocketOwner::of);
-    let may_be_forwarded = matches!(owner, None | Some(SocketOwner::Program(_)));
-    if !may_be_forwarded {
+    if !may_be_forwarded(endpoint) {
         let foreign = Foreign::new(endpoint);
         let vantage = if foreign == Foreign::default() {
             Vantage::Node
@@ -97,6 +97,25 @@ pub(crate) async fn establish(options: &Options) -> Established {
     }
 }
 
+/// Whether only the engine itself can say on which host it runs.
+fn may_be_forwarded(endpoint: &Endpoint) -> bool {
+    let Some(socket) = endpoint.local_socket() else {
+        return true;
+    };
+
+    match SocketOwner::of(socket) {
+        SocketOwner::Engine(_) | SocketOwner::OtherPidNamespace => false,
+        SocketOwner::Program(_) => true,
+        // systemd holds the sockets of proxies too.
+        SocketOwner::ServiceManager => !endpoint.is_default_socket(),
+        // A tunnel that has closed leaves such a socket beside the one of this host's engine.
+        SocketOwner::Nobody => {
+            !endpoint.is_default_socket()
+                && SocketOwner::of(Path::new(DEFAULT_SOCKET)) != SocketOwner::Nobody
+        }
+    }
+}
+
 /// The vantage, if the options leave no doubt about it.
 fn stated_by(options: &Options) -> Option<Vantage> {
     if options.stack.as_ref().is_some_and(|stack| stack.offline) {
@@ -112,10 +131,12 @@ fn stated_by(options: &Options) -> Option<Vantage> {
 
 /// An engine that does not answer cannot say who it is. The dockerd of this host is meant if it is set to listen there.
 fn is_silent_engine_here(endpoint: &Endpoint) -> bool {
-    match &endpoint.address {
-        Address::Unix(_) => endpoint.is_default_socket(),
-        Address::Tcp(tcp) => crate::engine_service::is_set_to_listen_on(Path::new("/"), tcp.port),
-    }
+    let (scheme, place) = match &endpoint.address {
+        Address::Unix(_) if endpoint.is_default_socket() => return true,
+        Address::Unix(path) => ("unix://", path.display().to_string()),
+        Address::Tcp(tcp) => ("tcp://", format!(":{}", tcp.port)),
+    };
+    crate::engine_service::is_set_to_listen_on(Path::new("/"), scheme, &place)
 }
 
 /// The part of `GET /info` that tells one engine from another.

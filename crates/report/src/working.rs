@@ -23,10 +23,15 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
     if diagnosis.vitals.iter().next().is_none() {
         return Ok(());
     }
+    let settings_title = if diagnosis.header.other_task_nodes > 0 {
+        format!("Settings of {}", diagnosis.header.host)
+    } else {
+        "Settings".to_owned()
+    };
     let lines = [
         ("Nodes", nodes(diagnosis)),
         ("Swarm ports", links(diagnosis)),
-        ("Settings", settings(diagnosis)),
+        (settings_title.as_str(), settings(diagnosis)),
         ("Services", services(diagnosis)),
         ("Names and VIPs", connections(diagnosis)),
         ("Published ports", ports(diagnosis)),

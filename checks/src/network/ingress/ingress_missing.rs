@@ -54,9 +54,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         format!("no network with Ingress: true among {names}"),
     );
     if info.swarm.control_available {
-        cluster(host, ctx, first, out)
+        return cluster(host, ctx, first, out);
+    }
+
+    let found_before = out.found.len();
+    worker(host, ctx, first, out)?;
+    if out.found.len() > found_before {
+        Ok(())
     } else {
-        worker(host, ctx, first, out)
+        Err(networks.not_applicable(
+            "this worker has no ingress network and has logged no failure; a manager shows whether the swarm has one",
+        ))
     }
 }
 

@@ -74,21 +74,27 @@ pub(crate) struct PastedLog {
     pub(crate) end: Timestamp,
 }
 
-/// Returns `None` unless an engine wrote some of the text.
-pub(crate) fn engine_log(text: &[u8]) -> Option<PastedLog> {
-    let paste = Paste::read(text).ok()?;
-    let mut lines = paste
+/// One log for each host whose engine wrote some of the text.
+pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
+    let Ok(paste) = Paste::read(text) else {
+        return Vec::new();
+    };
+    let lines = paste
         .entries
         .iter()
         .filter(|entry| entry.service.is_none())
         .filter_map(|entry| entry.logged.as_ref());
-    let last = lines.rfind(|line| line.program == swarm_facts::log::Program::Engine)?;
+    let hosts: BTreeSet<&str> = lines
+        .filter(|line| line.program == swarm_facts::log::Program::Engine)
+        .map(|line| line.host.as_deref().unwrap_or(NODE))
+        .collect();
 
-    Some(PastedLog {
+    let log_of = |host: &str| PastedLog {
         lines: "\n".repeat(paste.unread_lines) + &paste.log,
-        host: last.host.as_deref().unwrap_or(NODE).to_owned(),
+        host: host.to_owned(),
         end: paste.end.unwrap_or_else(Timestamp::now),
-    })
+    };
+    hosts.into_iter().take(HOSTS).map(log_of).collect()
 }
 
 /// What the checks know about one message, however often it came.

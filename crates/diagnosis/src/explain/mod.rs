@@ -10,7 +10,7 @@ mod paste;
 mod rows;
 mod similar;
 
-pub(crate) use by_checks::{blank, engine_log};
+pub(crate) use by_checks::{blank, engine_logs};
 
 use paste::{Entry, Paste};
 use std::borrow::Borrow;
@@ -87,6 +87,8 @@ pub struct ExplainedError {
     own_level: Option<Level>,
     /// The level that its line names, in whatever format.
     level: Option<Level>,
+    /// Whether dockerd wrote its line.
+    is_of_engine: bool,
 }
 
 /// One thing to do.
@@ -136,6 +138,10 @@ impl ExplainedError {
             is_assumed: false,
             own_level: entry.own_level,
             level: entry.named_level(),
+            is_of_engine: entry
+                .logged
+                .as_ref()
+                .is_some_and(|line| line.program == swarm_facts::log::Program::Engine),
         }
     }
 
@@ -148,12 +154,12 @@ impl ExplainedError {
     }
 
     /// How much it weighs in a log of the engine in which the checks have found no outage. Healthy engines log warnings,
-    /// and go on after errors.
+    /// and go on after errors. What is fatal for another program is no outage of the node.
     pub(crate) fn weight_in_engine_log(&self) -> Option<Severity> {
         match self.level? {
             _ if self.is_vague => None,
-            Level::Fatal => Some(self.severity),
-            Level::Error => Some(self.severity.min(Severity::Warning)),
+            Level::Fatal if self.is_of_engine => Some(self.severity),
+            Level::Fatal | Level::Error => Some(self.severity.min(Severity::Warning)),
             _ => None,
         }
     }

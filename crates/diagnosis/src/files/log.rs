@@ -1,7 +1,7 @@
 //! A log as a gate. That of an engine is judged as it stands at its end, and any other by its known errors.
 
 use super::{bundle_with, combine, judge_file, judge_results};
-use crate::explain::{ExplainedError, engine_log, explain};
+use crate::explain::{ExplainedError, engine_logs, explain};
 use crate::judge::{Diagnosis, Outcome};
 use crate::policy::Policy;
 use swarm_facts::artifact::EngineLog;
@@ -12,7 +12,7 @@ const SCOPE: &str = "known errors; it cannot show that the node works now, and `
 
 /// Examines a log. Returns `None` if the text has neither a line of dockerd nor a known error.
 pub fn examine_log(path: &str, content: &[u8], policy: &Policy) -> Option<Diagnosis> {
-    let of_engine = engine_log(content).map(|log| {
+    let of_hosts = engine_logs(content).into_iter().map(|log| {
         let checks = swarm_checks::built_in()
             .filter(|check| check.meta.needs.contains(&FactGroup::EngineLog));
         let mut bundle = bundle_with::<EngineLog>(path, log.lines.into_bytes(), log.end);
@@ -25,6 +25,10 @@ pub fn examine_log(path: &str, content: &[u8], policy: &Policy) -> Option<Diagno
             policy,
         )
     });
+    let mut of_engine = of_hosts.reduce(combine);
+    if let Some(diagnosis) = &mut of_engine {
+        diagnosis.extent = crate::judge::Extent::Files(vec![path.to_owned()]);
+    }
     if of_engine.as_ref().is_some_and(|diagnosis| {
         diagnosis.outcome() == Outcome::Unhealthy || !diagnosis.ignored.is_empty()
     }) {

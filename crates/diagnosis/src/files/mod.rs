@@ -21,8 +21,12 @@ pub fn examine_daemon_json(path: &str, content: Vec<u8>, policy: &Policy) -> Dia
     let checks = swarm_checks::engine::OF_DAEMON_JSON
         .iter()
         .map(|check| *check as &dyn Check);
-    let scope = "its syntax, unknown or mistyped options, live-restore and the firewall backend; conflicts with dockerd's flags and version need a run on the node";
-    let mut diagnosis = judge_file(path, bundle, checks, scope, policy);
+    let scope = format!(
+        "its syntax, the names and types of its options, live-restore and the firewall backend, but not for other values \
+         or for conflicts with dockerd's flags and version; `dockerd --validate --config-file {}` checks more",
+        swarm_model::shell_quote(path)
+    );
+    let mut diagnosis = judge_file(path, bundle, checks, &scope, policy);
 
     // No engine uses this file yet.
     for remedy in diagnosis

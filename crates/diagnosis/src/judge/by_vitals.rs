@@ -31,7 +31,7 @@ pub(super) fn follow_vitals(
         .collect();
     make_errors_of_explanations(&mut asked, vitals);
     if selection.note().is_some() {
-        asked.retain(|out| selection.asks(out.meta) && selection.asks_all_of(&out.meta.id));
+        asked.retain(|out| selection.asks(out.meta) && selection.names(&out.meta.id));
         wait_for_services(&mut asked, vitals);
     }
 }

@@ -36,7 +36,7 @@ pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, MapNode, Role};
 pub use mounted_secrets::MountedSecrets;
-pub use open_questions::NOT_SEEN;
+pub use open_questions::{NO_SWARM, NOT_SEEN};
 pub use outcome::Outcome;
 pub use result::{Diagnosis, Ignored, NOT_EXAMINED, Status, Verdict};
 pub use service_map::{Branch, Mapped, ServiceMap};

@@ -11,6 +11,9 @@ use swarm_model::vitals::{Health, Part};
 /// The id under which reports list such questions.
 pub const NOT_SEEN: &str = "run/not-seen";
 
+/// The id under which reports say that the engine cannot answer for a swarm, although the user has required one.
+pub const NO_SWARM: &str = "run/no-swarm";
+
 /// Makes the run incomplete if it would pass without having seen what it was asked about.
 pub(super) fn note_open_questions(
     diagnosis: &mut Diagnosis,
@@ -22,18 +25,26 @@ pub(super) fn note_open_questions(
         return;
     }
 
-    let gap = match wrong_engine(diagnosis, selection, snapshot) {
+    let wrong_engine = wrong_engine(diagnosis, selection, snapshot);
+    let lacks_required_swarm = wrong_engine.is_some() && selection.coverage().require_swarm;
+    let gap = match wrong_engine {
         Some(gap) => Some(gap),
         None if diagnosis.header.is_outside_swarm || selection.words().is_empty() => None,
         None => missing_fact(diagnosis, selection, manifest)
             .or_else(|| failed_probe(diagnosis, selection))
             .or_else(|| untried_links(diagnosis, selection))
-            .or_else(|| nothing_checked(diagnosis, snapshot)),
+            .or_else(|| nothing_checked(diagnosis, snapshot))
+            .or_else(|| unchecked_word(diagnosis, selection, snapshot)),
     };
     let Some(gap) = gap else { return };
 
     diagnosis.verdicts.push(Verdict {
-        check: NOT_SEEN.into(),
+        check: if lacks_required_swarm {
+            NO_SWARM
+        } else {
+            NOT_SEEN
+        }
+        .into(),
         title: "the run could not see what it was asked about".into(),
         healthy: "".into(),
         status: Status::Unknown,
@@ -152,10 +163,7 @@ fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
         return Some(open_question(FactGroup::Info, what.to_owned()));
     };
 
-    // On a node, any other skipped check has looked, and found nothing to judge.
-    let is_blind = matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy)
-        || super::swarm::of_cluster(gap.source.need) && is_worker(snapshot);
-    is_blind.then(|| {
+    is_out_of_sight(gap, diagnosis, snapshot).then(|| {
         open_question(
             gap.source.need,
             format!(
@@ -164,6 +172,43 @@ fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
             ),
         )
     })
+}
+
+/// One of several words names a check or a category that this vantage cannot run.
+fn unchecked_word(
+    diagnosis: &Diagnosis,
+    selection: &Selection,
+    snapshot: &Snapshot,
+) -> Option<Gap> {
+    for word in selection.words() {
+        let is_named = |verdict: &&Verdict| {
+            verdict.check == *word || verdict.check.split('/').next() == Some(word)
+        };
+        let mut named = diagnosis.verdicts.iter().filter(is_named);
+        if named
+            .clone()
+            .any(|verdict| verdict.status != Status::Skipped)
+        {
+            continue;
+        }
+
+        if let Some((_, gap)) = named.find_map(|verdict| verdict.unknown.first())
+            && is_out_of_sight(gap, diagnosis, snapshot)
+        {
+            let what = format!(
+                "{word} cannot run here ({}); run this as root on a manager",
+                gap.why
+            );
+            return Some(open_question(gap.source.need, what));
+        }
+    }
+    None
+}
+
+/// Whether a check was skipped because of the vantage. On a node, any other has looked, and found nothing to judge.
+fn is_out_of_sight(gap: &Gap, diagnosis: &Diagnosis, snapshot: &Snapshot) -> bool {
+    matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy)
+        || super::swarm::of_cluster(gap.source.need) && is_worker(snapshot)
 }
 
 fn open_question(need: FactGroup, what: String) -> Gap {

@@ -81,10 +81,15 @@ impl Diagnosis {
     /// The exit code for this diagnosis.
     pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
         let has_warning = self.worst_severity() == Some(Severity::Warning);
+        let lacks_required_swarm = self
+            .verdicts
+            .iter()
+            .any(|verdict| verdict.check == super::NO_SWARM);
+
         match (self.outcome().exit_code(), fail_on) {
             (_, FailOn::Never) => ExitCode::Healthy,
             (_, FailOn::Warning) if has_warning => ExitCode::Warnings,
-            (ExitCode::Unknown, _) if allow_unknown => ExitCode::Healthy,
+            (ExitCode::Unknown, _) if allow_unknown && !lacks_required_swarm => ExitCode::Healthy,
             (code, _) => code,
         }
     }

@@ -143,6 +143,13 @@ impl Selection {
         })
     }
 
+    /// Whether this check was asked for by more than a topic's word in its title.
+    pub(crate) fn names(&self, check: &str) -> bool {
+        let has_only_topics = !self.words().is_empty()
+            && self.words().iter().all(|word| Topic::named(word).is_some());
+        self.asks_all_of(check) && !has_only_topics
+    }
+
     /// Adds a check, unless it is excluded.
     pub(super) fn add(&mut self, check: &'static Meta) {
         if let Some(chosen) = self

@@ -111,6 +111,9 @@ impl Topic {
             Part::Route(_) | Part::Dependency(_) => {
                 self.hosts_file && vital.fails_by_hosts_file && vital.health == Health::NotTried
             }
+            Part::Port { .. } => {
+                self.has_condition(Condition::ForwardRules) && vital.is_port_in_doubt()
+            }
             _ => {
                 self.has_vital(vital)
                     && vital.health != Health::Broken

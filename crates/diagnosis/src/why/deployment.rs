@@ -208,6 +208,15 @@ impl Deployment {
         if let Some(cut) = relied_on().find_map(|vital| cut_connection(vital, diagnosis, ctx)) {
             return Some(cut);
         }
+        if let Some(mut lost) =
+            relied_on().find_map(|vital| lost_server(vital, name, diagnosis, ctx))
+        {
+            // The server may exit only until another service has started.
+            lost.is_final = !self
+                .others(service, ctx)
+                .any(|other| is_starting(other, diagnosis));
+            return Some(lost);
+        }
 
         let ways: Vec<WayIn<'_>> = service
             .ports
@@ -246,6 +255,7 @@ impl Deployment {
                 && vital.health == Health::NotTried
                 && !vital.is_unused
         };
+        let doubt = relied_on().find_map(|vital| reason_for_doubt(vital, diagnosis, ctx));
         let awaited = relied_on().find(|vital| vital.is_awaited());
         match awaited
             .map(|vital| vital.evidence.clone())
@@ -255,6 +265,10 @@ impl Deployment {
             None if is_blind && relied_on().any(is_untried) => {
                 let reason = "its connections cannot be probed with these rights; run this as root on the node, or add --api-only";
                 standing(unseen(Condition::Progress, name, reason, ctx), true)
+            }
+            None if doubt.is_some() => {
+                // The port of a new task may open yet, and gossip may come back.
+                standing(unseen(Condition::Progress, name, doubt?, ctx), false)
             }
             // A program that has ended by itself may be a migration.
             None if ctx.state_of(service).phase == Phase::Ended => {
@@ -354,6 +368,9 @@ impl Deployment {
                     .to_owned(),
             );
         }
+        if worst.is_none() {
+            notes.extend(failed_connections(&standings, diagnosis));
+        }
         let warning = seen
             .diagnosis
             .secrets
@@ -399,14 +416,92 @@ fn cut_connection<'d>(
     ctx: &CheckContext<'_>,
 ) -> Option<Standing<'d>> {
     let error = super::connection::error_on_link(connection, diagnosis, ctx)?;
+    Some(failed_by(connection, error))
+}
+
+/// A service that names a server cannot reach it while that has no task, or only tasks that crash.
+fn lost_server<'d>(
+    connection: &Vital,
+    client: &str,
+    diagnosis: &'d Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<Standing<'d>> {
+    let Part::Dependency(to) = &connection.part else {
+        return None;
+    };
+    if to.client != client || connection.health == Health::Holds || connection.is_unused {
+        return None;
+    }
+
+    let server = ctx
+        .known_services()
+        .iter()
+        .find(|service| service.name == to.server)?;
+    let state = ctx.state_of(server);
+    let is_crashing = matches!(
+        state.phase,
+        Phase::AfterCrash | Phase::Failed(Failure::Exiting(_))
+    );
+    let is_out_of_service = state.running.is_empty() || is_crashing && server.replicas == Some(1);
+    if !is_out_of_service || is_only_slow(server, ctx) {
+        return None;
+    }
+
+    let vital = diagnosis.vitals.of_service(&server.name)?;
+    let error = diagnosis
+        .all_findings()
+        .find(|finding| finding.severity == Severity::Error && vital.is_explained_by(finding))?;
+    Some(failed_by(connection, error))
+}
+
+fn failed_by<'d>(connection: &Vital, error: &'d Finding) -> Standing<'d> {
     let seen = Observation {
         state: State::Broken,
         evidence: connection.part.failure(),
         ..connection.observation()
     };
-    Some(Standing {
+    Standing {
         seen,
         is_final: true,
         error: Some(error),
-    })
+    }
+}
+
+/// Why a port or a connection may not work, if a probe on its way has failed and only another node can tell more.
+fn reason_for_doubt(
+    vital: &Vital,
+    diagnosis: &Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
+    if vital.is_port_in_doubt() {
+        return Some(format!("{}; add --all-nodes", vital.evidence));
+    }
+
+    let links = diagnosis.vitals.links_under(vital, ctx);
+    let broken = links.iter().find(|link| link.state() == State::Broken)?;
+    Some(format!(
+        "{}, and the connection from {} was not probed; add --all-nodes",
+        broken.part.failure(),
+        vital.part
+    ))
+}
+
+/// A sentence for each setting that names a server which does not answer. The service may never use it.
+fn failed_connections(
+    standings: &[(&Service, Standing<'_>)],
+    diagnosis: &Diagnosis,
+) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for vital in diagnosis.vitals.iter() {
+        let Part::Dependency(to) = &vital.part else {
+            continue;
+        };
+        let is_deployed = standings
+            .iter()
+            .any(|(service, _)| service.name == to.client);
+        if is_deployed && !vital.is_unused && vital.failed_hops().next().is_some() {
+            sentences.push(format!("Warning: {}.", vital.evidence));
+        }
+    }
+    sentences
 }

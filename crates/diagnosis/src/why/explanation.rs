@@ -49,9 +49,9 @@ impl Explanation {
             self.elsewhere.clear();
         }
 
-        let not_seen = diagnosis
-            .open()
-            .filter(|verdict| verdict.check == crate::judge::NOT_SEEN);
+        let not_seen = diagnosis.open().filter(|verdict| {
+            [crate::judge::NOT_SEEN, crate::judge::NO_SWARM].contains(&&*verdict.check)
+        });
         for (subject, gap) in diagnosis
             .not_examined()
             .chain(not_seen.flat_map(|verdict| verdict.open()))

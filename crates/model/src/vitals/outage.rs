@@ -90,13 +90,39 @@ impl Vitals {
         }
     }
 
-    /// The broken link between the nodes of a client and those of its server, unless a probe has got through.
+    /// The broken link that keeps a client from its server, unless a probe has got through.
     pub fn broken_link_of(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Option<&Vital> {
+        let links = self.links_under(connection, ctx);
+        let is_overlay = |link: &Vital| {
+            matches!(
+                link.part,
+                Part::Link {
+                    channel: Channel::Overlay,
+                    ..
+                }
+            )
+        };
+
+        // Names and routes outlast the gossip that brought them, so gossip counts only with a second sign.
+        let has_failed = connection.failed_hops().next().is_some();
+        let carries_traffic = links
+            .iter()
+            .any(|link| is_overlay(link) && link.health == Health::Holds);
+        let needs_gossip = has_failed || !carries_traffic;
+
+        links
+            .into_iter()
+            .find(|link| link.health == Health::Broken && (is_overlay(link) || needs_gossip))
+    }
+
+    /// The links for gossip and overlay traffic between the nodes of a client and those of its server.
+    /// None of them matters if a probe has got through.
+    pub fn links_under(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Vec<&Vital> {
         let (Part::Dependency(to) | Part::Route(to)) = &connection.part else {
-            return None;
+            return Vec::new();
         };
         if connection.health == Health::Holds || connection.is_unused {
-            return None;
+            return Vec::new();
         }
 
         let nodes_of = |name: &str| {
@@ -106,20 +132,18 @@ impl Vitals {
                 .find(|service| service.name == name)?;
             Some(ctx.state_of(service).nodes.clone())
         };
-        let (clients, servers) = (nodes_of(&to.client)?, nodes_of(&to.server)?);
-        let has_failed = connection.failed_hops().next().is_some();
+        let clients = nodes_of(&to.client).unwrap_or_default();
+        let servers = nodes_of(&to.server).unwrap_or_default();
 
-        self.iter().find(|link| {
+        let is_under = |link: &&Vital| {
             let Part::Link { from, to, channel } = &link.part else {
                 return false;
             };
-            // Names outlast the gossip that brought them, so gossip counts only once a lookup has failed.
-            let is_needed =
-                *channel == Channel::Overlay || has_failed && *channel != Channel::Manager;
             let is_between = clients.contains(from) && servers.contains(to)
                 || clients.contains(to) && servers.contains(from);
-            link.health == Health::Broken && is_needed && is_between
-        })
+            is_between && *channel != Channel::Manager
+        };
+        self.iter().filter(is_under).collect()
     }
 
     /// The vitals that an outage would break, as far as they were tried on its path. The result is empty if none was.

@@ -218,6 +218,15 @@ impl Vital {
         })
     }
 
+    /// Whether it is a published port that does not answer on a node that was not examined.
+    pub fn is_port_in_doubt(&self) -> bool {
+        matches!(self.part, Part::Port { .. })
+            && self.health == Health::NotTried
+            && !self.is_unused
+            && !self.elsewhere.is_empty()
+            && self.failed_hops().next().is_some()
+    }
+
     /// Whether a gate waits for it.
     pub fn is_awaited(&self) -> bool {
         self.health == Health::Starting && !self.is_unused || self.gap().is_some()
