@@ -1,5 +1,7 @@
 //! The forecast on recorded swarms. The live tests in `costs` make the changes themselves.
 
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
 use crate::harm::seen;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_checks::forecast::printed::{forecast_steps, review_remedies, ways};
@@ -489,7 +491,12 @@ fn errors_with_dropped_original_port(original_port: u16) -> (Snapshot, Vec<swarm
         swarm_diagnosis::judged(&snapshot, &scenario.bundle.manifest, &Default::default());
     let errors = diagnosis
         .all_findings()
-        .filter(|finding| finding.check == scenario.check && finding.summary.contains("9000"))
+        .filter(|finding| {
+            finding.check == scenario.check
+                && finding
+                    .summary
+                    .contains("drops packets to the published port 9000")
+        })
         .cloned()
         .collect();
     (snapshot, errors)
@@ -499,17 +506,24 @@ fn errors_with_dropped_original_port(original_port: u16) -> (Snapshot, Vec<swarm
 fn a_rule_for_the_original_port_concerns_the_published_port_alone() {
     assert!(errors_with_dropped_original_port(8080).1.is_empty());
 
-    let (snapshot, errors) = errors_with_dropped_original_port(9000);
+    let (mut snapshot, errors) = errors_with_dropped_original_port(9000);
     let commands = errors[0].remedy.as_ref().unwrap().steps[0].commands();
     assert!(commands[0].contains("--ctorigdstport 9000"), "{commands:?}");
 
     let change = swarm_model::FirewallChange::IptablesInsert {
-        program: "iptables".into(),
+        program: "iptables",
         table: "filter".into(),
         chain: "DOCKER-USER".into(),
         rule: commands[0].split(' ').skip(3).map(str::to_owned).collect(),
     };
     let edit = swarm_checks::forecast::RuleEdit::new(&change).unwrap();
+
+    // The recording lacks the engine's own rule for the port, so the policy stands in for it.
+    for table in &mut seen(&mut snapshot.hosts[0].firewall).tables {
+        for base in table.chains.iter_mut().flat_map(|chain| &mut chain.base) {
+            base.drops = false;
+        }
+    }
     let ctx = CheckContext::new(&snapshot);
     let plan = [(
         Site::named(&snapshot.hosts[0].name, &ctx),
@@ -602,4 +616,53 @@ fn a_folder_on_a_node_that_was_not_examined_is_unknown() {
             .any(|loss| loss.kind == LossKind::Start && loss.is_unknown),
         "{losses:?}"
     );
+}
+
+#[test]
+fn an_edit_or_a_reload_names_the_setting_that_it_brings_into_effect() {
+    let mut snapshot = swarm();
+    write_daemon_json(&mut snapshot, r#"{"labels": ["disk=hdd"]}"#);
+    assert_eq!(
+        kinds(&snapshot, &[Impact::ReloadEngine]),
+        [LossKind::PendingSetting]
+    );
+
+    write_daemon_json(&mut snapshot, r#"{"default-runtime": "nvidia"}"#);
+    assert_eq!(
+        kinds(&snapshot, &[Impact::ReloadEngine]),
+        [LossKind::PendingSetting]
+    );
+
+    write_daemon_json(&mut snapshot, r#"{"storage_driver": "btrfs"}"#);
+    let corrected = Impact::WriteDaemonJson(r#"{"storage-driver": "btrfs"}"#.into());
+    assert_eq!(kinds(&snapshot, &[corrected]), [LossKind::PendingSetting]);
+
+    write_daemon_json(&mut snapshot, r#"{"data_root": "/srv/docker"}"#);
+    let corrected = Impact::WriteDaemonJson(r#"{"data-root": "/srv/docker"}"#.into());
+    assert_eq!(kinds(&snapshot, &[corrected]), [LossKind::PendingSetting]);
+    assert_eq!(
+        kinds(&snapshot, &[Impact::ReloadEngine, Impact::EnableForwarding]),
+        []
+    );
+}
+
+#[test]
+fn a_further_network_names_the_alias_that_it_makes_ambiguous() {
+    let mut snapshot = swarm();
+    let client = database(&mut snapshot).clone();
+    for (name, network) in [
+        ("shop_redis", client.networks[0].as_str()),
+        ("billing_redis", "billing"),
+    ] {
+        seen(&mut snapshot.services).push(Service {
+            id: name.into(),
+            name: name.into(),
+            network_aliases: vec![(network.into(), "redis".into())],
+            ..client.clone()
+        });
+    }
+
+    let join = |network: &str| kinds(&snapshot, &[update(ServiceChange::Network(network.into()))]);
+    assert!(join("billing").contains(&LossKind::Address));
+    assert!(!join("metrics").contains(&LossKind::Address));
 }

@@ -48,6 +48,10 @@ pub(super) fn whether_the_swarm_stays_in_control(outlook: &Outlook<'_>, forecast
 
     for (site, impact) in outlook.plan {
         match impact {
+            Impact::ReloadEngine => losses.extend(pending_settings::activated_by_reload(site)),
+            Impact::WriteDaemonJson(text) => {
+                losses.extend(pending_settings::armed_by_edit(text, site))
+            }
             Impact::Demote(node) => losses.extend(quorum_without(node, outlook)),
             Impact::Promote(node) => losses.extend(absent_new_manager(node, outlook)),
             Impact::Leave => losses.extend(membership::lost_by_leaving(site, outlook)),

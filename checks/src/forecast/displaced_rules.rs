@@ -4,12 +4,10 @@
 
 use super::{Loss, LossKind, Site};
 use crate::host::firewall::policy::named_in;
+use crate::host::firewall::remedy::turns_away;
 use crate::host::firewall::rule_owner::render;
 use std::net::IpAddr;
-use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt};
-
-/// The chain that dockerd empties when it starts.
-const EMPTIED: &str = "DOCKER";
+use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt, conditions};
 
 /// The first guard that would stop working when dockerd starts on this machine.
 pub(super) fn lost_guard(site: &Site<'_>) -> Option<Loss> {
@@ -18,7 +16,7 @@ pub(super) fn lost_guard(site: &Site<'_>) -> Option<Loss> {
     for table in ruleset.tables.iter().filter(|table| table.name == "filter") {
         for chain in &table.chains {
             let rules = displaced_rules(chain);
-            let Some(index) = rules.iter().position(|rule| is_guard(table, rule)) else {
+            let Some(index) = rules.iter().position(|rule| is_guard(table, chain, rule)) else {
                 continue;
             };
 
@@ -42,7 +40,14 @@ pub(super) fn lost_guard(site: &Site<'_>) -> Option<Loss> {
 /// The rules of a chain that dockerd deletes, or puts its own rules in front of.
 fn displaced_rules(chain: &Chain) -> &[Rule] {
     match chain.name.as_str() {
-        EMPTIED => &chain.rules,
+        // The engine's own rules for internal networks look like guards.
+        name if name == "DOCKER-USER"
+            || name == "DOCKER-INTERNAL"
+            || name.starts_with("DOCKER-ISOLATION") =>
+        {
+            &[]
+        }
+        name if name.starts_with("DOCKER") => &chain.rules,
         "FORWARD" => {
             // The jump to DOCKER-USER accepts nothing, so a rule right behind it works too.
             let first_of_engine = chain.rules.iter().position(|rule| {
@@ -54,8 +59,8 @@ fn displaced_rules(chain: &Chain) -> &[Rule] {
     }
 }
 
-/// Whether a rule may stop packets for some ports or from some senders. The engine's own drops name only interfaces.
-fn is_guard(table: &Table, rule: &Rule) -> bool {
+/// Whether a rule may stop some packets on their way to or from containers.
+fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
     let names_original_port = rule.exprs.iter().any(|expr| {
         matches!(
             expr,
@@ -65,13 +70,19 @@ fn is_guard(table: &Table, rule: &Rule) -> bool {
             }
         )
     });
-    let is_selective = names_original_port
+    let names_port_or_address = names_original_port
         || !named_in::<u16>(table, rule, &Field::DestinationPort).is_empty()
-        || !named_in::<IpAddr>(table, rule, &Field::Source).is_empty();
+        || !named_in::<IpAddr>(table, rule, &Field::Source).is_empty()
+        || !named_in::<IpAddr>(table, rule, &Field::Destination).is_empty();
 
-    let may_stop = crate::host::firewall::remedy::turns_away(table, rule)
-        || matches!(verdict(rule), Some(Verdict::Jump(to)) if !to.starts_with("DOCKER"));
-    is_selective && may_stop
+    // The engine's own drops name only interfaces, and never stand above its jumps.
+    let is_above_engine =
+        chain.name == "FORWARD" && displaced_rules(chain).len() < chain.rules.len();
+    let is_selective =
+        names_port_or_address || is_above_engine && !conditions(table, rule).0.is_empty();
+
+    let hands_on = matches!(verdict(rule), Some(Verdict::Jump(to)) if !to.starts_with("DOCKER"));
+    turns_away(table, rule) && is_selective || hands_on && names_port_or_address
 }
 
 fn verdict(rule: &Rule) -> Option<&Verdict> {

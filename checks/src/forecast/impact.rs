@@ -18,6 +18,10 @@ pub enum Impact {
     WriteDaemonJson(String),
     /// A firewall rule is added or deleted.
     EditFirewall(RuleEdit),
+    /// The kernel starts to forward IPv4 packets.
+    EnableForwarding,
+    /// dockerd reads daemon.json again, and applies the settings that need no restart.
+    ReloadEngine,
     /// The host gains or loses an address.
     ChangeAddress,
     /// dockerd may stop, with all its containers, and start again.

@@ -13,6 +13,7 @@ mod images;
 mod impact;
 mod loss;
 mod membership;
+mod names;
 mod next_task;
 mod outlook;
 mod packets;

@@ -49,8 +49,7 @@ pub(super) fn obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>]) -> Vec<Loss> 
             .iter()
             .filter(|container| is_emptied || outlook.replaces_tasks_of(&container.service))
         {
-            // An update may be meant to bring the new file in.
-            let new_file = replaced_file(container, host).filter(|_| is_emptied);
+            let new_file = replaced_file(container, host);
             if let Some(why) = change_since_start(container, outlook).or(new_file) {
                 let summary = format!("a new task of {} on {} {why}", container.service, host.name);
                 losses.push(Loss::new(LossKind::Start, &container.service, summary));

@@ -84,6 +84,8 @@ impl<'a> Outlook<'a> {
             | Impact::EditManagedFile { .. }
             | Impact::WriteDaemonJson(_)
             | Impact::EditFirewall(_)
+            | Impact::EnableForwarding
+            | Impact::ReloadEngine
             | Impact::ChangeAddress
             | Impact::Boot
             | Impact::Lock

@@ -4,9 +4,11 @@
 
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
 use crate::host::firewall::forwarding::Forwarding;
+use crate::host::firewall::policy::all_rules;
 use crate::host::firewall::policy::{
     admits_single_hosts, hosts_named, is_egress_policy, named_in, singles_out_traffic, stranger_in,
 };
+use crate::host::firewall::remedy::turns_away;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::firewall::{
@@ -16,9 +18,14 @@ use swarm_facts::firewall::{
 use swarm_facts::host::{Address, Interface};
 use swarm_facts::swarm::{DATA_PATH_PORT, GOSSIP_PORT, MANAGER_PORT, Node};
 use swarm_facts::{Gap, Host};
-use swarm_model::links::local_addresses::{OUTSIDE, is_docker_bridge, is_public, is_routable};
+use swarm_model::links::local_addresses::{
+    OUTSIDE, is_docker_bridge, is_public, is_routable, routable_address,
+};
 use swarm_model::networks::gateway_bridge;
 use swarm_model::phrase::joined;
+
+/// The most rules that are tried as bans. A list of them can have thousands.
+const MAX_BANS: usize = 64;
 
 /// The ports that are tried for a rule that names none.
 const SAMPLE_PORTS: [u16; 2] = [22, 443];
@@ -38,6 +45,16 @@ pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast)
         }
     }
 
+    for site in outlook.sites_with(|impact| *impact == Impact::EnableForwarding) {
+        if let Some((from, to)) = site.host.and_then(route_between_networks) {
+            let summary = format!(
+                "{} would forward packets of other hosts from {from} to {to}, because no rule drops them",
+                site.name
+            );
+            forecast.add(Loss::new(LossKind::Opening, &site.name, summary));
+        }
+    }
+
     for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
         let name = &site.name;
         let openings = match site.host {
@@ -52,6 +69,38 @@ pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast)
             Err(why) => forecast.add(Loss::unknown(LossKind::Opening, name, format!("the new firewall rules of {name} may let more pass than the swarm needs ({why})"))),
         }
     }
+}
+
+/// Two interfaces of the host between which its firewall lets the packets of other hosts pass.
+fn route_between_networks(host: &Host) -> Option<(&str, &str)> {
+    let rules = host.firewall.peek()?;
+    let mut uplinks = Vec::new();
+    for interface in host.interfaces.peek()? {
+        let own = routable_address(interface).filter(|own| own.addr.is_ipv4());
+        if interface.up
+            && interface.name != "lo"
+            && !is_docker_bridge(interface)
+            && let Some(own) = own
+        {
+            // Clouds give an interface a /32, and a route to its network.
+            let neighbour = stranger_in(*own, &BTreeSet::new()).unwrap_or(OUTSIDE);
+            uplinks.push((interface, neighbour));
+        }
+    }
+
+    for (from, source) in &uplinks {
+        for (to, destination) in uplinks.iter().filter(|(to, _)| to.index != from.index) {
+            let packet = Packet {
+                onward: sample(Direction::Forward, to, *source, *destination).link,
+                destination_port: Some(SAMPLE_PORTS[0]),
+                ..sample(Direction::Forward, from, *source, *destination)
+            };
+            if evaluate(rules, &packet) == Outcome::Passes {
+                return Some((&from.name, &to.name));
+            }
+        }
+    }
+    None
 }
 
 /// Returns clauses such as `strangers from 22/tcp`.
@@ -75,7 +124,11 @@ fn find_openings(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Result<
     }
 
     if let Some(forwarding) = Forwarding::of(host)? {
-        openings.extend(comparison.out_of_containers(&forwarding));
+        openings.extend(
+            comparison
+                .out_of_containers(&forwarding)
+                .or_else(|| comparison.to_banned_host(&forwarding)),
+        );
         if let Ok(Some((_, subnet))) = gateway_bridge::working(host) {
             openings.extend(comparison.towards_containers(&forwarding, subnet));
         }
@@ -250,6 +303,43 @@ impl<'a> Comparison<'a> {
         self.opened_ports(&packet, |_| false)
             .filter(|_| is_deliberate)?;
         Some("containers from connecting to any outside host".to_owned())
+    }
+
+    /// A rule for all containers can overtake one that keeps them from a single destination.
+    fn to_banned_host(&self, forwarding: &Forwarding) -> Option<String> {
+        let [outgoing, ..] = forwarding.outward();
+        let bans = all_rules(self.before).filter(|(table, rule)| turns_away(table, rule));
+
+        for (table, rule) in bans.take(MAX_BANS) {
+            let destination = named_in::<IpAddr>(table, rule, &Field::Destination).pop();
+            let port = named_in::<u16>(table, rule, &Field::DestinationPort).pop();
+            let tcp = Packet {
+                destination: destination.unwrap_or(outgoing.destination),
+                destination_port: port.or(outgoing.destination_port),
+                ..outgoing.clone()
+            };
+            let udp = Packet {
+                protocol: Protocol::Udp,
+                ..tcp.clone()
+            };
+
+            let escapes_ban = |packet: &Packet| {
+                let Outcome::Blocked { location, .. } = evaluate(self.before, packet) else {
+                    return false;
+                };
+                location.rule.is_some_and(|(_, blocking)| blocking == rule) && self.opens(packet)
+            };
+            if tcp != outgoing
+                && tcp.destination.is_ipv4()
+                && (escapes_ban(&tcp) || escapes_ban(&udp))
+            {
+                return Some(match destination {
+                    Some(addr) => format!("containers from {addr}"),
+                    None => format!("containers from port {} of other hosts", port?),
+                });
+            }
+        }
+        None
     }
 
     fn towards_containers(&self, forwarding: &Forwarding, subnet: Address) -> Option<String> {

@@ -26,6 +26,12 @@ const HARMLESS: [&str; 14] = [
 /// Options whose removal hides all containers and the swarm state, each with its default.
 const WITH_DEFAULT: [(&str, &str); 2] = [("data-root", "/var/lib/docker"), ("userns-remap", "")];
 
+/// Options with which dockerd looks for its containers and images in another place.
+const HIDING_STATE: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
+
+/// Options that a reload applies, and that can keep every container from starting.
+const RISKY_AT_RELOAD: [&str; 2] = ["authorization-plugins", "default-runtime"];
+
 pub(super) fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Loss> {
     let name = &site.name;
     let unknown = |summary| Loss::unknown(LossKind::PendingSetting, name, summary);
@@ -83,6 +89,62 @@ pub(super) fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Ve
         )));
     }
     losses
+}
+
+/// A reload applies some settings at once. With new labels, swarm stops the tasks whose constraints no longer hold.
+pub(super) fn activated_by_reload(site: &Site<'_>) -> Option<Loss> {
+    let (name, host) = (&site.name, site.host?);
+    let written = host.daemon_options().ok()??;
+    let engine = host.engine.peek()?;
+
+    // The labels of a flag are not in the file.
+    let has_flag = engine.running()?.flag("label").is_some();
+    if let Some(labels) = written.get("labels")
+        && !has_flag
+        && is_active("labels", labels, host.info.peek()) == Some(false)
+    {
+        let summary = format!(
+            "a reload of dockerd on {name} would activate \"labels\": {labels}, which differs from the running engine"
+        );
+        return Some(Loss::new(LossKind::PendingSetting, name, summary));
+    }
+
+    let is_in_effect = engine.accepted(host.daemon_json.peek()?.as_ref()?);
+    let key = RISKY_AT_RELOAD
+        .iter()
+        .find(|key| !is_in_effect && written.contains_key(**key))?;
+    let summary = format!(
+        "daemon.json on {name} was edited after dockerd started, so a reload may change {key}"
+    );
+    Some(Loss::unknown(LossKind::PendingSetting, name, summary))
+}
+
+/// Correcting the spelling of a key brings a setting into effect that the engine has never had.
+pub(super) fn armed_by_edit(planned: &str, site: &Site<'_>) -> Option<Loss> {
+    let host = site.host?;
+    let written = host.daemon_options().ok()??;
+    let planned: Map<String, Value> = serde_json::from_str(planned).ok()?;
+
+    for (key, value) in &planned {
+        let mut removed = written
+            .iter()
+            .filter(|(old, _)| !planned.contains_key(*old));
+        let is_renamed = !written.contains_key(key) && removed.any(|(_, old)| old == value);
+
+        let is_default = WITH_DEFAULT
+            .iter()
+            .any(|(own, default)| own == key && value == default);
+        let may_hide_state = !is_default && HIDING_STATE.contains(&key.as_str());
+        let is_in_effect = is_active(key, value, host.info.peek()).unwrap_or(!may_hide_state);
+        if is_renamed && !is_in_effect {
+            let summary = format!(
+                "dockerd on {} would start with \"{key}\": {value}, which it has not used so far",
+                site.name
+            );
+            return Some(Loss::new(LossKind::PendingSetting, &site.name, summary));
+        }
+    }
+    None
 }
 
 /// The options of the next start, without those that the plan itself sets or removes.

@@ -43,6 +43,9 @@ pub(super) fn whether_the_result_is_sound(outlook: &Outlook<'_>, forecast: &mut 
     for (name, after) in &outlook.updated {
         if let Some(before) = outlook.present_service(name) {
             add_service_errors(before, after, outlook, forecast);
+            if let Some(loss) = super::names::ambiguous_name(before, after, outlook) {
+                forecast.add(loss);
+            }
         }
     }
 }

@@ -54,7 +54,11 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
             );
             forecast.add(Loss::unknown(LossKind::Task, service, summary));
         }
-        if let Impact::PullOtherImage(service) = impact {
+        if let Impact::PullOtherImage(service) = impact
+            && outlook
+                .present_service(service)
+                .is_none_or(|present| outlook.after(present).image == present.image)
+        {
             let summary = format!(
                 "a new task of {service} would run another image, because its tag has moved in the registry"
             );
@@ -110,7 +114,7 @@ fn hanging_update(service: &str) -> Loss {
         .avoided_by([update_command(ServiceChange::StopFirst.flag(), service)])
 }
 
-/// Clients reach a port in host mode at the address of one node, and a restart of that node lets swarm choose another.
+/// Clients reach a port in host mode at the address of one node, and swarm may choose another for the next task.
 fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let service = fate.service;
     let port = service
@@ -120,9 +124,13 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let [task] = fate.stopped[..] else {
         return None;
     };
-    let is_restarted =
-        outlook.stop_of(task, outlook.present_service(&service.name)?) == Some(Stop::EngineRestart);
-    if !is_restarted
+    let is_free_to_stay = match outlook.stop_of(task, outlook.present_service(&service.name)?)? {
+        Stop::EngineRestart => true,
+        // An update that starts first needs another node, so its owner expects the move.
+        Stop::Update => !service.update_config.start_first,
+        Stop::Eviction => false,
+    };
+    if !is_free_to_stay
         || service.replicas != Some(1)
         || service.job
         || task.state != TaskState::Running

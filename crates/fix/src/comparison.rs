@@ -225,7 +225,7 @@ impl Comparison {
                 has_same_image_ids(old_host, host, before) && old_image != image
             })
         })?;
-        was_restarted.then(|| {
+        (was_restarted || self.updated.contains(name) && !earlier.is_empty()).then(|| {
             format!(
                 "{name} runs another build of {} on {}",
                 old.image, host.name
@@ -358,8 +358,15 @@ impl Comparison {
                 .map(|task| task.state.clone())
                 .collect();
 
+            // Swarm also calls it updating while it watches the last new task.
+            let has_old_task = ctx.tasks_of(service).any(|task| {
+                task.desired == TaskState::Running
+                    && task.unplaced_template != service.unplaced_template
+            });
+
             self.updated.contains(&service.name)
                 && service.update_state() == UpdateState::Updating
+                && has_old_task
                 && states.contains(&TaskState::Running)
                 && !states
                     .iter()

@@ -141,14 +141,14 @@ impl Goal {
         if let Some(what) = &self.vanished {
             return (Verification::Harmed(format!("since the fix, {what}")), None);
         }
+        // The old tasks have the problem until it is their turn, and an update's delay can be minutes.
+        if let Some(service) = self.comparison.update_under_way(facts) {
+            let why = format!(
+                "swarm is still updating {service}; `swarm-doctor why {service} --wait 30m` follows that"
+            );
+            return (Verification::Unknown(why), Some(Duration::ZERO));
+        }
         if let Some(why) = self.failure(after) {
-            // The old tasks have the problem until it is their turn, and an update's delay can be minutes.
-            if let Some(service) = self.comparison.update_under_way(facts) {
-                let why = format!(
-                    "swarm is still updating {service}; `swarm-doctor why {service} --wait 30m` follows that"
-                );
-                return (Verification::Unknown(why), Some(Duration::ZERO));
-            }
             return (Verification::Failed(why), Some(Duration::ZERO));
         }
         let concerned = after.vitals.iter().filter(|vital| {

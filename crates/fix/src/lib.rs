@@ -17,6 +17,7 @@ mod job;
 mod journal;
 pub mod lasting;
 mod lock;
+mod moved_tags;
 mod ops;
 mod order;
 mod plan;

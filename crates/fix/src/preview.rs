@@ -55,6 +55,7 @@ impl Preview {
             impacts.extend(operation.impacts(context).await?);
         }
         restart::add_impacts(&mut impacts, context).await;
+        crate::moved_tags::add_impacts(&mut impacts, context).await;
         Ok(Self::with_impacts(planned, impacts))
     }
 
@@ -79,6 +80,7 @@ impl Preview {
             }
         }
         restart::add_impacts(&mut impacts, context).await;
+        crate::moved_tags::add_impacts(&mut impacts, context).await;
         Ok(Self {
             impacts,
             digest: record.id.clone(),

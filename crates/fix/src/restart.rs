@@ -5,10 +5,7 @@ use crate::comeback::read_node_key;
 use crate::error::Result;
 use crate::ops::{TASKS, items, path_segment, swarm_state, text};
 use crate::raft::{is_always_restarted, node_key};
-use futures_util::future::join_all;
 use serde_json::Value;
-use std::collections::BTreeMap;
-use std::time::Duration;
 use swarm_checks::forecast::Impact;
 use swarm_facts::Timestamp;
 
@@ -17,10 +14,6 @@ const MAX_DATABASE_BYTES: u64 = 256 << 20;
 
 /// The most stopped containers that are inspected, the newest first.
 const MAX_STOPPED: usize = 500;
-
-/// The most services whose registry is asked about their tag.
-const MAX_TAGS: usize = 100;
-const REGISTRY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Adds what follows a restart on this host, if the impacts have one.
 pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
@@ -46,7 +39,6 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
             impacts.push(Impact::WakeContainer(name_of(&container)));
         }
     }
-    impacts.extend(moved_tags(context).await.unwrap_or_default());
 }
 
 /// Only the policy `unless-stopped` remembers that somebody has stopped a container.
@@ -62,48 +54,6 @@ fn is_started_with_engine(stopped: &Value) -> bool {
         "on-failure" => stopped["State"]["ExitCode"] != 0 && has_attempts_left,
         _ => false,
     }
-}
-
-/// The services that name their image by a tag which has moved in its registry. Each new task pulls such a tag.
-async fn moved_tags(context: &FixContext<'_>) -> Result<Vec<Impact>> {
-    let listed = context.get("/containers/json").await?;
-    let mut images = BTreeMap::new();
-    for container in items(&listed) {
-        let name = text(&container["Image"]);
-        if let Some(service) = container["Labels"]["com.docker.swarm.service.name"].as_str()
-            && !name.contains('@')
-        {
-            images.insert(service, (name, text(&container["ImageID"])));
-        }
-    }
-
-    let questions = images
-        .into_iter()
-        .take(MAX_TAGS)
-        .map(async |(service, (name, id))| {
-            let answer =
-                tokio::time::timeout(REGISTRY_TIMEOUT, has_tag_moved(name, id, context)).await;
-            matches!(answer, Ok(Ok(true))).then(|| Impact::PullOtherImage(service.to_owned()))
-        });
-    Ok(join_all(questions).await.into_iter().flatten().collect())
-}
-
-/// Asks the registry through the engine. An image that was built or loaded here has no digest to compare.
-async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result<bool> {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/:._-".contains(letter);
-    if !name.chars().chain(id.chars()).all(is_plain) {
-        return Ok(false);
-    }
-
-    let image = context.get(&format!("/images/{id}/json")).await?;
-    let pulled: Vec<&str> = items(&image["RepoDigests"]).map(text).collect();
-    if pulled.is_empty() {
-        return Ok(false);
-    }
-
-    let offered = context.get(&format!("/distribution/{name}/json")).await?;
-    let digest = text(&offered["Descriptor"]["digest"]);
-    Ok(!pulled.iter().any(|own| own.ends_with(digest)))
 }
 
 /// A worker cannot ask for services, but stores each task with its restart policy.

@@ -27,7 +27,7 @@ pub(crate) fn named_in<T: std::str::FromStr>(table: &Table, rule: &Rule, field: 
         .collect()
 }
 
-fn all_rules(ruleset: &Ruleset) -> impl Iterator<Item = (&Table, &Rule)> {
+pub(crate) fn all_rules(ruleset: &Ruleset) -> impl Iterator<Item = (&Table, &Rule)> {
     ruleset.tables.iter().flat_map(|table| {
         table
             .chains

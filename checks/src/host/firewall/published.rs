@@ -150,7 +150,9 @@ impl Published<'_> {
             Outcome::Blocked {
                 location, rejected, ..
             } => {
-                let passed_ports = location.rule.is_none() || location.path.contains(&"DOCKER");
+                // The policy of another table says nothing about the engine's rules.
+                let is_at_own_policy = location.rule.is_none() && location.chain.name == "FORWARD";
+                let passed_ports = is_at_own_policy || location.path.contains(&"DOCKER");
                 match self.task {
                     // The chain DOCKER accepts each port in host mode.
                     Some(_) if passed_ports => {

@@ -20,6 +20,9 @@ impl Operation {
             ))
         };
         Ok(match self {
+            Self::Sysctl(edit) if edit.enables_forwarding() => {
+                vec![Impact::Configure, Impact::EnableForwarding]
+            }
             Self::Sysctl(_)
             | Self::Module(_)
             | Self::Unit(_)
@@ -38,7 +41,8 @@ impl Operation {
             ],
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
             Self::Engine(engine) => match engine.action {
-                Action::Reload | Action::Start => vec![Impact::Configure],
+                Action::Reload => vec![Impact::ReloadEngine],
+                Action::Start => vec![Impact::Configure],
                 Action::Restart | Action::Stop => vec![Impact::RestartEngine],
             },
 

@@ -20,6 +20,15 @@ pub(crate) struct SysctlEdit {
     after: String,
 }
 
+impl SysctlEdit {
+    pub(super) fn enables_forwarding(&self) -> bool {
+        matches!(
+            self.key.as_str(),
+            "net.ipv4.ip_forward" | "net.ipv4.conf.all.forwarding"
+        ) && self.after == "1"
+    }
+}
+
 pub(super) fn plan(
     planned: &mut Planned,
     key: &str,
