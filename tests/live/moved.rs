@@ -334,7 +334,7 @@ fn one_of_two_managers_leaves() {
             false,
         );
 
-        // The step ends with this advice, because a forced cluster can leave gossip dead (moby#36860).
+        // A forced cluster can leave gossip dead (moby#36860). The page of the check then advises a restart.
         let members = &lab.nodes()[1..];
         if lab
             .wait("the overlay", LIMIT / 4, || Ok(carries_traffic(members)))

@@ -31,7 +31,8 @@ check! {
     /// engine in no swarm until it is started and unlocked again; only the old managers help then. After the end of a
     /// network partition, an election may take two minutes.
     ///
-    /// That command restarts the tasks on its manager. A former manager that returns
+    /// That command restarts the tasks on its manager. If the overlay networks stay down afterwards, restart dockerd.
+    /// A former manager that returns
     /// rejoins by itself, as a manager. Remove its entry only if it cannot return: two removed managers start the old swarm again.
     ///
     /// ## When it is wrong

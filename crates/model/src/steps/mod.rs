@@ -415,7 +415,7 @@ impl Step {
                         .to_owned()
                 };
                 format!(
-                    "only if {lost} permanently lost: back up, then make this the only manager. On a timeout, restart dockerd and try again. Restart it too if overlay networks stay down"
+                    "only if {lost} permanently lost: back up, then make this the only manager. On a timeout, restart dockerd and try again"
                 )
             }
             Self::RenewCertificate { .. } => {
