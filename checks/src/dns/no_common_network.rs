@@ -1,3 +1,4 @@
+use swarm_facts::SignedDuration;
 use swarm_facts::service::Service;
 use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use swarm_model::networks::network_names::{network_name, network_names};
@@ -29,6 +30,9 @@ check! {
     for each Cluster: run
 }
 
+/// `docker stack deploy` creates the services of a stack one after the other, within this time.
+const DEPLOY_GRACE: SignedDuration = SignedDuration::from_secs(10);
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     for service in services
@@ -46,6 +50,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some((variable, host, other)) = unreachable_service(service, ctx) else {
             continue;
         };
+        let is_of_other_stack = service.stack().is_some() && service.stack() != other.stack();
+        if is_of_other_stack
+            && service.updated.is_some()
+            && ctx.age_of(service.updated) < DEPLOY_GRACE
+        {
+            let what = format!(
+                "{} was just deployed, and its stack may still get its own {host}",
+                service.name
+            );
+            out.inconclusive(service, services.starting(what));
+            continue;
+        }
+
         let names = |service: &Service| {
             if service.networks.is_empty() {
                 "no overlay".to_owned()

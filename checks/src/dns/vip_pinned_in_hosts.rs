@@ -322,19 +322,22 @@ fn entries_elsewhere(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             };
             let server = services.iter().find(|other| {
                 other.id != client.id
-                    && !other.vips.is_empty()
                     && other.is_called(name)
                     && other
                         .networks
                         .iter()
                         .any(|network| client.networks.contains(network))
             });
-            let Some(server) = server.filter(|_| !is_vip(addr)) else {
+            let is_of_task = |server: &Service| {
+                ctx.tasks_of(server)
+                    .any(|task| task.addresses.contains(&addr))
+            };
+            let Some(server) = server.filter(|server| !is_vip(addr) && !is_of_task(server)) else {
                 continue;
             };
 
             let summary = format!(
-                "/etc/hosts of {} maps {name} to {addr}, which is not the VIP of {}",
+                "/etc/hosts of {} maps {name} to {addr}, which is not an address of {}",
                 client.name, server.name
             );
             out.report(

@@ -8,6 +8,7 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
+use swarm_model::Severity;
 use swarm_model::links::gossip::gossip_keys::undecrypted;
 use swarm_model::links::gossip::gossip_members::{event, joined_addr};
 use swarm_model::links::open_port::{Direction, allow, open_port, run_on_peer};
@@ -111,6 +112,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, ctx))
         .collect();
     failed.sort_by_key(|(addr, _)| *addr);
+
+    // A probe that could not be sent might have overruled the log.
+    let severity = match &probes {
+        Err(gap) if gap.why.is_inconclusive() => Severity::Warning,
+        _ => Severity::Error,
+    };
     if let [(_, one), (_, other), ..] = failed.as_slice()
         && failed
             .iter()
@@ -133,7 +140,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 )
             }
         };
-        let finding = out.report(host, summary, Evidence::log(log, one.last));
+        let finding = out
+            .report(host, summary, Evidence::log(log, one.last))
+            .severity(severity);
         if !std::ptr::eq(one.last, other.last) {
             finding.with(Evidence::log(log, other.last));
         }
@@ -167,6 +176,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let subject = Subject::link(host, to.clone());
         let finding = out.report(subject, summary, Evidence::log(log, failure.last));
         finding
+            .severity(severity)
             .about(Flow::tcp(GOSSIP_PORT))
             .confidence(Confidence::Medium)
             .remedy(remedy(to, addr, failure.reason, host));

@@ -35,7 +35,10 @@ pub(super) fn report_all(
     let mut served: BTreeSet<&str> = running()
         .flat_map(|service| declared_sites(&service.labels))
         .collect();
-    report_closed_proxy(&served, services, ctx, out);
+    // Labels on containers are in the wrong place, and their sites need an entrance all the same.
+    let mut wanted = served.clone();
+    wanted.extend(running().flat_map(|service| declared_sites(&service.container_labels)));
+    report_closed_proxy(&wanted, services, ctx, out);
 
     for route in proxies
         .iter()
