@@ -140,7 +140,7 @@ pub(super) async fn examine(
 ) -> Result<Diagnosis, ExpectedError> {
     let name = if path == "-" { "standard input" } else { path };
     let Some(kind) = FileKind::recognise(Path::new(path), &content) else {
-        return files::examine_log(name, &content, policy).ok_or_else(|| {
+        return files::examine_log(name, &content, policy)?.ok_or_else(|| {
             ExpectedError::usage(format!(
                 "{name} is not a daemon.json, a nifi.properties, a hosts file or a stack, and has no log line of dockerd \
                  and no known error; unpack a compressed log first, and open a bundle with --bundle"

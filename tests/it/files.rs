@@ -202,25 +202,44 @@ fn a_log_is_judged_by_how_it_ends() {
 #[test]
 fn each_engine_in_a_log_counts_and_no_other_program_does() {
     let line = |host: &str, text: &str| format!("Apr  2 09:30:01 {host} {text}\n");
-    let ready = line(
-        "node2",
-        r#"dockerd[7]: time="2026-04-02T09:30:01Z" level=info msg="API listen on /run/docker.sock""#,
-    );
-    let died = line(
-        "node1",
-        "dockerd[5]: failed to start cluster component: --live-restore daemon configuration is incompatible with swarm mode",
-    );
+    let info = |host: &str, message: &str| {
+        line(
+            host,
+            &format!(r#"dockerd[7]: time="2026-04-02T09:30:01Z" level=info msg="{message}""#),
+        )
+    };
+    let ready = info("node2", "Starting up") + &info("node2", "API listen on /run/docker.sock");
+    let died = info("node1", "Starting up")
+        + &line(
+            "node1",
+            "dockerd[7]: failed to start cluster component: --live-restore daemon configuration is incompatible with swarm mode",
+        );
     let foreign = line(
         "node2",
         "modprobe[3]: modprobe: FATAL: Module overlay not found in directory /lib/modules/6.1.0",
     );
 
     let folder = tempfile::tempdir().unwrap();
-    for (log, code, words) in [
-        (died + &ready, 1, "live restore"),
-        (foreign + &ready, 0, ""),
-    ] {
+    let answer_for = |log: String| {
         fs::write(folder.path().join("central.log"), log).unwrap();
-        expect(folder.path(), &["run", "central.log"], code, words);
-    }
+        doctor_in(folder.path(), &["run", "central.log"])
+    };
+
+    assert_eq!(answer_for(died.replace("node1", "localhost") + &ready).0, 0);
+    assert_eq!(
+        answer_for(died.replace("node1", "node2.example.com") + &ready).0,
+        0
+    );
+
+    let (code, report) = answer_for(died + &ready);
+    assert!(
+        code == 1 && report.contains("node1") && !report.contains("node2"),
+        "{report}"
+    );
+    assert_eq!(answer_for(foreign + &ready).0, 0);
+
+    let crowd = (0..65)
+        .map(|number| info(&format!("node{number}"), "Starting up"))
+        .collect();
+    assert_eq!(answer_for(crowd).0, 2);
 }

@@ -238,6 +238,10 @@ fn deployment_in(recording: &str, service: &str) -> Outcome {
 #[test]
 fn a_deployment_does_not_pass_over_a_failure_on_its_way() {
     assert_eq!(
+        deployment_in("replicas-of-dependency-crash", "cs2"),
+        Outcome::Unhealthy
+    );
+    assert_eq!(
         deployment_in("dependency-crashes", "needcrash"),
         Outcome::Unhealthy
     );
@@ -263,4 +267,12 @@ fn a_silent_host_port_leaves_the_firewall_in_doubt_and_no_other_topic() {
 
     assert_eq!(outcome("firewall"), Outcome::Incomplete);
     assert_eq!(outcome("advertise"), Outcome::NoFaultFound);
+}
+
+#[test]
+fn a_stack_that_is_being_deployed_is_not_sent_to_the_server_of_another() {
+    let path = fixtures().join("field/stack-half-deployed.tar.zst");
+    let (_, diagnosis) =
+        swarm_diagnosis::offline(&[path], &selecting("dns/no-common-network")).unwrap();
+    assert_eq!(diagnosis.outcome(), Outcome::Starting);
 }

@@ -222,12 +222,22 @@ fn settings_paths(root: &Path, service: &EngineService) -> Vec<PathBuf> {
     paths.collect()
 }
 
-/// Whether the settings of the engine have an address with this scheme, and this path or `:PORT`.
+/// Whether the settings of the engine have a line with this scheme or key, and this path or `:PORT`.
 pub(super) fn is_set_to_listen_on(root: &Path, scheme: &str, place: &str) -> bool {
     let names_place = |line: &str| {
         !line.trim_start().starts_with('#') && line.contains(scheme) && line.contains(place)
     };
-    let paths = settings_paths(root, &service(root, None));
+    let mut paths = settings_paths(root, &service(root, None));
+    paths.extend(unit_file(root, "docker.socket"));
+    let drop_ins = root.join("etc/systemd/system/docker.socket.d").read_dir();
+    paths.extend(
+        drop_ins
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path()),
+    );
+
     let mut settings = paths.iter().filter_map(|path| files::read(path).ok()?);
     settings.any(|file| {
         String::from_utf8_lossy(&file.content)

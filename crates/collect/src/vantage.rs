@@ -4,6 +4,7 @@
 
 use crate::endpoint::{Address, Endpoint};
 use crate::engine_api::Engine;
+use crate::engine_service::is_set_to_listen_on;
 use crate::namespaces::{Foreign, listener_pid};
 use crate::{Options, files, spawn_detached};
 use serde::Deserialize;
@@ -87,7 +88,8 @@ pub(crate) async fn establish(options: &Options) -> Established {
             let is_default = endpoint.is_default_socket();
             spawn_detached(move || Ok(identity.is_of_this_host(is_default))).await == Ok(true)
         }
-        None => is_silent_engine_here(endpoint),
+        // An engine that does not answer cannot say who it is.
+        None => is_set_for_own_engine(endpoint),
     };
 
     Established {
@@ -107,11 +109,10 @@ fn may_be_forwarded(endpoint: &Endpoint) -> bool {
         SocketOwner::Engine(_) | SocketOwner::OtherPidNamespace => false,
         SocketOwner::Program(_) => true,
         // systemd holds the sockets of proxies too.
-        SocketOwner::ServiceManager => !endpoint.is_default_socket(),
+        SocketOwner::ServiceManager => !is_set_for_own_engine(endpoint),
         // A tunnel that has closed leaves such a socket beside the one of this host's engine.
         SocketOwner::Nobody => {
-            !endpoint.is_default_socket()
-                && SocketOwner::of(Path::new(DEFAULT_SOCKET)) != SocketOwner::Nobody
+            !is_set_for_own_engine(endpoint) && Path::new(DEFAULT_SOCKET).exists()
         }
     }
 }
@@ -129,14 +130,19 @@ fn stated_by(options: &Options) -> Option<Vantage> {
     }
 }
 
-/// An engine that does not answer cannot say who it is. The dockerd of this host is meant if it is set to listen there.
-fn is_silent_engine_here(endpoint: &Endpoint) -> bool {
-    let (scheme, place) = match &endpoint.address {
-        Address::Unix(_) if endpoint.is_default_socket() => return true,
-        Address::Unix(path) => ("unix://", path.display().to_string()),
-        Address::Tcp(tcp) => ("tcp://", format!(":{}", tcp.port)),
-    };
-    crate::engine_service::is_set_to_listen_on(Path::new("/"), scheme, &place)
+/// Whether the dockerd of this host is set to listen there.
+fn is_set_for_own_engine(endpoint: &Endpoint) -> bool {
+    let root = Path::new("/");
+    match &endpoint.address {
+        Address::Unix(_) if endpoint.is_default_socket() => true,
+        Address::Unix(path) => {
+            // /var/run is a link to /run, and this form is a part of both spellings.
+            let path = path.display().to_string().replacen("/var/run/", "/run/", 1);
+            is_set_to_listen_on(root, "unix://", &path)
+                || is_set_to_listen_on(root, "ListenStream=", &path)
+        }
+        Address::Tcp(tcp) => is_set_to_listen_on(root, "tcp://", &format!(":{}", tcp.port)),
+    }
 }
 
 /// The part of `GET /info` that tells one engine from another.

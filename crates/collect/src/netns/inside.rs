@@ -221,8 +221,16 @@ impl Process {
     /// The same for any container.
     pub(crate) fn new(pid: u32, container: &swarm_facts::ContainerId) -> Result<Self, GapReason> {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
-        let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty())
-            .map_err(|errno| why(&errno.into(), &format!("open /proc/{pid}")))?;
+        let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty()).map_err(
+            |errno| match errno {
+                nix::errno::Errno::ENOENT => GapReason::Unreachable {
+                    what: format!(
+                        "process {pid} of a container is gone; if it has just ended, run this again"
+                    ),
+                },
+                errno => why(&errno.into(), &format!("open /proc/{pid}")),
+            },
+        )?;
         let process = Self {
             pid,
             directory,

@@ -8,7 +8,7 @@ use swarm_catalogue::KnownErrors;
 use swarm_checks::built_in;
 use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
 use swarm_facts::log::Extent;
-use swarm_facts::log::{Line, Log};
+use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::parse::log::{Reading, read};
 use swarm_facts::{Fact, FactGroup, GapReason, SignedDuration, Snapshot, Source, Timestamp};
 use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
@@ -17,6 +17,8 @@ use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings
 const NODE: &str = "NODE";
 /// The most hosts of a paste whose lines are judged as a log.
 const HOSTS: usize = 16;
+/// The most hosts of a log that a gate judges. [`engine_logs`] returns one more if there are more.
+pub(crate) const MAX_ENGINES: usize = 64;
 
 /// The time of all lines in a text without any. Checks only compare it, and print no time of an excerpt.
 const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
@@ -79,22 +81,70 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
     let Ok(paste) = Paste::read(text) else {
         return Vec::new();
     };
-    let lines = paste
-        .entries
-        .iter()
-        .filter(|entry| entry.service.is_none())
-        .filter_map(|entry| entry.logged.as_ref());
-    let hosts: BTreeSet<&str> = lines
-        .filter(|line| line.program == swarm_facts::log::Program::Engine)
-        .map(|line| line.host.as_deref().unwrap_or(NODE))
-        .collect();
+    let is_of_engine = |line: &Line| line.program == Program::Engine;
+    let mut of_nodes = paste.entries.iter().filter(|entry| entry.service.is_none());
+    if !of_nodes.any(|entry| entry.logged.as_ref().is_some_and(is_of_engine)) {
+        return Vec::new();
+    }
+
+    let end = paste.end.unwrap_or_else(Timestamp::now);
+    let reading = Reading {
+        written: end,
+        offset_seconds: 0,
+        since: None,
+    };
+    let lines = read(ORIGIN, &paste.log, &reading).lines;
+
+    let mut hosts = BTreeSet::from_iter(
+        lines
+            .iter()
+            .filter(|line| is_of_engine(line))
+            .filter_map(writer_of),
+    );
+    if hosts.is_empty() {
+        hosts.insert(NODE);
+    }
 
     let log_of = |host: &str| PastedLog {
-        lines: "\n".repeat(paste.unread_lines) + &paste.log,
+        lines: "\n".repeat(paste.unread_lines) + &without_other_hosts(&paste.log, &lines, host),
         host: host.to_owned(),
-        end: paste.end.unwrap_or_else(Timestamp::now),
+        end,
     };
-    hosts.into_iter().take(HOSTS).map(log_of).collect()
+    hosts
+        .into_iter()
+        .take(MAX_ENGINES + 1)
+        .map(log_of)
+        .collect()
+}
+
+/// The host that wrote a line. One host may log as `localhost` until it gets its name, and later with its domain.
+fn writer_of(line: &Line) -> Option<&str> {
+    let host = line.host.as_deref()?;
+    let is_address = host.parse::<std::net::IpAddr>().is_ok();
+    let name = if is_address {
+        host
+    } else {
+        host.split('.').next()?
+    };
+    (name != "localhost").then_some(name)
+}
+
+/// Empties the lines that other hosts wrote, so that the rest keep their numbers.
+fn without_other_hosts(log: &str, lines: &[Line], host: &str) -> String {
+    let foreign: BTreeSet<u32> = lines
+        .iter()
+        .filter(|line| writer_of(line).is_some_and(|writer| writer != host))
+        .map(|line| line.number)
+        .collect();
+
+    let mut own = String::new();
+    for (text, number) in log.lines().zip(1..) {
+        if !foreign.contains(&number) {
+            own.push_str(text);
+        }
+        own.push('\n');
+    }
+    own
 }
 
 /// What the checks know about one message, however often it came.

@@ -10,7 +10,7 @@ mod paste;
 mod rows;
 mod similar;
 
-pub(crate) use by_checks::{blank, engine_logs};
+pub(crate) use by_checks::{MAX_ENGINES, PastedLog, blank, engine_logs};
 
 use paste::{Entry, Paste};
 use std::borrow::Borrow;

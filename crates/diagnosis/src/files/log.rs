@@ -1,18 +1,41 @@
 //! A log as a gate. That of an engine is judged as it stands at its end, and any other by its known errors.
 
 use super::{bundle_with, combine, judge_file, judge_results};
-use crate::explain::{ExplainedError, engine_logs, explain};
+use crate::explain::{ExplainedError, MAX_ENGINES, PastedLog, engine_logs, explain};
 use crate::judge::{Diagnosis, Outcome};
 use crate::policy::Policy;
 use swarm_facts::artifact::EngineLog;
 use swarm_facts::{FactGroup, Source};
 use swarm_model::{Check, Evidence, Findings, Severity, Subject, Target};
+use swarm_terminal::error::ExpectedError;
 
 const SCOPE: &str = "known errors; it cannot show that the node works now, and `explain` describes each of its messages";
 
 /// Examines a log. Returns `None` if the text has neither a line of dockerd nor a known error.
-pub fn examine_log(path: &str, content: &[u8], policy: &Policy) -> Option<Diagnosis> {
-    let of_hosts = engine_logs(content).into_iter().map(|log| {
+///
+/// # Errors
+/// If too many hosts wrote it.
+pub fn examine_log(
+    path: &str,
+    content: &[u8],
+    policy: &Policy,
+) -> Result<Option<Diagnosis>, ExpectedError> {
+    let logs = engine_logs(content);
+    if logs.len() > MAX_ENGINES {
+        return Err(ExpectedError::usage(format!(
+            "{path} has the lines of more than {MAX_ENGINES} engines; select those of a few hosts with grep"
+        )));
+    }
+    Ok(judge_log(path, content, logs, policy))
+}
+
+fn judge_log(
+    path: &str,
+    content: &[u8],
+    logs: Vec<PastedLog>,
+    policy: &Policy,
+) -> Option<Diagnosis> {
+    let of_hosts = logs.into_iter().map(|log| {
         let checks = swarm_checks::built_in()
             .filter(|check| check.meta.needs.contains(&FactGroup::EngineLog));
         let mut bundle = bundle_with::<EngineLog>(path, log.lines.into_bytes(), log.end);

@@ -112,7 +112,7 @@ impl Topic {
                 self.hosts_file && vital.fails_by_hosts_file && vital.health == Health::NotTried
             }
             Part::Port { .. } => {
-                self.has_condition(Condition::ForwardRules) && vital.is_port_in_doubt()
+                self.has_condition(Condition::ForwardRules) && vital.fails_on_unexamined_node()
             }
             _ => {
                 self.has_vital(vital)

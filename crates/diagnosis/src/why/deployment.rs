@@ -1,9 +1,15 @@
 //! The verdict on a deployment, with one hop for each service: that of its vital which is worst off.
 
+mod dependencies;
+
 use super::way_in::WayIn;
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::{Cause, Diagnosis};
+use dependencies::{
+    cut_connection, failed_connections, is_recovering, lost_server, may_await_peers,
+    reason_for_doubt,
+};
 use std::collections::BTreeSet;
 use swarm_facts::TaskState;
 use swarm_facts::Vantage;
@@ -192,10 +198,8 @@ impl Deployment {
                 ctx.state_of(service).phase,
                 Phase::Failed(Failure::Exiting(_)) | Phase::AfterCrash | Phase::Starting
             );
-            let waits = is_exiting
-                && self
-                    .others(service, ctx)
-                    .any(|other| is_starting(other, diagnosis));
+            let waits = is_exiting && may_await_peers(service, diagnosis, ctx)
+                || is_recovering(service, ctx);
             let is_final = own.health == Health::Broken && !waits && !is_only_slow(service, ctx);
             return standing(own.observation(), is_final);
         }
@@ -208,13 +212,7 @@ impl Deployment {
         if let Some(cut) = relied_on().find_map(|vital| cut_connection(vital, diagnosis, ctx)) {
             return Some(cut);
         }
-        if let Some(mut lost) =
-            relied_on().find_map(|vital| lost_server(vital, name, diagnosis, ctx))
-        {
-            // The server may exit only until another service has started.
-            lost.is_final = !self
-                .others(service, ctx)
-                .any(|other| is_starting(other, diagnosis));
+        if let Some(lost) = relied_on().find_map(|vital| lost_server(vital, name, diagnosis, ctx)) {
             return Some(lost);
         }
 
@@ -238,9 +236,15 @@ impl Deployment {
         if let Some(error) = diagnosis.all_findings().find(is_fatal) {
             let may_recover =
                 relied_on().any(|vital| vital.may_recover && vital.is_explained_by(error));
-            let is_early = self
-                .others(service, ctx)
-                .any(|other| is_starting(other, diagnosis));
+            let is_about_crashes = error.breaks_any(&[Condition::Running])
+                && ctx
+                    .known_services()
+                    .iter()
+                    .any(|crashed| error.subject == crashed.into() && is_recovering(crashed, ctx));
+            let is_early = is_about_crashes
+                || self
+                    .others(service, ctx)
+                    .any(|other| is_starting(other, diagnosis));
             let seen = model.reported_by(error, Condition::Progress, service.into());
             return Some(Standing {
                 seen,
@@ -407,101 +411,4 @@ fn is_only_slow<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
     let mut stuck = state.stuck().iter().filter_map(|id| ctx.task(id));
     !state.stuck().is_empty()
         && stuck.all(|task| matches!(task.state, TaskState::Preparing | TaskState::Starting))
-}
-
-/// A connection between two nodes that do not reach each other fails, even before the client has tried it.
-fn cut_connection<'d>(
-    connection: &Vital,
-    diagnosis: &'d Diagnosis,
-    ctx: &CheckContext<'_>,
-) -> Option<Standing<'d>> {
-    let error = super::connection::error_on_link(connection, diagnosis, ctx)?;
-    Some(failed_by(connection, error))
-}
-
-/// A service that names a server cannot reach it while that has no task, or only tasks that crash.
-fn lost_server<'d>(
-    connection: &Vital,
-    client: &str,
-    diagnosis: &'d Diagnosis,
-    ctx: &CheckContext<'_>,
-) -> Option<Standing<'d>> {
-    let Part::Dependency(to) = &connection.part else {
-        return None;
-    };
-    if to.client != client || connection.health == Health::Holds || connection.is_unused {
-        return None;
-    }
-
-    let server = ctx
-        .known_services()
-        .iter()
-        .find(|service| service.name == to.server)?;
-    let state = ctx.state_of(server);
-    let is_crashing = matches!(
-        state.phase,
-        Phase::AfterCrash | Phase::Failed(Failure::Exiting(_))
-    );
-    let is_out_of_service = state.running.is_empty() || is_crashing && server.replicas == Some(1);
-    if !is_out_of_service || is_only_slow(server, ctx) {
-        return None;
-    }
-
-    let vital = diagnosis.vitals.of_service(&server.name)?;
-    let error = diagnosis
-        .all_findings()
-        .find(|finding| finding.severity == Severity::Error && vital.is_explained_by(finding))?;
-    Some(failed_by(connection, error))
-}
-
-fn failed_by<'d>(connection: &Vital, error: &'d Finding) -> Standing<'d> {
-    let seen = Observation {
-        state: State::Broken,
-        evidence: connection.part.failure(),
-        ..connection.observation()
-    };
-    Standing {
-        seen,
-        is_final: true,
-        error: Some(error),
-    }
-}
-
-/// Why a port or a connection may not work, if a probe on its way has failed and only another node can tell more.
-fn reason_for_doubt(
-    vital: &Vital,
-    diagnosis: &Diagnosis,
-    ctx: &CheckContext<'_>,
-) -> Option<String> {
-    if vital.is_port_in_doubt() {
-        return Some(format!("{}; add --all-nodes", vital.evidence));
-    }
-
-    let links = diagnosis.vitals.links_under(vital, ctx);
-    let broken = links.iter().find(|link| link.state() == State::Broken)?;
-    Some(format!(
-        "{}, and the connection from {} was not probed; add --all-nodes",
-        broken.part.failure(),
-        vital.part
-    ))
-}
-
-/// A sentence for each setting that names a server which does not answer. The service may never use it.
-fn failed_connections(
-    standings: &[(&Service, Standing<'_>)],
-    diagnosis: &Diagnosis,
-) -> Vec<String> {
-    let mut sentences = Vec::new();
-    for vital in diagnosis.vitals.iter() {
-        let Part::Dependency(to) = &vital.part else {
-            continue;
-        };
-        let is_deployed = standings
-            .iter()
-            .any(|(service, _)| service.name == to.client);
-        if is_deployed && !vital.is_unused && vital.failed_hops().next().is_some() {
-            sentences.push(format!("Warning: {}.", vital.evidence));
-        }
-    }
-    sentences
 }

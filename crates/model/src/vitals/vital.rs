@@ -219,9 +219,8 @@ impl Vital {
     }
 
     /// Whether it is a published port that does not answer on a node that was not examined.
-    pub fn is_port_in_doubt(&self) -> bool {
+    pub fn fails_on_unexamined_node(&self) -> bool {
         matches!(self.part, Part::Port { .. })
-            && self.health == Health::NotTried
             && !self.is_unused
             && !self.elsewhere.is_empty()
             && self.failed_hops().next().is_some()

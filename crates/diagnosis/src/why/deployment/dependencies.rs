@@ -1,0 +1,212 @@
+//! What the other services, and the way to them, mean for one service of a deployment.
+
+use super::{Standing, is_only_slow, is_starting};
+use crate::judge::Diagnosis;
+use crate::why::State;
+use crate::why::connection::error_on_link;
+use swarm_facts::service::{RestartCondition, Service};
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::conditions::Observation;
+use swarm_model::conditions::observe::workload::unseen;
+use swarm_model::tasks::state::{Failure, Phase};
+use swarm_model::vitals::{Health, Part, Vital};
+use swarm_model::{CheckContext, Condition, Finding, Severity};
+
+/// A task that has run for so long keeps a server in service, even if the other replicas crash.
+const STEADY_AGE: SignedDuration = SignedDuration::from_secs(60);
+
+/// Whether a service may exit only because something that it needs has not been ready so far.
+pub(super) fn may_await_peers<'a>(
+    service: &'a Service,
+    diagnosis: &Diagnosis,
+    ctx: &CheckContext<'a>,
+) -> bool {
+    let holds_it_up = |peer: &'a Service| {
+        is_starting(peer, diagnosis)
+            || is_migrating(peer, ctx)
+            || is_crashing(peer, ctx) && deserves_another_try(peer, diagnosis, ctx)
+    };
+    deserves_another_try(service, diagnosis, ctx)
+        || peers(service, diagnosis, ctx).into_iter().any(holds_it_up)
+}
+
+/// Whether all its tasks run, and have outlived those that crashed. The error about the crashes takes a little longer to go.
+pub(super) fn is_recovering<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let has_crashed = ctx
+        .tasks_of(service)
+        .any(|task| task.state == TaskState::Failed && task.template == service.template);
+    has_crashed
+        && matches!(
+            ctx.state_of(service).phase,
+            Phase::Running | Phase::JustStarted
+        )
+}
+
+/// Whether a peer has come up or finished since the last failed task of the service was created.
+fn deserves_another_try<'a>(
+    service: &'a Service,
+    diagnosis: &Diagnosis,
+    ctx: &CheckContext<'a>,
+) -> bool {
+    let failed = ctx
+        .tasks_of(service)
+        .filter(|task| task.state == TaskState::Failed);
+    let Some(last_try) = failed.filter_map(|task| task.created).max() else {
+        return false;
+    };
+
+    let steady = peers(service, diagnosis, ctx)
+        .into_iter()
+        .filter(|peer| !is_crashing(peer, ctx));
+    steady.flat_map(|peer| ctx.tasks_of(peer)).any(|task| {
+        matches!(task.state, TaskState::Running | TaskState::Complete)
+            && task.since > Some(last_try)
+    })
+}
+
+/// The other services of its stack, and the servers that it names.
+fn peers<'a>(service: &Service, diagnosis: &Diagnosis, ctx: &CheckContext<'a>) -> Vec<&'a Service> {
+    let mut servers = Vec::new();
+    for vital in diagnosis.vitals.iter() {
+        if let Part::Dependency(to) = &vital.part
+            && to.client == service.name
+        {
+            servers.push(&to.server);
+        }
+    }
+
+    let is_peer = |other: &&Service| {
+        let is_of_stack = other.stack().is_some() && other.stack() == service.stack();
+        other.id != service.id && (is_of_stack || servers.contains(&&other.name))
+    };
+    ctx.known_services().iter().filter(is_peer).collect()
+}
+
+/// Whether it runs a task that swarm will not start again, as a migration is deployed.
+fn is_migrating<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let runs_once = service.job || service.restart == RestartCondition::None;
+    runs_once && !ctx.state_of(service).running.is_empty()
+}
+
+fn is_crashing<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    matches!(
+        ctx.state_of(service).phase,
+        Phase::AfterCrash | Phase::Failed(Failure::Exiting(_))
+    )
+}
+
+/// A connection between two nodes that do not reach each other fails, even before the client has tried it.
+pub(super) fn cut_connection<'d>(
+    connection: &Vital,
+    diagnosis: &'d Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<Standing<'d>> {
+    let error = error_on_link(connection, diagnosis, ctx)?;
+    Some(failed_by(connection, error))
+}
+
+/// A client cannot rely on a server that has no task, or only tasks that crash. Without an error, the gate waits for it.
+pub(super) fn lost_server<'d>(
+    connection: &Vital,
+    client: &str,
+    diagnosis: &'d Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<Standing<'d>> {
+    let Part::Dependency(to) = &connection.part else {
+        return None;
+    };
+    if to.client != client || connection.is_unused {
+        return None;
+    }
+    let server = ctx
+        .known_services()
+        .iter()
+        .find(|service| service.name == to.server)?;
+    let vital = diagnosis.vitals.of_service(&server.name)?;
+    if vital.health <= Health::NotTried || !is_out_of_service(server, ctx) {
+        return None;
+    }
+
+    let error = diagnosis
+        .all_findings()
+        .find(|finding| finding.severity == Severity::Error && vital.is_explained_by(finding));
+    match error {
+        Some(error) if !is_only_slow(server, ctx) => Some(Standing {
+            is_final: !may_await_peers(server, diagnosis, ctx),
+            ..failed_by(connection, error)
+        }),
+        // The user ignores what is wrong with the server.
+        None if vital.health == Health::Broken => None,
+        _ => {
+            let reason = format!("its server {} is not up yet", server.name);
+            Some(Standing {
+                seen: unseen(Condition::Progress, client, reason, ctx),
+                is_final: false,
+                error: None,
+            })
+        }
+    }
+}
+
+fn is_out_of_service<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let state = ctx.state_of(server);
+    if server.job || matches!(state.phase, Phase::AtRest(_) | Phase::Ended) {
+        return false;
+    }
+
+    let mut running = state.running.iter().filter_map(|id| ctx.task(id));
+    let has_steady_task = running.any(|task| ctx.age_of(task.since) > STEADY_AGE);
+    state.running.is_empty() || is_crashing(server, ctx) && !has_steady_task
+}
+
+fn failed_by<'d>(connection: &Vital, error: &'d Finding) -> Standing<'d> {
+    let seen = Observation {
+        state: State::Broken,
+        evidence: connection.part.failure(),
+        ..connection.observation()
+    };
+    Standing {
+        seen,
+        is_final: true,
+        error: Some(error),
+    }
+}
+
+/// Why a port or a connection may not work, if a probe on its way has failed and only another node can tell more.
+pub(super) fn reason_for_doubt(
+    vital: &Vital,
+    diagnosis: &Diagnosis,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
+    if vital.health == Health::NotTried && vital.fails_on_unexamined_node() {
+        return Some(format!("{}; add --all-nodes", vital.evidence));
+    }
+
+    let links = diagnosis.vitals.links_under(vital, ctx);
+    let broken = links.iter().find(|link| link.state() == State::Broken)?;
+    Some(format!(
+        "{}, and the connection from {} was not probed; add --all-nodes",
+        broken.part.failure(),
+        vital.part
+    ))
+}
+
+/// A sentence for each setting that names a server which does not answer. The service may never use it.
+pub(super) fn failed_connections(
+    standings: &[(&Service, Standing<'_>)],
+    diagnosis: &Diagnosis,
+) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for vital in diagnosis.vitals.iter() {
+        let Part::Dependency(to) = &vital.part else {
+            continue;
+        };
+        let is_deployed = standings
+            .iter()
+            .any(|(service, _)| service.name == to.client);
+        if is_deployed && !vital.is_unused && vital.failed_hops().next().is_some() {
+            sentences.push(format!("Warning: {}.", vital.evidence));
+        }
+    }
+    sentences
+}
