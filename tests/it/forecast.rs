@@ -591,6 +591,13 @@ fn a_restart_pins_a_host_port_to_its_node() {
             ingress: false,
         });
 
+    let mut with_data = with_volume();
+    database(&mut with_data).ports = database(&mut snapshot).ports.clone();
+    assert_eq!(
+        kinds(&with_data, &[Impact::RestartEngine]),
+        [LossKind::LocalData]
+    );
+
     let losses = losses(&snapshot, &[Impact::RestartEngine]);
     assert!(
         matches!(&losses[..], [Loss { kind: LossKind::Address, prevention: Some(Prevention::Pin(pin)), .. }] if pin.constraint == "node.hostname==node1"),

@@ -68,6 +68,13 @@ impl Forecast {
         })
     }
 
+    /// Whether a pin of this service would prevent one of the losses.
+    fn pins(&self, service: &str) -> bool {
+        self.losses.iter().any(
+            |loss| matches!(&loss.prevention, Some(Prevention::Pin(pin)) if pin.service == service),
+        )
+    }
+
     fn add(&mut self, loss: Loss) {
         if !self.names(&loss) {
             self.losses.push(loss);

@@ -13,7 +13,10 @@ use swarm_model::service_change::update_command;
 pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
-        if let Some(loss) = moved_host_port(fate, outlook) {
+        // The pin for its data keeps its port in place too.
+        if !forecast.pins(&fate.service.name)
+            && let Some(loss) = moved_host_port(fate, outlook)
+        {
             forecast.add(loss);
         }
         if super::schedule::blocks_its_own_update(fate, outlook) {
