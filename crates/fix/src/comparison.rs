@@ -205,7 +205,7 @@ impl Comparison {
         (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
     }
 
-    /// Without a digest, the name of an image can stand for another build on another node or after a pull.
+    /// Without a digest, a new task pulls its tag again. IDs are compared on one node only, because equal images differ in them elsewhere.
     fn lost_image(&self, old: &Service, before: &Snapshot, after: &Snapshot) -> Option<String> {
         let name = &old.name;
         let is_same_tag = find_service(name, after)?.image == old.image && !old.image.contains('@');
@@ -216,21 +216,21 @@ impl Comparison {
             return None;
         }
 
-        let (earlier, now) = (running_images(name, before), running_images(name, after));
-        let was_restarted = earlier
-            .iter()
-            .any(|(host, _)| self.restarted.contains(&host.name));
-        let (host, _) = now.iter().find(|(host, image)| {
-            earlier.iter().all(|(old_host, old_image)| {
-                has_same_image_ids(old_host, host, before) && old_image != image
-            })
-        })?;
-        (was_restarted || self.updated.contains(name) && !earlier.is_empty()).then(|| {
-            format!(
-                "{name} runs another build of {} on {}",
-                old.image, host.name
-            )
-        })
+        for host in &after.hosts {
+            if !self.restarted.contains(&host.name) && !self.updated.contains(name) {
+                continue;
+            }
+
+            let earlier = running_images(name, &host.name, before);
+            let now = running_images(name, &host.name, after);
+            if !earlier.is_empty() && !now.is_subset(&earlier) {
+                return Some(format!(
+                    "{name} runs another build of {} on {}",
+                    old.image, host.name
+                ));
+            }
+        }
+        None
     }
 
     /// Whether a service ran steadily until the fix restarted its node, or a server that it may use.
@@ -429,33 +429,16 @@ fn find_service<'a>(name: &str, facts: &'a Snapshot) -> Option<&'a Service> {
         .find(|service| service.name == name)
 }
 
-/// The examined hosts that run tasks of a service, each with the ID of the image.
-fn running_images<'a>(service: &str, facts: &'a Snapshot) -> Vec<(&'a Host, &'a str)> {
-    let mut images = Vec::new();
-    for host in &facts.hosts {
-        let tasks = host
-            .inventory
-            .peek()
-            .into_iter()
-            .flat_map(|inventory| &inventory.tasks);
-        for task in tasks.filter(|task| task.service == service && !task.image_id.is_empty()) {
-            images.push((host, task.image_id.as_str()));
-        }
-    }
-    images
-}
-
-/// The ID of one image differs between architectures, and between the two image stores.
-fn has_same_image_ids(one: &Host, other: &Host, facts: &Snapshot) -> bool {
-    let kind = |host: &Host| {
-        let node = facts
-            .nodes
-            .items()
-            .iter()
-            .find(|node| Some(&node.id) == host.own_id().as_ref())?;
-        Some((host.info.peek()?.containerd_store, node.platform.clone()))
-    };
-    kind(one).is_some() && kind(one) == kind(other)
+/// The IDs of the images that the tasks of a service run on a node.
+fn running_images<'a>(service: &str, node: &NodeName, facts: &'a Snapshot) -> BTreeSet<&'a str> {
+    let hosts = facts.hosts.iter().filter(|host| host.name == *node);
+    let tasks = hosts
+        .filter_map(|host| host.inventory.peek())
+        .flat_map(|inventory| &inventory.tasks);
+    tasks
+        .filter(|task| task.service == service && !task.image_id.is_empty())
+        .map(|task| task.image_id.as_str())
+        .collect()
 }
 
 /// Whether a workload shares a network with the server. A plain container is taken to do so.
