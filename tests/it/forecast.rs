@@ -7,13 +7,14 @@ use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_checks::forecast::printed::{forecast_steps, review_remedies, ways};
 use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};
 use swarm_facts::TaskState;
+use swarm_facts::bundle::Bundle;
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::inventory::{Inventory, NO_AUTO_FIX_LABEL, PlainContainer};
 use swarm_facts::service::Task;
 use swarm_facts::service::{Mount, RestartCondition, Service};
-use swarm_facts::{Availability, Fact, Snapshot};
+use swarm_facts::{Availability, Fact, FactGroup, Snapshot};
 use swarm_model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
-use swarm_support::{Scenario, as_json, fixtures, folder_bundle, scenarios};
+use swarm_support::{Scenario, as_json, fixtures, folder_bundle, hide, scenarios};
 
 const DATABASE: &str = "shop_db";
 
@@ -103,6 +104,56 @@ fn what_was_not_seen_is_unknown() {
             "{impact:?}"
         );
     }
+}
+
+#[test]
+fn each_fact_that_could_not_be_read_leaves_its_question_open() {
+    use FactGroup::{Containers, DaemonJson, EngineProcess, Firewall, Interfaces, Networks};
+    let written = Impact::WriteDaemonJson("{}".into());
+
+    for (impact, hidden, kind) in [
+        (Impact::RestartEngine, Firewall, LossKind::Opening),
+        (Impact::RestartEngine, DaemonJson, LossKind::PendingSetting),
+        (Impact::EnableForwarding, Interfaces, LossKind::Opening),
+        (Impact::ReloadEngine, DaemonJson, LossKind::PendingSetting),
+        (
+            Impact::ReloadEngine,
+            EngineProcess,
+            LossKind::PendingSetting,
+        ),
+        (written, DaemonJson, LossKind::PendingSetting),
+        (update(ServiceChange::Force), Containers, LossKind::Decision),
+        (update(ServiceChange::Force), Networks, LossKind::Decision),
+    ] {
+        let is_open = |bundle: &Bundle| {
+            let found = losses(
+                &Snapshot::from_bundle(bundle),
+                std::slice::from_ref(&impact),
+            );
+            found
+                .iter()
+                .any(|loss| loss.is_unknown && loss.kind == kind)
+        };
+        let bundle = folder_bundle(&fixtures().join("healthy/stack-on-29/node1"));
+
+        assert!(!is_open(&bundle), "{impact:?} with all facts");
+        assert!(
+            is_open(&hide(&bundle, hidden)),
+            "{impact:?} without {hidden:?}"
+        );
+    }
+}
+
+#[test]
+fn a_tag_that_could_not_be_looked_up_is_unknown() {
+    let pull = Impact::PullUnknownImage {
+        service: DATABASE.into(),
+        why: "no answer within 3 s".into(),
+    };
+    let found = losses(&swarm(), &[update(ServiceChange::Force), pull]);
+
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert!(found[0].is_unknown && found[0].kind == LossKind::Start);
 }
 
 #[test]

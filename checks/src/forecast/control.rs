@@ -43,15 +43,10 @@ pub(super) fn whether_the_swarm_stays_in_control(outlook: &Outlook<'_>, forecast
     for site in outlook.restarted() {
         losses.extend(quorum_during_restart(site, outlook));
         losses.extend(lock_after_restart(site, outlook));
-        losses.extend(pending_settings::activated_by_restart(site, outlook));
     }
 
     for (site, impact) in outlook.plan {
         match impact {
-            Impact::ReloadEngine => losses.extend(pending_settings::activated_by_reload(site)),
-            Impact::WriteDaemonJson(text) => {
-                losses.extend(pending_settings::armed_by_edit(text, site))
-            }
             Impact::Demote(node) => losses.extend(quorum_without(node, outlook)),
             Impact::Promote(node) => losses.extend(absent_new_manager(node, outlook)),
             Impact::Leave => losses.extend(membership::lost_by_leaving(site, outlook)),
@@ -64,6 +59,7 @@ pub(super) fn whether_the_swarm_stays_in_control(outlook: &Outlook<'_>, forecast
     for loss in losses {
         forecast.add(loss);
     }
+    pending_settings::add_losses(outlook, forecast);
 }
 
 /// The only manager is always away during its restart, so that is no loss.
@@ -76,13 +72,14 @@ fn quorum_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss>
                 gap.why,
                 GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
             );
-            let has_peers = site.host?.remembered_managers.items().len() > 1;
+            let remembered = site.host?.remembered_managers.listed();
+            let is_alone = remembered.is_ok_and(|managers| managers.len() <= 1);
             let gives_them_up = outlook
                 .has(|impact| matches!(impact, Impact::ForceCluster(_) | Impact::ReplaceState));
             let summary = format!(
                 "the other managers may need {name} for their quorum, and could not be listed"
             );
-            return (site.is_manager() && is_silent && has_peers && !gives_them_up)
+            return (site.is_manager() && is_silent && !is_alone && !gives_them_up)
                 .then(|| Loss::unknown(LossKind::QuorumGap, name, summary));
         }
     };

@@ -155,16 +155,24 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     if must_move || holders.len() > 1 || after.replicas != Some(1) || service.job {
         return Some(loss);
     }
-    let constraint = pin_constraint(holders[0], outlook);
-    let command = update_command(ServiceChange::Constraint(constraint.clone()).flag(), name);
-    Some(
-        loss.avoided_by([command])
-            .prevented_by(Prevention::Pin(Pin {
-                service: name.clone(),
-                constraint,
-                reason,
-            })),
-    )
+    Some(with_pin(loss, holders[0], reason, outlook))
+}
+
+/// Adds to the loss of a service that a pin to this node prevents it.
+pub(super) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outlook<'_>) -> Loss {
+    let service = loss.object.clone();
+    let constraint = pin_constraint(node, outlook);
+    let command = update_command(
+        ServiceChange::Constraint(constraint.clone()).flag(),
+        &service,
+    );
+    let pin = Pin {
+        service,
+        constraint,
+        reason,
+    };
+    loss.avoided_by([command])
+        .prevented_by(Prevention::Pin(pin))
 }
 
 /// A pin by ID that follows its node through a rejoin is the same pin.

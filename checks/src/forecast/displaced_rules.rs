@@ -2,7 +2,7 @@
 //!
 //! Source: moby `daemon/libnetwork/drivers/bridge/internal/iptabler/iptabler.go`; Docker docs "Docker with iptables".
 
-use super::{Loss, LossKind, Site};
+use super::{Loss, LossKind, Site, Unread};
 use crate::host::firewall::policy::named_in;
 use crate::host::firewall::remedy::turns_away;
 use crate::host::firewall::rule_owner::render;
@@ -10,8 +10,8 @@ use std::net::IpAddr;
 use swarm_facts::firewall::{Chain, Expr, Field, Location, Rule, Table, Verdict, Xt, conditions};
 
 /// The first guard that would stop working when dockerd starts on this machine.
-pub(super) fn lost_guard(site: &Site<'_>) -> Option<Loss> {
-    let ruleset = site.host?.firewall.peek()?;
+pub(super) fn lost_guard(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+    let ruleset = site.facts()?.firewall.get()?;
 
     for table in ruleset.tables.iter().filter(|table| table.name == "filter") {
         for chain in &table.chains {
@@ -31,10 +31,10 @@ pub(super) fn lost_guard(site: &Site<'_>) -> Option<Loss> {
                 site.name,
                 render(&location)
             );
-            return Some(Loss::new(LossKind::Opening, &site.name, summary));
+            return Ok(Some(Loss::new(LossKind::Opening, &site.name, summary)));
         }
     }
-    None
+    Ok(None)
 }
 
 /// The rules of a chain that dockerd deletes, or puts its own rules in front of.

@@ -38,6 +38,8 @@ pub enum Impact {
     WakeContainer(String),
     /// A new task of this service pulls another image, because its tag has moved in the registry.
     PullOtherImage(String),
+    /// A new task of this service pulls its tag again, and the registry has not said whether that has moved.
+    PullUnknownImage { service: String, why: String },
     /// A task of this service stops, and the worker's own records do not show that swarm always replaces it.
     LimitedRestart(String),
     /// The plain container with this name stops.

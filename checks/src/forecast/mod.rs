@@ -24,6 +24,7 @@ mod rule_edit;
 mod schedule;
 mod service_update;
 mod soundness;
+mod unread;
 mod workloads;
 
 pub(crate) use control::Votes;
@@ -33,6 +34,7 @@ pub(crate) use outlook::Outlook;
 pub use rule_edit::RuleEdit;
 pub(crate) use schedule::{Fate, Obstacle, fates};
 pub use service_update::{ServiceUpdate, SpecEdit};
+use unread::Unread;
 
 use swarm_model::CheckContext;
 

@@ -1,9 +1,9 @@
 //! Whether a new task would start as the running one did. That one may have outlived its image, its folder or its version.
 
 use super::data::runs_steadily;
-use super::{Fate, Loss, LossKind, Outlook, Site};
+use super::{Fate, Forecast, Loss, LossKind, Outlook, Site, Unread};
 use std::path::Path;
-use swarm_facts::inventory::{ImageState, TaskContainer};
+use swarm_facts::inventory::{DataMount, ImageState, MountKind, TaskContainer};
 use swarm_facts::service::Task;
 use swarm_facts::{Host, TaskState, UpdateState};
 use swarm_model::networks::gateway_bridge::GATEWAY;
@@ -21,42 +21,55 @@ const SYSTEM_PATHS: [&str; 9] = [
     "/var/run",
 ];
 
-pub(super) fn obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>]) -> Vec<Loss> {
-    let mut losses: Vec<Loss> = fates
-        .iter()
-        .filter_map(|fate| unfinished_update(fate, outlook))
-        .collect();
+pub(super) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
-        losses.extend(
-            fate.stopped
-                .iter()
-                .find_map(|task| unseen_folder(task, fate, outlook)),
-        );
-        losses.extend(
-            fate.stopped
-                .iter()
-                .find_map(|task| network_added_by_hand(task, fate, outlook)),
-        );
+        if let Some(loss) = unfinished_update(fate, outlook) {
+            forecast.add(loss);
+        }
+
+        let name = &fate.service.name;
+        for task in &fate.stopped {
+            if let Some(loss) = unseen_folder(task, fate, outlook) {
+                forecast.add(loss);
+                break;
+            }
+        }
+        for task in &fate.stopped {
+            let answer = network_added_by_hand(task, fate, outlook);
+            let doubt =
+                format!("a new task of {name} may lack a network that was connected by hand");
+            forecast.answer(answer, LossKind::Decision, name, &doubt);
+        }
     }
 
     for host in &outlook.ctx.snapshot.hosts {
+        // Without an inventory, the other questions already count the containers as unknown.
         let Some(inventory) = host.inventory.peek() else {
             continue;
         };
         let is_emptied = outlook.emptied().iter().any(|site| site.name == host.name);
-        for container in inventory
-            .tasks
-            .iter()
-            .filter(|container| is_emptied || outlook.replaces_tasks_of(&container.service))
-        {
-            let new_file = replaced_file(container, host);
-            if let Some(why) = change_since_start(container, outlook).or(new_file) {
-                let summary = format!("a new task of {} on {} {why}", container.service, host.name);
-                losses.push(Loss::new(LossKind::Start, &container.service, summary));
+
+        for container in &inventory.tasks {
+            let name = &container.service;
+            if !is_emptied && !outlook.replaces_tasks_of(name) {
+                continue;
             }
+
+            let change = match change_since_start(container, outlook) {
+                Some(change) => Ok(Some(change)),
+                None => replaced_file(container, host),
+            };
+            let subject = format!("a new task of {name} on {}", host.name);
+            let as_loss = |change| Loss::new(LossKind::Start, name, format!("{subject} {change}"));
+            let doubt = format!("{subject} may get a newer version of a mounted file");
+            forecast.answer(
+                change.map(|change| change.map(as_loss)),
+                LossKind::Start,
+                name,
+                &doubt,
+            );
         }
     }
-    losses
 }
 
 /// Swarm replaces a task of the old version with one of the new version, which has not worked so far.
@@ -95,15 +108,8 @@ fn unseen_folder(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<
         return None;
     }
 
-    let is_of_system = |path: &str| {
-        SYSTEM_PATHS
-            .iter()
-            .any(|folder| Path::new(path).starts_with(folder))
-    };
     let mut mounts = fate.service.mounts.iter();
-    let mount = mounts.find(|mount| {
-        mount.kind == "bind" && mount.source != "/" && !is_of_system(&mount.source)
-    })?;
+    let mount = mounts.find(|mount| mount.kind == "bind" && !is_of_system(&mount.source))?;
 
     let summary = format!(
         "a new task of {name} starts only if {} still exists on {}. Add --all-nodes to look there",
@@ -112,21 +118,39 @@ fn unseen_folder(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<
     Some(Loss::unknown(LossKind::Start, name, summary))
 }
 
+fn is_of_system(path: &str) -> bool {
+    let is_below = |folder| Path::new(path).starts_with(folder);
+    path == "/" || SYSTEM_PATHS.iter().any(is_below)
+}
+
 /// `docker network connect` changes one container, and the next task gets only the networks of its service.
-fn network_added_by_hand(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
+fn network_added_by_hand(
+    task: &Task,
+    fate: &Fate<'_>,
+    outlook: &Outlook<'_>,
+) -> Result<Option<Loss>, Unread> {
     let name = &fate.service.name;
-    let present = outlook.present_service(name)?;
+    let (Some(present), Some(node_id)) = (outlook.present_service(name), &task.node) else {
+        return Ok(None);
+    };
     // A task of an earlier version has the networks of that version.
     if task.unplaced_template != present.unplaced_template {
-        return None;
+        return Ok(None);
     }
 
-    let node = outlook.ctx.node(task.node.as_ref()?).ok()??;
-    let host = Site::of_node(node, outlook.ctx).host?;
-    let mut containers = host.containers.peek()?.iter();
-    let container = containers.find(|container| Some(&container.id) == task.container.as_ref())?;
+    // The manual states as a limit that only the containers of examined nodes count.
+    let node = outlook.ctx.node(node_id)?;
+    let Some(host) = node.and_then(|node| Site::of_node(node, outlook.ctx).host) else {
+        return Ok(None);
+    };
+    let mut containers = host.containers.get()?.iter();
+    let Some(container) =
+        containers.find(|container| Some(&container.id) == task.container.as_ref())
+    else {
+        return Ok(None);
+    };
 
-    let networks = host.networks.peek()?;
+    let networks = host.networks.get()?;
     let added = container.attachments.iter().find(|attachment| {
         let is_named = |network: &String| {
             *network == attachment.name || network == attachment.network.as_str()
@@ -149,26 +173,31 @@ fn network_added_by_hand(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) ->
                 .iter()
                 .chain(&fate.service.networks)
                 .any(is_named)
-    })?;
+    });
+    let Some(added) = added else {
+        return Ok(None);
+    };
 
     let summary = format!(
         "a new task of {name} would lack the network {}, which was connected to its container by hand",
         added.name
     );
-    Some(Loss::new(LossKind::Decision, name, summary))
+    Ok(Some(Loss::new(LossKind::Decision, name, summary)))
 }
 
 /// A container keeps the old content of a mounted file that an editor has replaced.
-fn replaced_file(container: &TaskContainer, host: &Host) -> Option<String> {
-    let client = host
-        .clients
-        .peek()?
-        .iter()
-        .find(|client| client.container == container.id)?;
-    let path = client.replaced_mounts.first()?;
-    Some(format!(
-        "would get a version of {path} that the running one has never read"
-    ))
+fn replaced_file(container: &TaskContainer, host: &Host) -> Result<Option<String>, Unread> {
+    let is_users_path =
+        |mount: &DataMount| mount.kind == MountKind::Bind && !is_of_system(&mount.source);
+    if !container.mounts.iter().any(is_users_path) {
+        return Ok(None);
+    }
+
+    let mut clients = host.clients.get()?.iter();
+    let client = clients.find(|client| client.container == container.id);
+    let path = client.and_then(|client| client.replaced_mounts.first());
+    Ok(path
+        .map(|path| format!("would get a version of {path} that the running one has never read")))
 }
 
 /// What would differ for the next container, unless the plan changes that very setting.

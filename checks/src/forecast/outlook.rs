@@ -94,6 +94,7 @@ impl<'a> Outlook<'a> {
             | Impact::StopContainer(_)
             | Impact::WakeContainer(_)
             | Impact::PullOtherImage(_)
+            | Impact::PullUnknownImage { .. }
             | Impact::LimitedRestart(_)
             | Impact::RemoveNode(_)
             | Impact::HandOver

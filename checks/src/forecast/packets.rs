@@ -2,7 +2,8 @@
 //!
 //! Sample packets go through the rules before and after the plan. The swarm's own traffic is what a fix is for, and is no loss.
 
-use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
+use super::displaced_rules::lost_guard;
+use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use crate::host::firewall::forwarding::Forwarding;
 use crate::host::firewall::policy::all_rules;
 use crate::host::firewall::policy::{
@@ -38,44 +39,43 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
 pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     for site in outlook.restarted() {
         // A boot loads the rules anew, and `preflight --reboot` compares those files itself.
-        if !outlook.does(site, &Impact::Boot)
-            && let Some(loss) = super::displaced_rules::lost_guard(site)
-        {
-            forecast.add(loss);
+        if outlook.does(site, &Impact::Boot) {
+            continue;
         }
+        let name = &site.name;
+        let doubt = format!("a restart of dockerd on {name} may displace firewall rules");
+        forecast.answer(lost_guard(site), LossKind::Opening, name, &doubt);
     }
 
     for site in outlook.sites_with(|impact| *impact == Impact::EnableForwarding) {
-        if let Some((from, to)) = site.host.and_then(route_between_networks) {
-            let summary = format!(
-                "{} would forward packets of other hosts from {from} to {to}, because no rule drops them",
-                site.name
-            );
-            forecast.add(Loss::new(LossKind::Opening, &site.name, summary));
-        }
+        let name = &site.name;
+        let doubt = format!("{name} may forward packets of other hosts between its networks");
+        forecast.answer(
+            route_between_networks(site),
+            LossKind::Opening,
+            name,
+            &doubt,
+        );
     }
 
     for site in outlook.sites_with(|impact| matches!(impact, Impact::EditFirewall(_))) {
         let name = &site.name;
-        let openings = match site.host {
-            Some(host) => find_openings(host, site, outlook).map_err(|gap| gap.why.to_string()),
-            None => Err("the node was not examined".to_owned()),
-        };
-
-        match openings {
-            Ok(openings) => for opening in openings {
-                forecast.add(Loss::new(LossKind::Opening, name, format!("the firewall of {name} would no longer keep {opening}")));
-            },
-            Err(why) => forecast.add(Loss::unknown(LossKind::Opening, name, format!("the new firewall rules of {name} may let more pass than the swarm needs ({why})"))),
-        }
+        let doubt =
+            format!("the new firewall rules of {name} may let more pass than the swarm needs");
+        forecast.answer(
+            find_openings(site, outlook),
+            LossKind::Opening,
+            name,
+            &doubt,
+        );
     }
 }
 
 /// Two interfaces of the host between which its firewall lets the packets of other hosts pass.
-fn route_between_networks(host: &Host) -> Option<(&str, &str)> {
-    let rules = host.firewall.peek()?;
+fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+    let host = site.facts()?;
     let mut uplinks = Vec::new();
-    for interface in host.interfaces.peek()? {
+    for interface in host.interfaces.get()?.iter() {
         let own = routable_address(interface).filter(|own| own.addr.is_ipv4());
         if interface.up
             && interface.name != "lo"
@@ -95,16 +95,21 @@ fn route_between_networks(host: &Host) -> Option<(&str, &str)> {
                 destination_port: Some(SAMPLE_PORTS[0]),
                 ..sample(Direction::Forward, from, *source, *destination)
             };
-            if evaluate(rules, &packet) == Outcome::Passes {
-                return Some((&from.name, &to.name));
+            if evaluate(&host.firewall.get()?.value, &packet) == Outcome::Passes {
+                let summary = format!(
+                    "{} would forward packets of other hosts from {} to {}, because no rule drops them",
+                    site.name, from.name, to.name
+                );
+                return Ok(Some(Loss::new(LossKind::Opening, &site.name, summary)));
             }
         }
     }
-    None
+    Ok(None)
 }
 
-/// Returns clauses such as `strangers from 22/tcp`.
-fn find_openings(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<String>, Gap> {
+/// What the edited firewall lets pass beside the swarm's own traffic.
+fn find_openings(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Unread> {
+    let host = site.facts()?;
     let comparison = Comparison::new(host, site, outlook)?;
 
     let mut openings = Vec::new();
@@ -133,7 +138,16 @@ fn find_openings(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Result<
             openings.extend(comparison.towards_containers(&forwarding, subnet));
         }
     }
-    Ok(openings)
+
+    let mut losses = Vec::new();
+    for opening in openings {
+        let summary = format!(
+            "the firewall of {} would no longer keep {opening}",
+            site.name
+        );
+        losses.push(Loss::new(LossKind::Opening, &site.name, summary));
+    }
+    Ok(losses)
 }
 
 /// The rules of one host before and after the plan.

@@ -1,8 +1,9 @@
 //! The settings that somebody has written since dockerd started, and that its next start activates.
 
-use super::{Impact, Loss, LossKind, Outlook, Site};
+use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use serde_json::{Map, Value};
 use swarm_facts::engine::{Info, Process};
+use swarm_facts::{Gap, Host};
 use swarm_model::phrase::join_names;
 
 /// Options that change neither which containers dockerd finds nor how they are connected. `live-restore` has its own check.
@@ -32,19 +33,34 @@ const HIDING_STATE: [&str; 3] = ["data-root", "storage-driver", "userns-remap"];
 /// Options that a reload applies, and that can keep every container from starting.
 const RISKY_AT_RELOAD: [&str; 2] = ["authorization-plugins", "default-runtime"];
 
-pub(super) fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Loss> {
-    let name = &site.name;
+pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    let kind = LossKind::PendingSetting;
+    for site in outlook.restarted() {
+        let name = &site.name;
+        let doubt =
+            format!("the settings with which dockerd on {name} would start could not be read");
+        forecast.answer(activated_by_restart(site, outlook), kind, name, &doubt);
+    }
+
+    for (site, impact) in outlook.plan {
+        let answer = match impact {
+            Impact::ReloadEngine => activated_by_reload(site),
+            Impact::WriteDaemonJson(text) => armed_by_edit(text, site),
+            _ => continue,
+        };
+        let name = &site.name;
+        let doubt = format!("dockerd on {name} may get settings that it has not used so far");
+        forecast.answer(answer, kind, name, &doubt);
+    }
+}
+
+fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Unread> {
+    let (name, host) = (&site.name, site.facts()?);
     let unknown = |summary| Loss::unknown(LossKind::PendingSetting, name, summary);
-    let facts = site
-        .host
-        .and_then(|host| Some((host, host.engine.peek()?, host.daemon_json.peek()?)));
-    let Some((host, engine, file)) = facts else {
-        return vec![unknown(format!(
-            "the settings with which dockerd on {name} would start could not be read"
-        ))];
-    };
+    let engine = host.engine.get()?;
+    let file = &host.daemon_json.get()?.value;
     let Some(process) = engine.running() else {
-        return Vec::new();
+        return Ok(Vec::new());
     };
 
     let mut losses = Vec::new();
@@ -59,15 +75,10 @@ pub(super) fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Ve
         None => engine.settings_changed <= process.started,
     };
     if is_in_effect {
-        return losses;
+        return Ok(losses);
     }
 
-    let written = host
-        .daemon_options()
-        .ok()
-        .flatten()
-        .cloned()
-        .unwrap_or_default();
+    let written = written_options(host)?;
     let mut unverified = Vec::new();
     for (key, value) in options_beside_plan(written, process, site, outlook) {
         match is_active(&key, &value, host.info.peek()) {
@@ -88,42 +99,49 @@ pub(super) fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Ve
             join_names(&unverified)
         )));
     }
-    losses
+    Ok(losses)
 }
 
 /// A reload applies some settings at once. With new labels, swarm stops the tasks whose constraints no longer hold.
-pub(super) fn activated_by_reload(site: &Site<'_>) -> Option<Loss> {
-    let (name, host) = (&site.name, site.host?);
-    let written = host.daemon_options().ok()??;
-    let engine = host.engine.peek()?;
+fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+    let (name, host) = (&site.name, site.facts()?);
+    let engine = host.engine.get()?;
+    let (Some(process), Some(file)) = (engine.running(), &host.daemon_json.get()?.value) else {
+        return Ok(None);
+    };
+    let written = written_options(host)?;
 
     // The labels of a flag are not in the file.
-    let has_flag = engine.running()?.flag("label").is_some();
     if let Some(labels) = written.get("labels")
-        && !has_flag
-        && is_active("labels", labels, host.info.peek()) == Some(false)
+        && process.flag("label").is_none()
+        && is_active("labels", labels, Some(&host.info.get()?.value)) == Some(false)
     {
         let summary = format!(
             "a reload of dockerd on {name} would activate \"labels\": {labels}, which differs from the running engine"
         );
-        return Some(Loss::new(LossKind::PendingSetting, name, summary));
+        return Ok(Some(Loss::new(LossKind::PendingSetting, name, summary)));
     }
 
-    let is_in_effect = engine.accepted(host.daemon_json.peek()?.as_ref()?);
-    let key = RISKY_AT_RELOAD
+    if engine.accepted(file) {
+        return Ok(None);
+    }
+    let Some(key) = RISKY_AT_RELOAD
         .iter()
-        .find(|key| !is_in_effect && written.contains_key(**key))?;
+        .find(|key| written.contains_key(**key))
+    else {
+        return Ok(None);
+    };
     let summary = format!(
         "daemon.json on {name} was edited after dockerd started, so a reload may change {key}"
     );
-    Some(Loss::unknown(LossKind::PendingSetting, name, summary))
+    Ok(Some(Loss::unknown(LossKind::PendingSetting, name, summary)))
 }
 
 /// Correcting the spelling of a key brings a setting into effect that the engine has never had.
-pub(super) fn armed_by_edit(planned: &str, site: &Site<'_>) -> Option<Loss> {
-    let host = site.host?;
-    let written = host.daemon_options().ok()??;
-    let planned: Map<String, Value> = serde_json::from_str(planned).ok()?;
+fn armed_by_edit(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+    let host = site.facts()?;
+    let written = written_options(host)?;
+    let planned: Map<String, Value> = serde_json::from_str(planned).unwrap_or_default();
 
     for (key, value) in &planned {
         let mut removed = written
@@ -141,10 +159,21 @@ pub(super) fn armed_by_edit(planned: &str, site: &Site<'_>) -> Option<Loss> {
                 "dockerd on {} would start with \"{key}\": {value}, which it has not used so far",
                 site.name
             );
-            return Some(Loss::new(LossKind::PendingSetting, &site.name, summary));
+            return Ok(Some(Loss::new(
+                LossKind::PendingSetting,
+                &site.name,
+                summary,
+            )));
         }
     }
-    None
+    Ok(None)
+}
+
+/// A file that is not valid sets no option. That dockerd refuses it is a matter of soundness.
+fn written_options(host: &Host) -> Result<Map<String, Value>, Gap> {
+    let file = host.daemon_json.get()?.value.as_ref();
+    let options = file.and_then(|file| file.parsed.as_ref().ok());
+    Ok(options.cloned().unwrap_or_default())
 }
 
 /// The options of the next start, without those that the plan itself sets or removes.

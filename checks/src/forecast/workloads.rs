@@ -1,10 +1,9 @@
 //! What stops, and does it come back?
 
-use super::data::pin_constraint;
+use super::data::with_pin;
 use super::outlook::Stop;
-use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site};
+use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use swarm_facts::TaskState;
-use swarm_facts::inventory::Inventory;
 use swarm_facts::service::name_and_tag;
 use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
@@ -24,24 +23,15 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
         }
     }
 
-    for loss in super::next_task::obstacles(outlook, fates) {
-        forecast.add(loss);
-    }
+    super::next_task::add_obstacles(outlook, fates, forecast);
 
     for site in outlook.restarted() {
-        match site.host.map(|host| host.inventory.get()) {
-            Some(Ok(inventory)) => add_plain_containers(inventory, site, outlook, forecast),
-            unread => {
-                let why = unread
-                    .and_then(Result::err)
-                    .map_or("it was not examined".to_owned(), |gap| gap.why.to_string());
-                let summary = format!(
-                    "the containers on {} could not be listed, so some may stay down or lose data ({why})",
-                    site.name
-                );
-                forecast.add(Loss::unknown(LossKind::Container, &site.name, summary));
-            }
-        }
+        let answer = plain_containers_lost(site, outlook, &mut forecast.notes);
+        let name = &site.name;
+        let doubt = format!(
+            "the containers on {name} could not be listed, so some may stay down or lose data"
+        );
+        forecast.answer(answer, LossKind::Container, name, &doubt);
     }
 
     for (site, impact) in outlook.plan {
@@ -57,15 +47,8 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
             );
             forecast.add(Loss::unknown(LossKind::Task, service, summary));
         }
-        if let Impact::PullOtherImage(service) = impact
-            && outlook
-                .present_service(service)
-                .is_none_or(|present| outlook.after(present).image == present.image)
-        {
-            let summary = format!(
-                "a new task of {service} would run another image, because its tag has moved in the registry"
-            );
-            forecast.add(Loss::new(LossKind::Start, service, summary));
+        if let Some(loss) = other_image(impact, outlook) {
+            forecast.add(loss);
         }
         if let Impact::StopContainer(name) = impact {
             forecast.add(Loss::new(
@@ -75,6 +58,29 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
             ));
         }
     }
+}
+
+/// A new task pulls its tag again. That is no loss if the plan gives the service another image anyway.
+fn other_image(impact: &Impact, outlook: &Outlook<'_>) -> Option<Loss> {
+    let loss = match impact {
+        Impact::PullOtherImage(service) => {
+            let summary = format!(
+                "a new task of {service} would run another image, because its tag has moved in the registry"
+            );
+            Loss::new(LossKind::Start, service, summary)
+        }
+        Impact::PullUnknownImage { service, why } => {
+            let summary = format!(
+                "a new task of {service} may run another image, because its tag may have moved in the registry ({why})"
+            );
+            Loss::unknown(LossKind::Start, service, summary)
+        }
+        _ => return None,
+    };
+
+    let present = outlook.present_service(&loss.object);
+    let keeps_tag = present.is_none_or(|present| outlook.after(present).image == present.image);
+    keeps_tag.then_some(loss)
 }
 
 /// Why the effect of an impact on the tasks cannot be worked out.
@@ -152,19 +158,9 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
         "{name} serves the host port {} on {}",
         port.published, node.name
     );
-    let constraint = pin_constraint(node, outlook);
-    let command = update_command(ServiceChange::Constraint(constraint.clone()).flag(), name);
     let summary = format!("{reason}, and a new task may start on a node with another address");
-    let pin = Pin {
-        service: name.clone(),
-        constraint,
-        reason,
-    };
-    Some(
-        Loss::new(LossKind::Address, name, summary)
-            .avoided_by([command])
-            .prevented_by(Prevention::Pin(pin)),
-    )
+    let loss = Loss::new(LossKind::Address, name, summary);
+    Some(with_pin(loss, node, reason, outlook))
 }
 
 fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
@@ -193,21 +189,21 @@ fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
     }
 }
 
-fn add_plain_containers(
-    inventory: &Inventory,
+fn plain_containers_lost(
     site: &Site<'_>,
     outlook: &Outlook<'_>,
-    forecast: &mut Forecast,
-) {
+    notes: &mut Vec<String>,
+) -> Result<Vec<Loss>, Unread> {
+    let mut losses = Vec::new();
     let mut started_again = Vec::new();
-    for container in &inventory.plain {
+    for container in &site.facts()?.inventory.get()?.plain {
         let name = &container.name;
         if container.has_chosen_port {
             let summary = format!(
                 "the container {name} on {} may get another port, because the engine has chosen its present one",
                 site.name
             );
-            forecast.add(Loss::new(LossKind::Address, name, summary));
+            losses.push(Loss::new(LossKind::Address, name, summary));
         }
 
         let outcome = if container.is_auto_removed {
@@ -226,7 +222,7 @@ fn add_plain_containers(
         } else {
             "would stay stopped because no restart policy starts it with dockerd"
         };
-        forecast.add(Loss::new(
+        losses.push(Loss::new(
             LossKind::Container,
             name,
             format!("the container {name} on {} {outcome}", site.name),
@@ -234,9 +230,10 @@ fn add_plain_containers(
     }
 
     if !started_again.is_empty() {
-        forecast.notes.push(format!(
+        notes.push(format!(
             "The doctor will start these containers again, because dockerd would not: {}.",
             join_names(&started_again)
         ));
     }
+    Ok(losses)
 }

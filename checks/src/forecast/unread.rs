@@ -1,0 +1,41 @@
+//! A question that could not be answered. Its answer is an unknown loss, and never "nothing is lost".
+
+use super::{Forecast, Loss, LossKind, Site};
+use swarm_facts::{Gap, Host};
+
+/// Why the facts for a question are missing.
+pub(super) enum Unread {
+    NotExamined,
+    Fact(Gap),
+}
+
+impl From<Gap> for Unread {
+    fn from(gap: Gap) -> Self {
+        Self::Fact(gap)
+    }
+}
+
+impl<'a> Site<'a> {
+    /// The facts of this machine, for a question that has no answer without them.
+    pub(super) fn facts(&self) -> Result<&'a Host, Unread> {
+        self.host.ok_or(Unread::NotExamined)
+    }
+}
+
+impl Forecast {
+    /// Adds the losses that a question has found. Without an answer, `doubt` says what may happen to the object.
+    pub(super) fn answer(
+        &mut self,
+        answer: Result<impl IntoIterator<Item = Loss>, Unread>,
+        kind: LossKind,
+        object: impl ToString,
+        doubt: &str,
+    ) {
+        let why = match answer {
+            Ok(losses) => return losses.into_iter().for_each(|loss| self.add(loss)),
+            Err(Unread::NotExamined) => "the node was not examined".to_owned(),
+            Err(Unread::Fact(gap)) => gap.why.to_string(),
+        };
+        self.add(Loss::unknown(kind, object, format!("{doubt} ({why})")));
+    }
+}
