@@ -66,9 +66,10 @@ impl Conversation<'_> {
         let (Owner::Stack { name, .. }, path) = (&diff.owner, file.path.display()) else {
             return Ok(None);
         };
+        let left_out = format!("The change to {} is not written to {path}", diff.service);
         if let (Origin::Known(stack), _) | (_, Some(stack)) = (origin, file.confirmed.get()) {
             return Ok((stack != name)
-                .then(|| format!("{path} is not changed: it is the file of the stack {stack}.")));
+                .then(|| format!("{left_out}: it is the file of the stack {stack}.")));
         }
         if self
             .says_yes(
@@ -81,7 +82,7 @@ impl Conversation<'_> {
             return Ok(None);
         }
         Ok(Some(format!(
-            "{path} is not changed: it may not be the file of the stack {name}."
+            "{left_out}: it may not be the file of the stack {name}."
         )))
     }
 }

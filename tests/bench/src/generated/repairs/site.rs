@@ -303,7 +303,27 @@ impl<'a> Site<'a> {
             .any(|node| node.shell(script, &[]).is_ok())
     }
 
+    /// Whether the file of the second stack got anything but the pins that its own services now have.
     pub(super) fn is_staging_file_changed(&self) -> Result<bool> {
-        Ok(self.manager.read_file(STAGING_FILE)? != staging(self.circumstances).as_bytes())
+        let before = staging(self.circumstances);
+        let after = String::from_utf8(self.manager.read_file(STAGING_FILE)?)?;
+        if after == before {
+            return Ok(false);
+        }
+
+        let script = "docker service inspect -f '{{range .Spec.TaskTemplate.Placement.Constraints}}{{println .}}{{end}}' $(docker stack services -q staging)";
+        let constraints = self.manager.shell(script, &[])?;
+        let count_pins = |text: &str| {
+            text.matches("node.hostname==").count() + text.matches("node.id==").count()
+        };
+        let without_pins = |text: &str| -> Vec<String> {
+            let of_pin = ["deploy:", "placement:", "constraints:"];
+            let others = text
+                .lines()
+                .filter(|line| !of_pin.iter().any(|key| line.trim_start().starts_with(key)));
+            others.map(str::to_owned).collect()
+        };
+        Ok(without_pins(&after) != without_pins(&before)
+            || count_pins(&after) != count_pins(&constraints))
     }
 }
