@@ -11,7 +11,7 @@ use swarm_doctor::rules::Catalogue;
 use swarm_facts::{FactGroup, NodeName, Snapshot};
 use swarm_harness::sweep;
 use swarm_model::Severity;
-use swarm_model::{Check, CheckContext, Findings, Target};
+use swarm_model::{Check, CheckContext, Findings, Grounds, Target};
 use swarm_support::{
     Scenario, as_json, first_scenarios, fixtures, healthy, hide, report, report_by, scenarios,
     swept_scenarios,
@@ -438,6 +438,39 @@ fn no_check_takes_what_it_could_not_read_for_missing() {
                 {
                     wrong.insert(format!("{} on {name} without {need:?}", check.meta.id));
                 }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// What clears a suspect is a fact too. Without it, a check that infers or predicts does not know.
+#[test]
+fn no_near_miss_becomes_an_error_for_want_of_a_fact() {
+    let has_error = |findings: &Findings<'_>| {
+        let mut found = findings.found.iter();
+        found.any(|finding| finding.severity == Severity::Error)
+    };
+
+    let mut wrong = Vec::new();
+    for scenario in sweep::select(scenarios()) {
+        if !scenario.kind.starts_with("near-miss") || has_error(scenario.own_findings()) {
+            continue;
+        }
+        let check = scenario.own_check();
+        if check.grounds == Some(Grounds::Measured) {
+            continue;
+        }
+        for need in check.meta.needs.iter() {
+            let (out, _) = judge(
+                check,
+                &Snapshot::from_bundle(&hide(&scenario.bundle, *need)),
+            );
+            if has_error(&out) {
+                wrong.push(format!(
+                    "{}/{} without {need:?}",
+                    scenario.check, scenario.kind
+                ));
             }
         }
     }

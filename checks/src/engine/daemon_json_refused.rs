@@ -112,6 +112,13 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             out.inconclusive(host, gap);
         }
     }
+    // A running engine may be newer than the table.
+    if process.is_some()
+        && refusals.iter().all(|it| it.reason == Reason::Unlisted)
+        && !refusals.is_empty()
+    {
+        host.version.if_collected()?;
+    }
     if !refusals.is_empty() {
         let all = with_lines(&refusals, file);
         let effect = if process.is_some() {

@@ -58,6 +58,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .rev()
             .find(|line| contains(line, REFUSED))
     {
+        // Somebody may have loaded it since.
+        host.modules.if_collected()?;
         let summary = "tasks on overlay networks fail on this node because br_netfilter is not loaded and dockerd cannot create docker_gwbridge";
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("host/load-br-netfilter", host).then([load]));

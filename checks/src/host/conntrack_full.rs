@@ -38,6 +38,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some((summary, evidence)) = problem else {
         // A quiet log alone does not show that the table has room.
         host.sysctls.get()?;
+        host.sandboxes.listed()?;
         return Ok(());
     };
 

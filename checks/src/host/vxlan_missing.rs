@@ -76,6 +76,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         return Ok(());
     }
+    host.modules.if_collected()?;
+
     let summary = match (missing, refused) {
         (Some(_), _) => {
             "Kernel module vxlan is not loaded and not installed: overlay networks do not work on this node"

@@ -39,10 +39,7 @@ const TRAEFIK_IMAGE: &str = "\"$( (echo traefik:v3; docker images --format '{{.R
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clients = host.clients.get()?;
-    let stopped = match host.stopped.get() {
-        Err(gap) if gap.why.is_inconclusive() => return Err(gap),
-        stopped => stopped.ok(),
-    };
+    let stopped = host.stopped.if_collected()?;
     let has_dokploy = host
         .containers
         .items()
@@ -95,6 +92,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         && !has_proxy
         && !taken.iter().any(|port| [80, 443].contains(port))
     {
+        // The proxy may be a service.
+        ctx.snapshot.services.listed()?;
         if ctx.age_of(panel.created) < INSTALL_GRACE {
             return Err(clients.starting("Dokploy has just started, and has no proxy yet"));
         }

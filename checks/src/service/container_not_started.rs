@@ -86,6 +86,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             && !is_over
     });
     for (Failure { state, step, known }, _, last) in lasting {
+        // A container that has started since would show that the failure is over.
+        if host.ping.peek().is_some() {
+            host.containers.listed()?;
+        }
+
         let service = match service_of(last, host) {
             id if last.fields.get("service.id") == Some(&id) => format!("the service with ID {id}"),
             name => name,

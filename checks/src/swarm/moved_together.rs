@@ -71,7 +71,9 @@ pub(super) fn lost_network(roster: &Roster, host: &Host) -> Option<Address> {
         .iter()
         .find(|node| node.is_manager && node.uplink.is_some())?;
     // The old network was a VPN or a second interface, which has to come back as such.
-    if manager.present.is_some_and(is_public) || stopped_uplink(host.interfaces.items()).is_some() {
+    if manager.present.is_some_and(is_public)
+        || stopped_uplink(host.interfaces.listed().ok()?).is_some()
+    {
         return None;
     }
     // Behind NAT or a router, the old addresses still answer.

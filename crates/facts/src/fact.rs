@@ -341,14 +341,16 @@ impl<T> Fact<Vec<T>> {
     /// # Errors
     /// If the list could not be read.
     pub fn listed(&self) -> Result<&[T], Gap> {
-        match self.get() {
-            Ok(list) => Ok(&list.value),
-            Err(gap) if gap.why.is_inconclusive() => Err(gap),
-            Err(_) => Ok(&[]),
-        }
+        Ok(self.if_collected()?.map_or(&[], |list| &list.value))
     }
 
-    /// The items that are known, for a name or a detail. A decision that rests on an absence needs [`Self::listed`].
+    /// Whether the list was read and has no such item.
+    pub fn lacks(&self, is_wanted: impl FnMut(&T) -> bool) -> bool {
+        self.listed().is_ok_and(|list| !list.iter().any(is_wanted))
+    }
+
+    /// The items that are known, for a name, a detail or a match. A decision that rests on an absence needs
+    /// [`Self::listed`] or [`Self::lacks`].
     pub fn items(&self) -> &[T] {
         self.get().map_or(&[], |list| &list.value)
     }
@@ -366,6 +368,18 @@ impl<T> Fact<T> {
                 trace_read(gap.source.need);
                 Err(gap.clone())
             }
+        }
+    }
+
+    /// The fact that could clear a suspicion, or `None` where this run has no such fact, as for a pasted log.
+    ///
+    /// # Errors
+    /// If it could not be read, which leaves the suspicion open.
+    pub fn if_collected(&self) -> Result<Option<&Sourced<T>>, Gap> {
+        match self.get() {
+            Ok(seen) => Ok(Some(seen)),
+            Err(gap) if gap.why.is_inconclusive() => Err(gap),
+            Err(_) => Ok(None),
         }
     }
 

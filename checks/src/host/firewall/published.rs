@@ -256,7 +256,7 @@ pub(in crate::host) fn published_ports<'a>(
     let Some((_, subnet)) = working(host)? else {
         return Ok(ports);
     };
-    let containers = host.containers.items().iter();
+    let containers = host.containers.listed()?.iter();
     for container in containers.filter(|container| !container.ports.is_empty()) {
         let netns = container.netns.get().ok();
         let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else {

@@ -63,6 +63,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some((what, location)) = blocked else {
             continue;
         };
+        // Without the connections of the containers, the ports of the clients are only a guess.
+        host.clients.listed()?;
+
         let (name, rule) = (&container.name, render(&location));
         let summary = format!(
             "a firewall rule inside {name} on {} blocks {what}: {rule}",

@@ -73,6 +73,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if has_started_since(last, host) || starts_tasks_again(host, last, ctx) {
         return Ok(());
     }
+    // Any of these could have shown that the error is over.
+    host.containers.listed()?;
+    host.info.if_collected()?;
+    if ctx.snapshot.services.peek().is_some() {
+        ctx.snapshot.tasks.listed()?;
+    }
+
     // docker_gwbridge is created only when a container starts.
     if !no_pool(last) && got_to_its_image(log, last) {
         return Ok(());

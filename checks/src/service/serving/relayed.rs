@@ -202,7 +202,8 @@ fn earlier_volume<'a>(
     let mounts = ctx
         .snapshot
         .services
-        .items()
+        .listed()
+        .ok()?
         .iter()
         .flat_map(|service| &service.mounts);
     let candidates = volumes.iter().filter(|volume| {

@@ -72,13 +72,11 @@ impl<'a> Trace<'a, '_> {
         let is_of_engine = networks(ctx).any(|network| {
             network.subnet_of(addr).is_some()
                 && (network.driver == "overlay" || server.service.is_none())
-        }) && ctx.snapshot.hosts.iter().all(|host| {
-            host.interfaces
-                .items()
-                .iter()
-                .flat_map(|link| &link.addresses)
-                .all(|own| own.addr != addr)
-        });
+        }) && ctx
+            .snapshot
+            .hosts
+            .iter()
+            .all(|host| host.interfaces.lacks(|link| link.holds(addr)));
         let is_of_ended_task = server.service.is_some_and(|service| {
             ctx.tasks_of(service)
                 .any(|task| task.addresses.contains(&addr))

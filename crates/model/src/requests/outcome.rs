@@ -7,7 +7,7 @@ use crate::{CheckContext, Condition};
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Exchange, Reply, Served};
 use swarm_facts::host::Interface;
-use swarm_facts::{TaskState, Timestamp};
+use swarm_facts::{Host, TaskState, Timestamp};
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -207,16 +207,15 @@ impl Visit<'_> {
         }) else {
             return false;
         };
-        let mut local = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .flat_map(|host| host.containers.items());
+        let runs_none = |host: &Host| {
+            host.containers
+                .lacks(|container| container.service == service.id && container.pid != 0)
+        };
         ctx.snapshot.tasks.peek().is_some()
             && ctx
                 .tasks_of(service)
                 .all(|task| task.state != TaskState::Running)
-            && local.all(|container| container.service != service.id || container.pid == 0)
+            && ctx.snapshot.hosts.iter().all(runs_none)
     }
 
     /// Whether the request hangs at an interface of the task that is too small. That depends on the client: one whose first

@@ -121,7 +121,7 @@ pub fn successor<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node> {
     if old.state != NodeState::Down {
         return None;
     }
-    let tasks = ctx.snapshot.tasks.items();
+    let tasks = ctx.snapshot.tasks.listed().ok()?;
     let creations = |node: &Node| -> Vec<_> {
         let started = tasks
             .iter()
