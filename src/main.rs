@@ -11,6 +11,7 @@ use swarm_doctor::terminal::Printable;
 
 fn main() -> process::ExitCode {
     let began = Instant::now();
+    swarm_os::name_service::load_no_modules();
     let words = match invocation(std::env::args_os()) {
         Ok(Invocation::Arguments(words)) => words,
         Ok(Invocation::Metadata(text)) => {

@@ -112,7 +112,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     // The rules on the host show which of them exist now: `host/ingress-rules-missing` reads them.
-    let host_rules = host.firewall.if_collected();
+    let host_rules_known = host.firewall.get().is_ok();
     let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
     for line in since_start(log)
         .iter()
@@ -121,12 +121,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(refused) = Refused::find(line) else {
             continue;
         };
-        match (&refused.effect, &host_rules) {
-            (Effect::Port(_), Ok(Some(_))) => {}
-            (Effect::Port(_), Err(gap)) => out.inconclusive(host, gap.clone()),
-            _ => {
-                found.insert(refused.effect.clone(), (refused, line));
-            }
+        if !(host_rules_known && matches!(refused.effect, Effect::Port(_))) {
+            found.insert(refused.effect.clone(), (refused, line));
         }
     }
     let Some((first, _)) = found.values().next() else {

@@ -4,7 +4,7 @@
 
 use super::{Artifact, ArtifactLocation, Session, millis, spawn_detached, why};
 use crate::join_at_most;
-use nix::unistd::{Uid, User};
+use nix::unistd::Uid;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
@@ -223,11 +223,10 @@ fn command(program: &Program) -> Result<Command, GapReason> {
     if own.is_root() {
         let name = user.unwrap_or("nobody");
         let found =
-            User::from_name(name).map_err(|error| why(&error.into(), "read the list of users"))?;
-        let found = found.ok_or_else(|| GapReason::Undecidable {
-            what: format!("there is no user {name}"),
-        })?;
-        command.uid(found.uid.as_raw()).gid(found.gid.as_raw());
+            swarm_os::name_service::user_by_name(name).ok_or_else(|| GapReason::Undecidable {
+                what: format!("there is no user {name}"),
+            })?;
+        command.uid(found.uid).gid(found.gid);
     } else if let Some(user) = user {
         return Err(GapReason::Denied {
             what: format!("only root can run it as {user}"),
@@ -319,7 +318,7 @@ mod tests {
         let (_folder, program) = written("cat; echo \" $1 ${HOME-unset} $(id -u)\"; exit 2");
         let own = Uid::effective();
         let user = if own.is_root() {
-            User::from_name("nobody").unwrap().unwrap().uid
+            nix::unistd::User::from_name("nobody").unwrap().unwrap().uid
         } else {
             own
         };

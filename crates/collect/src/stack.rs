@@ -280,9 +280,9 @@ async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
         .take(MAX_SERVERS)
         .filter(|name| name.parse::<std::net::IpAddr>().is_err())
     {
-        let lookup = tokio::time::timeout(LOOKUP, tokio::net::lookup_host((name.clone(), 0))).await;
+        let lookup = tokio::time::timeout(LOOKUP, crate::lookup::addresses_of(&name)).await;
         if let Ok(found) = lookup {
-            servers.insert(name, found.is_ok_and(|mut addrs| addrs.next().is_some()));
+            servers.insert(name, found.is_ok_and(|addrs| !addrs.is_empty()));
         }
     }
     servers

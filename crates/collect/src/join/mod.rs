@@ -37,6 +37,18 @@ impl fmt::Debug for Secret {
     }
 }
 
+/// Resolves `HOST:PORT`.
+async fn first_address(target: &str) -> Result<Option<std::net::SocketAddr>, String> {
+    if let Ok(addr) = target.parse() {
+        return Ok(Some(addr));
+    }
+
+    let (name, port) = target.rsplit_once(':').ok_or("invalid socket address")?;
+    let port: u16 = port.parse().map_err(|_| "invalid port value")?;
+    let found = crate::lookup::addresses_of(name).await?;
+    Ok(found.first().map(|addr| (*addr, port).into()))
+}
+
 pub(super) async fn join(session: &Session) -> Vec<Artifact> {
     let Some(target) = &session.options.join else {
         return Vec::new();
@@ -46,19 +58,14 @@ pub(super) async fn join(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.elsewhere() {
         return vec![place.unavailable(why)];
     }
-    let found = match tokio::net::lookup_host(&named)
-        .await
-        .map(|mut addrs| addrs.next())
-    {
+    let found = match first_address(&named).await {
         Ok(Some(addr)) => {
             Resolution::Resolved(Box::new(probe(addr, session.options.probe_deadline).await))
         }
         Ok(None) => Resolution::Unresolved {
             what: "the name has no address".into(),
         },
-        Err(error) => Resolution::Unresolved {
-            what: error.to_string(),
-        },
+        Err(what) => Resolution::Unresolved { what },
     };
     let token = target
         .token

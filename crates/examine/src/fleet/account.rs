@@ -1,8 +1,9 @@
 //! The local user that ssh runs as. Under sudo, the keys, known hosts and configuration are usually those of the invoking user.
 
-use nix::unistd::{Uid, User, geteuid};
+use nix::unistd::geteuid;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
+use swarm_os::name_service::user_by_id;
 use tokio::process::Command;
 
 /// The most processes between the user's shell and this one: sudo twice, a root shell, a script, the docker command.
@@ -35,7 +36,7 @@ impl Account {
             Self::Own => geteuid().as_raw(),
             Self::Invoking { uid, .. } => uid,
         };
-        user(uid).map_or_else(|| format!("user {uid}"), |user| user.name)
+        user_by_id(uid).map_or_else(|| format!("user {uid}"), |user| user.name)
     }
 
     /// Makes a command run as this user.
@@ -45,9 +46,9 @@ impl Account {
         };
         command.uid(uid).gid(gid);
         // ssh finds its files without these, but a ProxyCommand may not.
-        if let Some(user) = user(uid) {
+        if let Some(user) = user_by_id(uid) {
             command
-                .env("HOME", user.dir)
+                .env("HOME", user.home)
                 .env("USER", &user.name)
                 .env("LOGNAME", &user.name);
         }
@@ -57,13 +58,9 @@ impl Account {
     }
 }
 
-fn user(uid: u32) -> Option<User> {
-    User::from_uid(Uid::from_raw(uid)).ok().flatten()
-}
-
 /// Whether root has a key or a configuration for ssh.
 fn has_root_login() -> bool {
-    let Some(files) = user(0).and_then(|root| root.dir.join(".ssh").read_dir().ok()) else {
+    let Some(files) = user_by_id(0).and_then(|root| root.home.join(".ssh").read_dir().ok()) else {
         return false;
     };
     files

@@ -1,8 +1,7 @@
 //! The address that clients get for a name, and what answers there.
 
 use super::get::{Trail, get};
-use crate::spawn_detached;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 use swarm_facts::connection::request::{PublicExchange, Url};
 
@@ -18,16 +17,7 @@ pub(super) fn literal(host: &str) -> Option<Vec<IpAddr>> {
 
 /// Resolves a name as the other programs of this node do.
 pub(super) async fn resolve(host: &str) -> Vec<IpAddr> {
-    let name = (host.to_owned(), 0);
-    let lookup = spawn_detached(move || {
-        Ok(name
-            .to_socket_addrs()
-            .into_iter()
-            .flatten()
-            .map(|addr| addr.ip())
-            .collect())
-    });
-    tokio::time::timeout(RESOLVE_LIMIT, lookup)
+    tokio::time::timeout(RESOLVE_LIMIT, crate::lookup::addresses_of(host))
         .await
         .ok()
         .and_then(Result::ok)
