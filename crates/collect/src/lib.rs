@@ -29,6 +29,7 @@ mod ipvs;
 mod join;
 mod kernel_stats;
 mod log_driver;
+mod lookup;
 mod manager_connections;
 mod modules;
 mod name_servers;
@@ -110,6 +111,7 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::Listeners => Box::pin(sockets::listeners(session)),
         Id::ManagerConnections => Box::pin(manager_connections::manager_connections(session)),
         Id::Firewall => Box::pin(firewall::firewall(session)),
+        Id::Firewalld => Box::pin(firewall::firewalld(session)),
         Id::GossipClients => Box::pin(firewall::gossip_clients(session)),
         Id::Sysctls => Box::pin(procfs::sysctls(session)),
         Id::KernelStats => Box::pin(kernel_stats::kernel_stats(session)),

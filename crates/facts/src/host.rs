@@ -36,6 +36,13 @@ pub struct OsRelease {
     pub machine_digest: Option<String>,
 }
 
+/// A running firewalld.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Firewalld {
+    /// The names of all its zones.
+    pub zones: Vec<String>,
+}
+
 /// A network interface with its addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Interface {

@@ -272,6 +272,8 @@ declare! {
         recorded_vantage: crate::Vantage = RecordedVantage(OsRelease, "vantage.json", RawArtifact::json);
         /// Its firewall rules.
         firewall: Ruleset = Firewall(Firewall, "host/firewall.json", RawArtifact::json);
+        /// What its firewalld answers, if one runs. Absent in bundles of older versions.
+        firewalld: crate::host::Firewalld = Firewalld(Firewall, "host/firewalld.json", RawArtifact::json);
         /// The log of its engine.
         log: Log = EngineLog(EngineLog, "log", parse::engine_log::engine_log);
         /// The past events of its engine, which add to the history of tasks. Absent in bundles of older versions.

@@ -104,7 +104,7 @@ pub(in crate::host) fn report_blocked(
             Outcome::Redirected { location, .. } => (location, false, Effect::Redirect),
         };
         let blocked = by_owner
-            .entry((RuleOwner::of(&location), effect))
+            .entry((RuleOwner::on(host, &location), effect))
             .or_default();
         blocked.rejects |= rejected;
         // The probes of a peer are lost for each of its flows.

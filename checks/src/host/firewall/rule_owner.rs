@@ -1,6 +1,8 @@
 //! Which tool owns a rule, and so with which command it is changed.
 
-use swarm_facts::firewall::{Family, Location, Ruleset};
+use swarm_facts::Host;
+use swarm_facts::firewall::{Family, Location, Ruleset, conditions};
+use swarm_facts::host::Firewalld;
 use swarm_model::remedy::shell_quote;
 
 /// The tool that a rule belongs to.
@@ -53,7 +55,59 @@ impl BanProgram {
 }
 
 impl RuleOwner {
-    /// The owner of the rule or policy at this location.
+    /// The tool that has to change the rule or policy at this location of a host.
+    pub(in crate::host) fn on(host: &Host, location: &Location<'_>) -> Self {
+        let owner = Self::of(location);
+        if !matches!(owner, Self::Iptables { .. }) {
+            return owner;
+        }
+
+        let of_firewalld = match host.firewalld.peek() {
+            Some(firewalld) => Self::claimed_by(firewalld, location),
+            None => Self::looks_like_firewalld(location),
+        };
+        of_firewalld.unwrap_or(owner)
+    }
+
+    /// A running firewalld owns the chains that it has named after its zones, and the last rule, which rejects the rest.
+    fn claimed_by(firewalld: &Firewalld, location: &Location<'_>) -> Option<Self> {
+        let names = |chain: &str, zone: &str| format!("{chain}_").contains(&format!("_{zone}_"));
+        let zone = location.path.iter().find_map(|chain| {
+            let named = firewalld.zones.iter().filter(|zone| names(chain, zone));
+            named.max_by_key(|zone| zone.len())
+        });
+
+        let has_zone_chains = location
+            .table
+            .chains
+            .iter()
+            .any(|chain| firewalld.zones.iter().any(|zone| names(&chain.name, zone)));
+        let is_last_resort = location.rule.is_some_and(|(number, rule)| {
+            location.path.len() == 1
+                && number == location.chain.rules.len()
+                && conditions(location.table, rule).0.is_empty()
+        });
+
+        (zone.is_some() || has_zone_chains && is_last_resort).then(|| Self::Firewalld {
+            zone: zone.cloned(),
+            panic: false,
+        })
+    }
+
+    /// A bundle of an older version has no answer of firewalld.
+    fn looks_like_firewalld(location: &Location<'_>) -> Option<Self> {
+        let is_dispatcher = |chain: &&str| ["INPUT_ZONES", "INPUT_dispatch"].contains(chain);
+        location
+            .path
+            .iter()
+            .any(is_dispatcher)
+            .then(|| Self::Firewalld {
+                zone: zone(&location.path, "IN_"),
+                panic: false,
+            })
+    }
+
+    /// The owner as far as the rule itself shows it. That decides its syntax.
     pub(in crate::host) fn of(location: &Location<'_>) -> Self {
         let table = location.table;
         if let Some(program) = BanProgram::find(location) {
@@ -81,12 +135,6 @@ impl RuleOwner {
             || location.rule.is_none() && any(|chain| chain.starts_with("ufw"))
         {
             return Self::Ufw;
-        }
-        if any(|chain| chain == "INPUT_ZONES") {
-            return Self::Firewalld {
-                zone: zone(&location.path, "IN_"),
-                panic: false,
-            };
         }
         if ["ts-input", "ts-forward"].contains(&location.chain.name.as_str()) {
             return Self::Tailscale;

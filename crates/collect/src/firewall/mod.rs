@@ -3,6 +3,7 @@
 pub(super) mod attributes;
 mod conntrack;
 mod expressions;
+mod firewalld;
 mod ipsets;
 mod legacy;
 mod message;
@@ -20,6 +21,7 @@ use swarm_facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
 use swarm_facts::{GapReason, artifact};
 
 pub(super) use conntrack::gossip_clients;
+pub(super) use firewalld::firewalld;
 
 /// The chains whose jump the engine removes and inserts again at the top whenever it creates a network
 /// (libnetwork `arrangeUserFilterRule`).
