@@ -1,4 +1,5 @@
-use super::packages::PackageManager;
+use super::packages::install_command;
+use swarm_catalogue::package_manager::PackageManager;
 use swarm_facts::Host;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -51,7 +52,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     } else {
         "chronyd"
     };
-    let remedy = match (&clock.service, packages.install(&["chrony"])) {
+    let remedy = match (&clock.service, install_command(packages, &["chrony"])) {
         (Some(service), _) if service == "chronyd" => remedy!("host/check-chrony", host),
         (Some(service), _) => remedy!("host/check-time-service", host, service),
         (None, Some(shell_install)) => remedy!("host/install-chrony", host, shell_install, unit),

@@ -1,63 +1,22 @@
 //! Package commands that fit the distribution of a node.
 
+use swarm_catalogue::package_manager::PackageManager;
 use swarm_facts::Host;
 use swarm_facts::host::OsRelease;
 use swarm_model::Step;
 use swarm_model::remedy::shell_quote;
 
-/// The package manager of a distribution family.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PackageManager {
-    Apt,
-    Dnf,
-    Zypper,
-    Unknown,
-}
-
-impl PackageManager {
-    pub(super) fn new(os: &OsRelease) -> Self {
-        let families =
-            || std::iter::once(os.id.as_str()).chain(os.id_like.iter().map(String::as_str));
-        let is = |names: &[&str]| families().any(|family| names.contains(&family));
-        if is(&["debian", "ubuntu"]) {
-            Self::Apt
-        } else if is(&[
-            "rhel",
-            "centos",
-            "fedora",
-            "rocky",
-            "almalinux",
-            "amzn",
-            "ol",
-        ]) {
-            Self::Dnf
-        } else if is(&[
-            "suse",
-            "sles",
-            "opensuse",
-            "opensuse-leap",
-            "opensuse-tumbleweed",
-        ]) {
-            Self::Zypper
-        } else {
-            Self::Unknown
-        }
-    }
-
-    /// The command that installs these packages; none where the package manager is unknown.
-    pub(super) fn install(self, packages: &[&str]) -> Option<String> {
-        let program = match self {
-            Self::Apt => "apt-get",
-            Self::Dnf => "dnf",
-            Self::Zypper => "zypper",
-            Self::Unknown => return None,
-        };
-        let packages: Vec<_> = packages
-            .iter()
-            .map(|package| shell_quote(package))
-            .collect();
-        Some(format!("{program} install {}", packages.join(" ")))
-    }
+/// The command that installs these packages; none where the package manager is unknown.
+pub(super) fn install_command(manager: PackageManager, packages: &[&str]) -> Option<String> {
+    let packages: Vec<_> = packages
+        .iter()
+        .map(|package| shell_quote(package))
+        .collect();
+    Some(format!(
+        "{} {}",
+        manager.command(false)?,
+        packages.join(" ")
+    ))
 }
 
 /// How to get a kernel module that the running kernel does not have.
@@ -111,11 +70,12 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
         PackageManager::Zypper if release.ends_with("-default") => {
             (vec!["kernel-default".into()], true)
         }
-        PackageManager::Zypper | PackageManager::Unknown => return none,
+        // The kernel of release 7 has all its modules in one package.
+        PackageManager::Yum | PackageManager::Zypper | PackageManager::Unknown => return none,
     };
     let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
     KernelModules {
-        command: packages.install(&wanted),
+        command: install_command(packages, &wanted),
         reboot,
     }
 }

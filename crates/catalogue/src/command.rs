@@ -1,5 +1,6 @@
 //! A command in a row or in a remedy.
 
+use crate::package_manager::PackageManager;
 use serde::Deserialize;
 use swarm_facts::engine::{EngineAction, EngineService};
 
@@ -26,9 +27,27 @@ pub enum Command {
         /// The command that reads it.
         #[serde(rename = "log")]
         filter: String,
+        /// The options of `journalctl` that shorten it, such as `--since -1h`.
+        #[serde(default)]
+        journal: Option<String>,
         /// What prints the log, if the node is seen not to have it in the journal of `docker.service`.
         #[serde(skip)]
         reader: Option<String>,
+    },
+    /// The installation of packages with the node's own package manager: `{ install = "iptables" }`.
+    Install {
+        /// Their names in Debian.
+        #[serde(rename = "install")]
+        packages: String,
+        /// Their names in Red Hat's family, if those differ.
+        #[serde(default)]
+        rpm: Option<String>,
+        /// Whether they are installed already, and only too old.
+        #[serde(default)]
+        upgrade: bool,
+        /// That of the node, if it was examined.
+        #[serde(skip)]
+        manager: PackageManager,
     },
     /// The return of a service to its previous specification.
     Rollback {
@@ -60,10 +79,21 @@ impl Command {
         match self {
             Self::Shell(line) => line.clone(),
             Self::Engine { action, service } => service.command(*action),
-            Self::Log { filter, reader } => format!(
-                "{} | {filter}",
-                reader.as_deref().unwrap_or("journalctl -u docker")
-            ),
+            Self::Log {
+                filter,
+                journal,
+                reader,
+            } => match (reader, journal) {
+                (Some(reader), _) => format!("{reader} | {filter}"),
+                (None, Some(options)) => format!("journalctl -u docker {options} | {filter}"),
+                (None, None) => format!("journalctl -u docker | {filter}"),
+            },
+            Self::Install {
+                packages,
+                rpm,
+                upgrade,
+                manager,
+            } => manager.line(*upgrade, packages, rpm.as_ref().unwrap_or(packages)),
             Self::Rollback { service } => format!("docker service rollback {service}"),
             Self::Examine {
                 nodes: Examined::ThisNode,
@@ -86,7 +116,16 @@ impl Command {
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {
             Self::Shell(template) => Self::Shell(fill(template)),
-            Self::Engine { .. } | Self::Log { .. } | Self::Examine { .. } => self.clone(),
+            Self::Log {
+                filter,
+                journal,
+                reader,
+            } => Self::Log {
+                filter: fill(filter),
+                journal: journal.clone(),
+                reader: reader.clone(),
+            },
+            Self::Engine { .. } | Self::Install { .. } | Self::Examine { .. } => self.clone(),
             Self::Rollback { service } => Self::Rollback {
                 service: fill(service),
             },

@@ -8,6 +8,7 @@ pub mod engine_version;
 mod found;
 mod kind;
 mod near;
+pub mod package_manager;
 mod place;
 pub mod programs;
 pub mod quote;

@@ -5,6 +5,7 @@ use crate::shell_quote;
 use crate::{
     CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target,
 };
+use swarm_catalogue::package_manager::PackageManager;
 use swarm_facts::Host;
 use swarm_facts::Snapshot;
 use swarm_facts::engine::EngineService;
@@ -34,6 +35,7 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
         for step in &mut remedy.steps {
             step.fit_update(ctx);
             fit_service_manager(step, ctx);
+            fit_packages_and_log(step, ctx);
         }
         state_impact(remedy, ctx);
         remedy.risk = remedy.risk();
@@ -153,14 +155,36 @@ fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
         }
         Step::Manual(instruction) | Step::Alternative(instruction) => {
             for command in &mut instruction.commands {
-                match command {
-                    Command::Engine { service, .. } if is_unusual => service.clone_from(&own),
-                    Command::Log { reader, .. } => *reader = log_reader(host, &own),
-                    _ => {}
+                if is_unusual && let Command::Engine { service, .. } = command {
+                    service.clone_from(&own);
                 }
             }
         }
         _ => {}
+    }
+}
+
+fn fit_packages_and_log(step: &mut Step, ctx: &CheckContext<'_>) {
+    // A step that may be taken on any manager is taken on the examined one.
+    let node = match step.target() {
+        Target::AnyManager => Target::manager(ctx.manager()),
+        other => other.clone(),
+    };
+    let Some(host) = ctx.snapshot.hosts.iter().find(|host| node.is(&host.name)) else {
+        return;
+    };
+    let (Step::Manual(instruction) | Step::Alternative(instruction)) = step else {
+        return;
+    };
+
+    for command in &mut instruction.commands {
+        match command {
+            Command::Log { reader, .. } => *reader = log_reader(host, &host.engine_service()),
+            Command::Install { manager, .. } => {
+                *manager = host.os.peek().map(PackageManager::new).unwrap_or_default()
+            }
+            _ => {}
+        }
     }
 }
 

@@ -1,0 +1,80 @@
+//! The package manager of a distribution.
+
+use swarm_facts::host::OsRelease;
+
+/// The package manager of a family of distributions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PackageManager {
+    /// Debian and Ubuntu.
+    Apt,
+    /// Red Hat's family from release 8 on.
+    Dnf,
+    /// CentOS 7 and Amazon Linux 2.
+    Yum,
+    /// SUSE.
+    Zypper,
+    /// Another one, or the node was not examined.
+    #[default]
+    Unknown,
+}
+
+impl PackageManager {
+    /// That of a node.
+    pub fn new(os: &OsRelease) -> Self {
+        let families = || std::iter::once(&os.id).chain(&os.id_like);
+        let is = |names: &[&str]| families().any(|family| names.contains(&family.as_str()));
+        let predates_dnf = os.kernel.contains(".el7") || os.kernel.contains(".amzn2.");
+
+        if is(&["debian", "ubuntu"]) {
+            Self::Apt
+        } else if is(&[
+            "rhel",
+            "centos",
+            "fedora",
+            "rocky",
+            "almalinux",
+            "amzn",
+            "ol",
+        ]) {
+            if predates_dnf { Self::Yum } else { Self::Dnf }
+        } else if is(&[
+            "suse",
+            "sles",
+            "opensuse",
+            "opensuse-leap",
+            "opensuse-tumbleweed",
+        ]) {
+            Self::Zypper
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// The start of the command that installs packages, or upgrades installed ones.
+    pub fn command(self, is_upgrade: bool) -> Option<&'static str> {
+        Some(match (self, is_upgrade) {
+            (Self::Apt, false) => "apt-get install",
+            (Self::Apt, true) => "apt-get install --only-upgrade",
+            (Self::Dnf, false) => "dnf install",
+            (Self::Dnf, true) => "dnf upgrade",
+            (Self::Yum, false) => "yum install",
+            (Self::Yum, true) => "yum update",
+            (Self::Zypper, false) => "zypper install",
+            (Self::Zypper, true) => "zypper update",
+            (Self::Unknown, _) => return None,
+        })
+    }
+
+    /// The whole command. `rpm` has the names of the packages outside Debian's family.
+    pub(crate) fn line(self, is_upgrade: bool, deb: &str, rpm: &str) -> String {
+        match (self, self.command(is_upgrade)) {
+            (Self::Apt, Some(command)) => format!("{command} {deb}"),
+            (_, Some(command)) => format!("{command} {rpm}"),
+            (_, None) => {
+                let [apt, dnf] =
+                    [Self::Apt, Self::Dnf].map(|manager| manager.line(is_upgrade, deb, rpm));
+                format!("{apt}  # on Red Hat: {dnf}")
+            }
+        }
+    }
+}
