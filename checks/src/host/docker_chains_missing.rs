@@ -1,10 +1,11 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend};
 use super::firewall::rule_owner::RuleOwner;
 use super::firewall::source_nat::without_nat;
+use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::LocalState;
-use swarm_model::engine::tested::is_newer_than_tested;
+use swarm_model::engine::tested::{is_newer_than_tested, predates};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -53,7 +54,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let firewall = host.firewall.get()?;
-    let missing: Vec<_> = JUMPS
+    // The chains of the filter table came with 17.06 and 18.06.
+    let known = if predates(host, EngineVersion(18, 6, 0)) {
+        &JUMPS[2..]
+    } else {
+        &JUMPS[..]
+    };
+    let missing: Vec<_> = known
         .iter()
         .filter(|(table, from, to)| !jumps(&firewall.value, table, from, to))
         .collect();

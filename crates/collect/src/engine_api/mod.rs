@@ -148,15 +148,19 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
         #[serde(default)]
         driver: String,
         #[serde(default)]
-        ingress: bool,
+        name: String,
+        ingress: Option<bool>,
     }
+    let is_ingress = |network: &ListedNetwork| {
+        swarm_facts::parse::is_ingress(network.ingress, &network.name, &network.driver)
+    };
     let (list, attached) = tokio::join!(
         get::<artifact::Networks>(session, "/networks"),
         attached(session)
     );
     let mut listed: Vec<ListedNetwork> = read(&list).unwrap_or_default();
     // The engine's order is arbitrary; the ingress network comes first, so the limit never cuts it off.
-    listed.sort_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
+    listed.sort_by(|a, b| (is_ingress(b), &a.id).cmp(&(is_ingress(a), &b.id)));
     let mut artifacts = vec![list];
     let is_attached = |network: &ListedNetwork| match &attached {
         Ok(ids) => ids.contains(&network.id),
@@ -168,7 +172,7 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
     };
     let wanted = listed
         .into_iter()
-        .filter(|it| has_details(it) && (it.ingress || is_attached(it)));
+        .filter(|it| has_details(it) && (is_ingress(it) || is_attached(it)));
     let inspect = async |id: String| {
         let path = format!("/networks/{id}?verbose=true");
         answer(

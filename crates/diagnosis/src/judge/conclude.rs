@@ -132,7 +132,9 @@ pub(super) fn conclude(
     notes.extend((header.vantage == Vantage::Api).then(|| LIMITS_OF_API.to_owned()));
     notes.extend(ignore_notes);
     notes.extend(upgrade);
-    notes.extend(swarm_model::engine::tested::newer_engine_note(ctx.snapshot));
+    notes.extend(swarm_model::engine::tested::untested_engine_note(
+        ctx.snapshot,
+    ));
     notes.extend(super::sites::notes(ctx, policy.sites));
     notes.extend(secrets.warning_for(reported.iter().copied()));
     let mut diagnosis = Diagnosis {

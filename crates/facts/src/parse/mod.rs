@@ -30,6 +30,7 @@ pub use certificate::of_der as certificate_of_der;
 pub use certificate::of_pem as certificate_of_pem;
 pub use hosts::hosts_file;
 pub use networks::inspected_network;
+pub use networks::is_ingress;
 pub use services::hidden;
 pub use services::stack_key;
 pub use stack::yaml_paths;

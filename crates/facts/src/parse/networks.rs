@@ -7,6 +7,11 @@ use crate::{Fact, NetworkId};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
+/// Engines before 17.05 have no field `Ingress`. There, the name of the network is fixed.
+pub fn is_ingress(field: Option<bool>, name: &str, driver: &str) -> bool {
+    field.unwrap_or(name == "ingress" && driver == "overlay")
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Answer {
@@ -17,8 +22,8 @@ struct Answer {
     driver: String,
     #[serde(default, deserialize_with = "or_default")]
     scope: String,
-    #[serde(default, deserialize_with = "or_default")]
-    ingress: bool,
+    #[serde(default)]
+    ingress: Option<bool>,
     #[serde(default, deserialize_with = "or_default")]
     internal: bool,
     #[serde(default, deserialize_with = "or_default")]
@@ -156,6 +161,7 @@ fn network(answer: Answer) -> Network {
         subnets.extend(non_empty(pool.subnet));
         ip_ranges.extend(non_empty(pool.ip_range));
     }
+    let ingress = is_ingress(answer.ingress, &answer.name, &answer.driver);
     let peers = answer.peers.map(sorted_peers);
     let overlay_peers = peers.is_some() && answer.driver == "overlay";
     let records = overlay_peers.then(|| endpoint_records(&answer.services));
@@ -164,7 +170,7 @@ fn network(answer: Answer) -> Network {
         name: answer.name,
         driver: answer.driver,
         scope: answer.scope,
-        ingress: answer.ingress,
+        ingress,
         internal: answer.internal,
         attachable: answer.attachable,
         dsr: answer.options.contains_key("dsr"),

@@ -9,8 +9,8 @@ pub const TESTED: [&str; 5] = ["20.10", "26.1", "28.5", "29.7.2", "29.8.0-dev"];
 
 const NEWEST: &str = TESTED[TESTED.len() - 1];
 
-/// A note for the report if a node of the swarm has a newer engine.
-pub fn newer_engine_note(snapshot: &Snapshot) -> Option<String> {
+/// A note for the report if a node of the swarm has a newer or an older engine.
+pub fn untested_engine_note(snapshot: &Snapshot) -> Option<String> {
     let examined = snapshot
         .hosts
         .iter()
@@ -41,11 +41,30 @@ pub fn is_older_than_tested(host: &swarm_facts::Host) -> bool {
     own.is_some() && own < rank(TESTED[0])
 }
 
+/// Whether the engine of a host is known to be older than this version.
+pub fn predates(host: &swarm_facts::Host, version: EngineVersion) -> bool {
+    let own = host
+        .version
+        .peek()
+        .and_then(|own| EngineVersion::parse(&own.engine));
+    own.is_some_and(|own| own < version)
+}
+
 fn note(engines: &BTreeSet<&str>) -> Option<String> {
-    let newest = engines.iter().max_by_key(|engine| rank(engine))?;
-    (rank(newest) > rank(NEWEST)).then(|| {
-        format!("engine {newest} is newer than any that this swarm-doctor was tested with, so a finding may be wrong")
-    })
+    let known = || engines.iter().filter(|engine| rank(engine).is_some());
+    let newest = known().max_by_key(|engine| rank(engine))?;
+    let oldest = known().min_by_key(|engine| rank(engine))?;
+
+    let (engine, comparison) = if rank(newest) > rank(NEWEST) {
+        (newest, "newer")
+    } else if rank(oldest) < rank(TESTED[0]) {
+        (oldest, "older")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "engine {engine} is {comparison} than any that this swarm-doctor was tested with, so a finding may be wrong"
+    ))
 }
 
 /// Orders versions. A development build comes before the release with its number.
@@ -58,11 +77,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_engine_after_the_newest_tested_one_gets_a_note() {
-        for engine in
-            TESTED
-                .into_iter()
-                .chain(["19.03.15", "20.10.24+dfsg1", "29.7.3", "master", ""])
+    fn only_an_engine_outside_the_tested_range_gets_a_note() {
+        assert!(
+            note(&["17.03.0-ce"].into())
+                .unwrap()
+                .starts_with("engine 17.03.0-ce is older")
+        );
+        for engine in TESTED
+            .into_iter()
+            .chain(["20.10.24+dfsg1", "29.7.3", "master", ""])
         {
             assert_eq!(note(&[engine].into()), None, "{engine}");
         }

@@ -187,10 +187,13 @@ pub fn settled_overlays<'a>(
     host: &Host,
     networks: &'a [Network],
 ) -> impl Iterator<Item = (&'a Network, &'a [EndpointRecord])> {
+    // Before that version, the details of a network have no field `Services`.
+    let lists_records = !crate::engine::tested::predates(host, EngineVersion(17, 4, 0));
     networks
         .iter()
-        .filter(|network| {
-            network.driver == "overlay"
+        .filter(move |network| {
+            lists_records
+                && network.driver == "overlay"
                 && lasted(network.created, host) >= PROPAGATION_GRACE.as_secs()
         })
         .filter_map(|network| Some((network, network.records.as_deref()?)))
