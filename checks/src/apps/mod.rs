@@ -10,6 +10,8 @@ pub(crate) mod binds_loopback;
 mod binds_unshared_network;
 mod changing_hostname;
 mod cluster_not_formed;
+mod fixed_task_address;
+mod hostname_closes_port;
 mod multicast_discovery;
 mod not_in_cluster;
 mod peers_behind_vip;
@@ -48,6 +50,8 @@ pub const CHECKS: &[&BuiltIn] = &[
     &multicast_discovery::CHECK,
     &short_hostname::CHECK,
     &changing_hostname::CHECK,
+    &fixed_task_address::CHECK,
+    &hostname_closes_port::CHECK,
     &unshared_peer_address::CHECK,
     &port_disagrees::CHECK,
     &request_refused::CHECK,

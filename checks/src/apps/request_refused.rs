@@ -30,7 +30,8 @@ check! {
 }
 
 const GENERATED: &str = ", which then is in the certificate that it generates; where conf is a volume, first move \
-                         the generated keystore.p12 and truststore.p12 out of it";
+                         the generated keystore.p12 and truststore.p12 out of it, and blank nifi.security.keystorePasswd \
+                         and nifi.security.truststorePasswd in its nifi.properties";
 
 /// The setting with the hosts that NiFi accepts.
 const PROXY_HOST: [&str; 2] = ["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"];

@@ -2,8 +2,10 @@ use std::net::IpAddr;
 use swarm_facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
 use swarm_facts::service::Service;
 use swarm_facts::{Host, Sourced};
+use swarm_model::apps::app_member::visible_members;
 use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::phrase::joined;
+use swarm_model::remedies::app_naming::own_name;
 use swarm_model::remedies::host_entry::remove_entry;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
@@ -30,7 +32,7 @@ check! {
     /// Source: moby#30963.
     "dns/vip-pinned-in-hosts": Warning, "a container's /etc/hosts overrides a service name";
     healthy "/etc/hosts of containers agrees with DNS for service names";
-    needs Containers, TaskNetns, Services, Networks;
+    needs Containers, TaskNetns, Services, Networks, Apps;
     for each Host: run
 }
 
@@ -81,7 +83,7 @@ fn other_services(
                 .attachments
                 .iter()
                 .any(|attachment| attachment.aliases.iter().any(|alias| alias == name))
-                || *name == container.hostname
+                || is_from_hostname(name, &container.hostname)
         };
         let names = service.names().filter(|name| !own(name));
         let Some((name, line)) = names
@@ -119,7 +121,7 @@ fn other_services_by_dns(
     };
     let own = |name: &str| {
         name.eq_ignore_ascii_case(&container.service_name)
-            || name.eq_ignore_ascii_case(&container.hostname)
+            || is_from_hostname(name, &container.hostname)
             || container
                 .attachments
                 .iter()
@@ -169,14 +171,16 @@ fn own_names(
         .ok()
         .and_then(|s| s.iter().find(|s| s.id == container.service));
     let netns = container.netns.get();
-    let mut names = vec![&container.service_name];
+    let mut names = vec![container.service_name.as_str()];
     // The hostname may be an alias of the service, and then resolves to the VIP as well. One that the engine made of the
     // container's id is an alias of every task, and resolves to the VIP for a moment while the service changes.
-    let chosen = |name: &&String| {
-        !name.eq_ignore_ascii_case(&container.service_name)
-            && !container.id.as_str().starts_with(name.as_str())
-    };
-    names.extend(Some(&container.hostname).filter(chosen));
+    for name in names_from_hostname(&container.hostname) {
+        if !name.eq_ignore_ascii_case(&container.service_name)
+            && !container.id.as_str().starts_with(name)
+        {
+            names.push(name);
+        }
+    }
     for name in names {
         let Some(line) = hosts.lines_for(name).next() else {
             continue;
@@ -205,7 +209,7 @@ fn own_names(
             for answer in netns
                 .answers
                 .iter()
-                .filter(|a| a.name == *name || a.name == all)
+                .filter(|a| a.name == name || a.name == all)
             {
                 finding.with(Evidence::value(netns, dns_answer(answer)));
             }
@@ -217,18 +221,29 @@ fn own_names(
         let replicas = service
             .map_or(tasks, |service| service.replicas)
             .unwrap_or(2);
-        let is_hostname = container.hostname.eq_ignore_ascii_case(name);
-        let deliberate = own_address && is_hostname && replicas <= 1;
+        // An entry of extra_hosts or of a mounted file has another address, and comes before the engine's line.
+        let is_hostname = own_address && is_from_hostname(name, &container.hostname);
+        let deliberate = is_hostname && replicas <= 1;
         if deliberate {
             finding.severity(Severity::Info);
         }
         finding.remedy(if is_hostname {
-            unique_hostname(&container.service_name, service, deliberate)
+            unique_hostname(&container.service_name, service, deliberate, ctx)
         } else {
             remove_entry(&container.service_name, name, line.addr, ctx)
         });
     }
     Ok(())
+}
+
+/// The engine writes the hostname into the file, and after it the part before its first dot.
+fn names_from_hostname(hostname: &str) -> impl Iterator<Item = &str> {
+    let first_label = hostname.split_once('.').map(|(label, _)| label);
+    std::iter::once(hostname).chain(first_label)
+}
+
+fn is_from_hostname(name: &str, hostname: &str) -> bool {
+    names_from_hostname(hostname).any(|own| own.eq_ignore_ascii_case(name))
 }
 
 /// Services without a task on this node. The manager knows their hostname, and so the content of their hosts files.
@@ -253,10 +268,13 @@ fn tasks_elsewhere(
         .map(|network| &network.id)
         .collect();
     for service in &services.value {
-        let Some(hostname) = &service.hostname else {
+        let mut written = service
+            .hostname
+            .iter()
+            .flat_map(|hostname| names_from_hostname(hostname));
+        let Some(hostname) = written.find(|name| service.is_called(name)) else {
             continue;
         };
-        let overrides = service.is_called(hostname);
         let here = containers
             .iter()
             .any(|container| container.service == service.id);
@@ -265,7 +283,7 @@ fn tasks_elsewhere(
             .iter()
             .filter(|(network, _)| !ingress.contains(&network));
         let vips: Vec<_> = resolvable.map(|(_, vip)| *vip).collect();
-        if !overrides || here || service.dnsrr || vips.is_empty() {
+        if here || service.dnsrr || vips.is_empty() {
             continue;
         }
         let vips = joined(&vips);
@@ -276,7 +294,7 @@ fn tasks_elsewhere(
         let configured = format!("hostname {hostname}, VIP {vips}");
         let finding = out.report(service, summary, Evidence::value(services, configured));
         let deliberate = service.replicas.is_some_and(|replicas| replicas <= 1);
-        let remedy = unique_hostname(&service.name, Some(service), deliberate);
+        let remedy = unique_hostname(&service.name, Some(service), deliberate, ctx);
         finding.confidence(Confidence::Medium).remedy(remedy);
         if deliberate {
             finding.severity(Severity::Info);
@@ -351,7 +369,16 @@ fn entries_elsewhere(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
 }
 
 /// A hostname that is unique to each task and no service name. A setup that may be deliberate gets a manual choice.
-fn unique_hostname(service: &str, spec: Option<&Service>, deliberate: bool) -> Remedy {
+fn unique_hostname(
+    service: &str,
+    spec: Option<&Service>,
+    deliberate: bool,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    if let Some(remedy) = for_application(service, deliberate, ctx) {
+        return remedy;
+    }
+
     let is_global = spec.is_some_and(|spec| spec.replicas.is_none());
     let suffix = if is_global {
         "{{.Node.Hostname}}"
@@ -377,6 +404,29 @@ fn unique_hostname(service: &str, spec: Option<&Service>, deliberate: bool) -> R
         vec![Step::update(service, text, [hostname])]
     };
     remedy!("dns/set-task-hostnames", Target::AnyManager, service).then(steps)
+}
+
+/// An application that binds its hostname stops working if only the hostname changes.
+fn for_application(service: &str, deliberate: bool, ctx: &CheckContext<'_>) -> Option<Remedy> {
+    let members = visible_members(ctx, &mut |_, _| {});
+    let member = members.iter().find(|member| member.service == service)?;
+    let hostname = member.hostname()?;
+
+    let bound = member.bound().map(|(_, host)| host);
+    let settings: Vec<_> = bound
+        .filter(|host| is_from_hostname(&host.host, hostname))
+        .collect();
+    let first = settings.first()?;
+    Some(if deliberate {
+        remedy!(
+            "dns/keep-hostname",
+            Target::AnyManager,
+            service,
+            setting = first.setting.name
+        )
+    } else {
+        own_name(member, &settings, ctx)
+    })
 }
 
 /// Whether its command has a URL with its hostname, which would lead to the VIP after the hostname changed.

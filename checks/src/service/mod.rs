@@ -19,7 +19,6 @@ mod limit_reached;
 mod log_driver_failing;
 pub mod lost_packet;
 mod missing_folder;
-mod nifi_interfaces;
 mod not_listening;
 mod not_restarted;
 mod port_holder;

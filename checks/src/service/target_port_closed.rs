@@ -5,6 +5,7 @@ use swarm_facts::container::{Attachment, Container, Netns};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::{Host, Sourced};
+use swarm_model::apps::app_member::visible_members;
 use swarm_model::networks::mesh_ports::Certainty;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{
@@ -12,9 +13,10 @@ use swarm_model::paths::listening::{
 };
 use swarm_model::paths::startup::start_time;
 use swarm_model::port_option::ports_of;
+use swarm_model::remedies::nifi;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step,
-    Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
+    Step, Subject, Target,
 };
 
 check! {
@@ -309,23 +311,15 @@ fn judge(
         }
         Some(ListenerMismatch::Elsewhere(addrs)) => {
             let by = if port.ingress { "the mesh" } else { "the node" };
-            let of_nifi = || {
-                super::nifi_interfaces::listen_by_interface(
-                    container, netns, *target, out.meta, ctx,
+            let remedy = identity_of_nifi(service, *target, ctx).unwrap_or_else(|| {
+                listen_everywhere(
+                    service,
+                    specification(),
+                    owner(&netns.listeners, *target),
+                    *target,
+                    ctx,
                 )
-            };
-            let remedy = (!addrs.iter().any(IpAddr::is_loopback))
-                .then(of_nifi)
-                .flatten()
-                .unwrap_or_else(|| {
-                    listen_everywhere(
-                        service,
-                        specification(),
-                        owner(&netns.listeners, *target),
-                        *target,
-                        ctx,
-                    )
-                });
+            });
             (
                 format!(
                     "listens only on {} and {by} delivers to {addr}",
@@ -353,6 +347,13 @@ fn judge(
         .confidence(confidence)
         .remedy(remedy);
     true
+}
+
+/// NiFi advertises the host that it binds, so 0.0.0.0 would take it out of its cluster.
+fn identity_of_nifi(service: &str, port: u16, ctx: &CheckContext<'_>) -> Option<Remedy> {
+    let members = visible_members(ctx, &mut |_, _| {});
+    let member = members.iter().find(|member| member.service == service)?;
+    (nifi::web_server(member)?.port == Some(port)).then(|| nifi::working_identity(member, &[], ctx))
 }
 
 fn list<T: ToString>(items: &[T]) -> String {

@@ -59,8 +59,8 @@ pub use remedies::fit::fit_remedies;
 pub use remedy::Remedy;
 pub use service_change::ServiceChange;
 pub use steps::{
-    Command, Effect, Instruction, KnownRemedy, LineEdit, Repair, RuleChain, SYSCTL_FILE, Step,
-    add_address,
+    Command, Effect, Instruction, KnownRemedy, LineEdit, Properties, Repair, RuleChain,
+    SYSCTL_FILE, Step, add_address,
 };
 pub use swarm_catalogue::claim::{Claim, Logged, ValueOrigin};
 pub use swarm_catalogue::{Risk, Severity, shell_quote};

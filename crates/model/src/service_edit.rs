@@ -55,9 +55,20 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
 
 /// The commands that pass a config through `sed` into a new one, and give that to the service: a config cannot change.
 pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String; 2] {
+    edit_config_with(service, config, script, &[])
+}
+
+/// The same, with further flags for the update of the service.
+pub(crate) fn edit_config_with(
+    service: &str,
+    config: &ConfigFile,
+    script: &str,
+    flags: &[String],
+) -> [String; 2] {
     let (old, name) = (shell_quote(&config.name), next_name(&config.name));
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
-    let options = format!("--config-rm {old} --config-add {}", mounted(&name, config));
+    let swap = format!("--config-rm {old} --config-add {}", mounted(&name, config));
+    let options = [&[swap], flags].concat().join(" ");
     // The old config may be a template, which no service shows. An empty driver is none.
     let driver = if script.contains("{{.") {
         "golang".to_owned()

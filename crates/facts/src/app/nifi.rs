@@ -77,6 +77,18 @@ const WRITTEN: [(&str, &str); 5] = [
     ("nifi.remote.input.host", "NIFI_REMOTE_INPUT_HOST"),
 ];
 
+/// The variable from which the official image writes this line of nifi.properties.
+pub fn nifi_variable(property: &str) -> Option<&'static str> {
+    let (_, variable) = WRITTEN.iter().find(|(line, _)| *line == property)?;
+    Some(variable)
+}
+
+/// The line of nifi.properties that the official image writes from this variable.
+pub fn nifi_property(variable: &str) -> Option<&'static str> {
+    let (line, _) = WRITTEN.iter().find(|(_, own)| *own == variable)?;
+    Some(line)
+}
+
 /// The settings without the lines that only repeat a variable: a change of such a line would not last.
 fn without_written(settings: &Settings) -> Settings {
     let is_written = |setting: &Setting| {

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
-use swarm_model::LineEdit;
 
 /// A new config in place of another. Its id is not known in advance, so the references go by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -25,14 +24,23 @@ pub(crate) struct ConfigSwap {
     spec: Saved,
 }
 
+/// The names of a config and of its edited copy.
+pub(super) struct Copy<'a> {
+    pub(super) old: &'a str,
+    pub(super) new: &'a str,
+    /// How to make the same edit in the source of the config.
+    pub(super) advice: String,
+}
+
+/// `edit` returns `None` if the text is not the one that was examined.
 pub(super) async fn plan(
     planned: &mut Planned,
     service: &str,
-    old: &str,
-    new: &str,
-    edit: &LineEdit,
+    copy: Copy<'_>,
+    edit: impl Fn(&str) -> Option<String>,
     context: &FixContext<'_>,
 ) -> Result<()> {
+    let Copy { old, new, advice } = copy;
     if find(new, context).await?.is_some() {
         return Err(FixError::Refused(format!(
             "a config named {new} exists already"
@@ -48,16 +56,13 @@ pub(super) async fn plan(
         .and_then(|bytes| String::from_utf8(bytes).ok());
     let before =
         content.ok_or_else(|| FixError::Refused(format!("the config {old} is not UTF-8")))?;
-    let after = edit.apply(&before).ok_or_else(changed)?;
+    let after = edit(&before).ok_or_else(changed)?;
     (spec["Name"], spec["Data"]) = (new.into(), BASE64_STANDARD.encode(&after).into());
 
     planned
         .other_diffs
         .extend(file::diff([old, new], [&before, &after], 0));
-    let advice = format!(
-        "change line {} in the source of the config {old}, and deploy it under a new name",
-        edit.line
-    );
+    let advice = format!("{advice}, and deploy it under a new name");
     planned.expiries.push(Expiry {
         until: Until::Deploy,
         advice,

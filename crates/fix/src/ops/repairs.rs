@@ -28,7 +28,51 @@ impl Planned {
                 config,
                 copy,
                 edit,
-            } => config::plan(self, service, config, copy, edit, context).await,
+            } => {
+                let advice = format!(
+                    "change line {} in the source of the config {config}",
+                    edit.line
+                );
+                let copy = config::Copy {
+                    old: config,
+                    new: copy,
+                    advice,
+                };
+                config::plan(self, service, copy, |text| edit.apply(text), context).await
+            }
+            Repair::SetConfigProperties {
+                service,
+                config,
+                copy,
+                properties,
+                changes,
+            } => {
+                if !changes.is_empty() {
+                    service::plan(self, service, changes, context).await?;
+                }
+                let advice = format!("in the source of the config {config}, {properties}");
+                let copy = config::Copy {
+                    old: config,
+                    new: copy,
+                    advice,
+                };
+                config::plan(
+                    self,
+                    service,
+                    copy,
+                    |text| Some(properties.apply(text)),
+                    context,
+                )
+                .await
+            }
+            Repair::SetProperties { path, properties } => {
+                file::edit(self, Path::new(path), context, |text| {
+                    // An empty text is a file that has gone.
+                    (!text.is_empty())
+                        .then(|| properties.apply(text))
+                        .ok_or_else(|| FixError::Changed { what: path.clone() })
+                })
+            }
             Repair::CreateFolder { path } => {
                 folder::plan(self, Path::new(path), context);
                 Ok(())

@@ -31,5 +31,4 @@ pub const EDGES: &[(&str, Condition, &str)] = &[
     ("swarm/external-ca-failing", Route, "the CA is another host"),
     ("swarm/not-a-manager", Commands, "a locked or half-joined manager answers like a worker"),
     ("swarm/root-rotation-stuck", Ready, "a node that is down requests no certificate"),
-    ("dns/vip-pinned-in-hosts", Advertise, "the entry is how the program came to a wrong address"),
 ];

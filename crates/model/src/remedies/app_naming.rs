@@ -25,6 +25,9 @@ pub fn own_name(
     if let Some((addr, name)) = pinned.find_map(|(addr, name)| Some((addr.parse().ok()?, name))) {
         return remove_entry(member.service, name, addr, ctx);
     }
+    if member.is_nifi() {
+        return super::nifi::working_identity(member, host_settings, ctx);
+    }
     if let Some(remedy) =
         own_entry(member, host_settings, ctx).or_else(|| own_address(member, host_settings, ctx))
     {
@@ -418,7 +421,7 @@ pub fn name(member: &Member<'_>) -> String {
 }
 
 /// Peers and certificates know the present or the earlier hostname, and not one that is made up.
-fn known_name(member: &Member<'_>) -> Option<String> {
+pub(super) fn known_name(member: &Member<'_>) -> Option<String> {
     if member
         .spec
         .map_or(member.has_twins(), |spec| spec.replicas != Some(1))

@@ -3,11 +3,13 @@
 mod address;
 mod instruction;
 mod known_error;
+mod properties;
 mod repair;
 
 pub use address::add_address;
 pub use instruction::Instruction;
 pub use known_error::KnownRemedy;
+pub use properties::Properties;
 pub use repair::{LineEdit, Repair, RuleChain};
 pub use swarm_catalogue::{Command, Effect};
 
@@ -148,6 +150,13 @@ pub enum Step {
         /// The manager on which it is applied.
         node: Target,
     },
+    /// Create docker_gwbridge, for which the engine has found no subnet.
+    CreateGatewayBridge {
+        /// The node on which it is applied.
+        node: Target,
+        /// A subnet that no network or route of that node overlaps.
+        subnet: String,
+    },
     /// Remove the ingress network and create it with another subnet.
     RecreateIngress {
         /// The manager on which it is applied.
@@ -281,6 +290,7 @@ impl Step {
             | Self::StartUnit { .. }
             | Self::EnableUnit { .. }
             | Self::CreateIngress { .. }
+            | Self::CreateGatewayBridge { .. }
             | Self::Unlock { .. } => Effect::Configures,
             Self::StartEngine { .. } | Self::ActivateNode { .. } => Effect::StartsTasks,
             Self::AddAddress { .. } => Effect::ChangesTraffic,
@@ -319,6 +329,7 @@ impl Step {
             | Self::RemoveNode { node, .. }
             | Self::UpdateService { node, .. }
             | Self::CreateIngress { node }
+            | Self::CreateGatewayBridge { node, .. }
             | Self::RecreateIngress { node, .. }
             | Self::Unlock { node }
             | Self::ForceNewCluster { node, .. }
@@ -350,6 +361,7 @@ impl Step {
             Self::RemoveNode { .. } => "remove-node",
             Self::UpdateService { .. } => "update-service",
             Self::CreateIngress { .. } => "create-ingress",
+            Self::CreateGatewayBridge { .. } => "create-gateway-bridge",
             Self::RecreateIngress { .. } => "recreate-ingress",
             Self::Unlock { .. } => "unlock",
             Self::ForceNewCluster { .. } => "force-new-cluster",
@@ -395,6 +407,7 @@ impl Step {
             }
             Self::RemoveNode { id, manager: false, .. } => format!("remove node {id} from the node list"),
             Self::CreateIngress { .. } => "create the ingress network".to_owned(),
+            Self::CreateGatewayBridge { subnet, .. } => format!("create docker_gwbridge with the free subnet {subnet}"),
             Self::RecreateIngress { network, subnet, published, .. } => {
                 let services: Vec<_> = published.iter().map(|(service, _)| service.as_str()).collect();
                 let recreate = format!("remove the network {network} and create it with the subnet {subnet}");
@@ -491,6 +504,9 @@ impl Step {
                     .chain(again)
                     .map(|flags| update_command(flags, service))
                     .collect()
+            }
+            Self::CreateGatewayBridge { subnet, .. } => {
+                vec![crate::remedies::gateway_bridge::create_command(subnet)]
             }
             Self::CreateIngress { .. } => {
                 one("docker network create --driver overlay --ingress ingress")

@@ -1,6 +1,6 @@
 //! What `--fix` can do for a person who has agreed to a step.
 
-use crate::{FirewallChange, ServiceChange};
+use crate::{FirewallChange, Properties, ServiceChange};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -47,6 +47,19 @@ pub enum Repair {
         config: String,
         copy: String,
         edit: LineEdit,
+    },
+    /// Sets lines of a file of properties on the node that a container mounts.
+    SetProperties {
+        path: String,
+        properties: Properties,
+    },
+    /// Gives a service a copy of its config of properties with other values, after some other changes.
+    SetConfigProperties {
+        service: String,
+        config: String,
+        copy: String,
+        properties: Properties,
+        changes: Vec<ServiceChange>,
     },
     /// Lets ufw forward new connections to a port of a container.
     AllowPort {
@@ -132,6 +145,7 @@ impl Repair {
             | Self::RollBack { service }
             | Self::SetVariable { service, .. }
             | Self::SetImage { service }
+            | Self::SetConfigProperties { service, .. }
             | Self::ReplaceConfig { service, .. } => Some(service),
             _ => None,
         }

@@ -1,0 +1,74 @@
+use std::net::IpAddr;
+use swarm_facts::TaskState;
+use swarm_facts::app::{HostSetting, Origin};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::remedies::app_naming::own_name;
+use swarm_model::{CheckContext, CheckResult, Findings};
+
+check! {
+    /// A clustered application is configured with the address that its present task happens to have.
+    ///
+    /// ## Why it matters
+    /// Swarm gives each new task another address on its overlay network. The application works until its next restart.
+    /// Then it cannot bind the old address, or sends its peers to it.
+    ///
+    /// ## How to fix it
+    /// Give the service a hostname, and configure that name in place of the address.
+    ///
+    /// ## When it is wrong
+    /// A start script writes the address into the settings anew at each start. Only variables of the service, and files
+    /// that it mounts, are reported.
+    ///
+    /// Source: swarmkit `manager/allocator` (addresses belong to tasks); moby#24170.
+    "apps/fixed-task-address": Warning, "an application is configured with the address of its present task";
+    healthy "no application is configured with the address of its present task";
+    needs Services, Apps, Tasks;
+    for each Cluster: run
+}
+
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
+    if all.is_empty() {
+        return Ok(());
+    }
+    ctx.snapshot.tasks.listed()?;
+
+    for (member, first, rest) in first_per_service(&all, |member| fixed_addresses(member, ctx)) {
+        let summary = format!(
+            "{} in {} will fail after its next restart, because {} is the address of its present task ({})",
+            member.program.title, member.service, first.host, first.setting
+        );
+        let settings: Vec<&HostSetting> = std::iter::once(first).chain(rest).collect();
+        out.report(member.subject(), summary, member.evidence(&first.setting))
+            .remedy(own_name(member, &settings, ctx));
+    }
+    Ok(())
+}
+
+fn fixed_addresses<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<&'m HostSetting> {
+    let Some(spec) = member.spec else {
+        return Vec::new();
+    };
+    let is_of_task = |addr: IpAddr| {
+        let mut tasks = ctx.tasks_of(spec);
+        tasks.any(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
+    };
+    let outlasts_task = |host: &HostSetting| match &host.setting.origin {
+        Origin::File { path, .. } => {
+            spec.mounts.iter().any(|mount| mount.target == *path)
+                || spec.configs.iter().any(|config| config.path == *path)
+        }
+        _ => member
+            .written(&host.setting.name)
+            .is_some_and(|value| value.contains(&host.host)),
+    };
+
+    let mut fixed: Vec<&HostSetting> = Vec::new();
+    for (_, host) in member.bound().chain(member.advertised()) {
+        if host.host.parse().is_ok_and(is_of_task) && outlasts_task(host) && !fixed.contains(&host)
+        {
+            fixed.push(host);
+        }
+    }
+    fixed
+}

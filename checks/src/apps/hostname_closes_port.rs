@@ -1,0 +1,73 @@
+use swarm_facts::service::PublishedPort;
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::host_scope::{HostScope, scope_inside};
+use swarm_model::remedies::nifi::{web_server, working_identity};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
+
+check! {
+    /// NiFi publishes its web port, and binds only the address of its hostname.
+    ///
+    /// ## Why it matters
+    /// The hostname of a task stands for its address on its overlay network. The routing mesh delivers to its address on the
+    /// ingress network, and a port in host mode to that on docker_gwbridge. NiFi then answers other containers, and refuses
+    /// every connection through the published port. The official image binds the hostname unless a variable names another host.
+    ///
+    /// ## How to fix it
+    /// Keep the web host, because NiFi advertises it to its cluster. List the interfaces of the task as
+    /// `nifi.web.http.network.interface.*`, or publish only a proxy in front of NiFi.
+    ///
+    /// ## When it is wrong
+    /// The image has those lines already. This check reads the settings of a service whose task was not examined;
+    /// `service/target-port-closed` looks at the sockets of one that was.
+    ///
+    /// Source: `JettyServer` of NiFi; libnetwork `service_linux.go`.
+    "apps/hostname-closes-port": Warning, "NiFi binds its hostname, which its published port does not lead to";
+    healthy "the settings of NiFi leave its published port open";
+    needs Services, Apps;
+    for each Cluster: run
+}
+
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
+    for (member, port, _) in first_per_service(&all, |member| closed_port(member, ctx)) {
+        let summary = format!(
+            "the published port {} of {} is probably closed, because NiFi listens only at the address of its hostname",
+            port.published, member.service
+        );
+        let shown = format!(
+            "{}: port {} leads to {}, and no network interface is listed",
+            member.service, port.published, port.target
+        );
+        out.report(member.subject(), summary, member.shown(shown))
+            .confidence(Confidence::Medium)
+            .remedy(working_identity(member, &[], ctx));
+    }
+    Ok(())
+}
+
+fn closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&'a PublishedPort> {
+    let (web, spec) = (web_server(member)?, member.spec?);
+
+    // A command or a mounted file may list the interfaces.
+    let is_mounted = |path: &&str| {
+        spec.mounts
+            .iter()
+            .any(|mount| path.starts_with(&mount.target))
+    };
+    let has_unseen_settings = !spec.command.is_empty()
+        || !spec.args.is_empty()
+        || member.program.files.iter().any(is_mounted);
+    if member.app.is_some() || has_unseen_settings || spec.networks.is_empty() {
+        return None;
+    }
+
+    let binds_hostname = match (&web.bind, &web.advertise) {
+        (Some(host), _) => scope_inside(&host.host, member, ctx) == HostScope::Own,
+        (None, None) => spec.image.contains("apache/nifi"),
+        // It lists its interfaces.
+        (None, Some(_)) => false,
+    };
+    spec.ports
+        .iter()
+        .find(|port| binds_hostname && Some(port.target) == web.port)
+}

@@ -1,0 +1,226 @@
+//! Works out the hostname, the hosts and the interfaces with which a NiFi node works.
+
+use crate::CheckContext;
+use crate::apps::app_member::Member;
+use crate::apps::host_scope::{HostScope, scope_inside, scope_of_literal};
+use crate::remedies::app_naming::{known_name, name, name_like_sibling};
+use std::net::IpAddr;
+use swarm_facts::app::{Endpoint, HostSetting, WEB_SERVER};
+
+/// What has to change. All of it takes effect with the same new task.
+pub(super) struct Identity<'m> {
+    /// The value of its hosts. It may be a template of swarm.
+    pub(super) hostname: String,
+    pub(super) is_new_hostname: bool,
+    /// The settings that get the hostname as their value.
+    pub(super) hosts: Vec<&'m HostSetting>,
+    /// The interfaces that the web server has to list, so that it listens on more than the address of its hostname.
+    pub(super) interfaces: Vec<String>,
+    /// Whether NiFi works today behind a published port that does not reach it.
+    pub(super) opens_port: bool,
+    /// Whether the user's own certificate cannot be expected to list the hostname.
+    pub(super) needs_certificate: bool,
+}
+
+impl<'m> Identity<'m> {
+    /// Outside a cluster it advertises nothing, and over HTTP it checks no name. So a published NiFi can bind all addresses.
+    pub(super) fn on_all_addresses(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Option<Self> {
+        let web = web_server(member)?;
+        let host = web.bind.as_ref()?;
+        if member.config.clustered || member.config.tls || !publishes(web, member) {
+            return None;
+        }
+
+        let present = scope_inside(&host.host, member, ctx);
+        Some(Self {
+            hostname: "0.0.0.0".into(),
+            is_new_hostname: false,
+            hosts: vec![host],
+            interfaces: Vec::new(),
+            opens_port: matches!(present, HostScope::Own | HostScope::Loopback),
+            needs_certificate: false,
+        })
+    }
+
+    pub(super) fn plan(
+        member: &'m Member<'_>,
+        wrong: &[&'m HostSetting],
+        ctx: &CheckContext<'_>,
+    ) -> Self {
+        let known = known_hostname(member, ctx);
+        let needs_certificate = known.is_none() && member.config.tls && has_own_keystore(member);
+        let hostname = known.unwrap_or_else(|| name(member));
+
+        let specified = member.spec.and_then(|spec| spec.hostname.as_deref());
+        let is_new_hostname = specified.or(member.hostname()) != Some(&hostname);
+
+        let mut hosts: Vec<&HostSetting> = Vec::new();
+        let others = member
+            .bound()
+            .chain(member.advertised())
+            .map(|(_, host)| host);
+        let also_wrong = others.filter(|host| has_to_change(host, is_new_hostname, member, ctx));
+        for host in wrong.iter().copied().chain(also_wrong) {
+            let is_listed = hosts.iter().any(|other| other.setting == host.setting);
+            if !is_listed && host.setting.value != hostname {
+                hosts.push(host);
+            }
+        }
+
+        let mut identity = Self {
+            hostname,
+            is_new_hostname,
+            hosts,
+            interfaces: Vec::new(),
+            opens_port: false,
+            needs_certificate,
+        };
+        identity.keep_web_server_reachable(member, ctx);
+        identity
+    }
+
+    /// A named web host is bound at the task's overlay address alone. The mesh delivers to another one, and a health check
+    /// may ask localhost.
+    fn keep_web_server_reachable(&mut self, member: &Member<'_>, ctx: &CheckContext<'_>) {
+        let Some(web) = web_server(member) else {
+            return;
+        };
+        // It has no host to bind if it lists its interfaces already.
+        if web.bind.is_none() && web.advertise.is_some() {
+            return;
+        }
+
+        // Without a setting, the image binds the hostname.
+        let present = web
+            .bind
+            .as_ref()
+            .map_or(HostScope::Own, |host| scope_inside(&host.host, member, ctx));
+        let gets_name = web
+            .bind
+            .as_ref()
+            .is_some_and(|web| self.hosts.iter().any(|host| host.setting == web.setting));
+        if present == HostScope::AnyAddress && !gets_name {
+            return;
+        }
+
+        let is_published = publishes(web, member);
+        let serves_localhost = matches!(present, HostScope::AnyAddress | HostScope::Loopback);
+        if is_published || serves_localhost && checks_health_at_localhost(member) {
+            self.interfaces = interface_names(member, ctx);
+            self.opens_port =
+                is_published && matches!(present, HostScope::Own | HostScope::Loopback);
+        }
+    }
+}
+
+/// The web server among the endpoints of a NiFi node.
+pub fn web_server<'m>(member: &'m Member<'_>) -> Option<&'m Endpoint> {
+    let mut endpoints = member.config.endpoints.iter();
+    endpoints.find(|endpoint| member.is_nifi() && endpoint.what == WEB_SERVER)
+}
+
+/// A name that peers, proxies and certificates may know already. The present hostname comes first.
+fn known_hostname(member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+    // Java takes no `_` in the host of a URL.
+    let is_usable = |name: &&str| !name.contains('_') && scope_of_literal(name).is_none();
+    let is_single = member
+        .spec
+        .map_or(!member.has_twins(), |spec| spec.replicas == Some(1));
+    let Some(spec) = member.spec.filter(|_| is_single) else {
+        return known_name(member);
+    };
+
+    // Inside its only task, the name of the service leads to that task once it is the hostname.
+    let mut configured = member
+        .bound()
+        .chain(member.advertised())
+        .map(|(_, host)| host.host.as_str());
+    let own_alias = configured.find(|host| member.goes_by(host) && is_usable(host));
+
+    let present = spec
+        .hostname
+        .as_deref()
+        .filter(|name| is_usable(name) && !name.contains("{{"));
+    present
+        .map(str::to_owned)
+        .or_else(|| known_name(member))
+        .or_else(|| name_like_sibling(spec, ctx))
+        .or_else(|| own_alias.map(str::to_owned))
+}
+
+/// Whether a setting does not work, or would stop working with the next task.
+fn has_to_change(
+    host: &HostSetting,
+    is_new_hostname: bool,
+    member: &Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> bool {
+    let is_bound = member
+        .bound()
+        .any(|(_, bound)| bound.setting == host.setting);
+    let is_advertised = member.config.clustered
+        && member
+            .advertised()
+            .any(|(_, other)| other.setting == host.setting);
+
+    match scope_inside(&host.host, member, ctx) {
+        HostScope::AnyAddress => is_advertised,
+        HostScope::Loopback => is_advertised || is_bound && member.is_published(),
+        HostScope::Vip { .. } | HostScope::Foreign { .. } => is_bound,
+        HostScope::Unknown => is_bound && member.is_behind_vip(&host.host),
+        HostScope::Own => {
+            let is_task_address = host.host.parse::<IpAddr>().is_ok() && !uses_host_network(member);
+            is_task_address || is_new_hostname && member.hostname() == Some(&host.host)
+        }
+    }
+}
+
+fn uses_host_network(member: &Member<'_>) -> bool {
+    member
+        .spec
+        .is_some_and(|spec| spec.vips.is_empty() && !spec.dnsrr)
+}
+
+fn has_own_keystore(member: &Member<'_>) -> bool {
+    let in_container = member
+        .app
+        .and_then(|app| app.settings.value(&["KEYSTORE_PATH"]));
+    in_container.is_some() || member.written("KEYSTORE_PATH").is_some()
+}
+
+fn publishes(web: &Endpoint, member: &Member<'_>) -> bool {
+    match (member.spec, member.app) {
+        (Some(spec), _) => spec.ports.iter().any(|port| Some(port.target) == web.port),
+        (None, Some(app)) => !app.published.is_empty(),
+        (None, None) => false,
+    }
+}
+
+fn checks_health_at_localhost(member: &Member<'_>) -> bool {
+    let mut words = member.spec.iter().flat_map(|spec| &spec.health_test);
+    words.any(|word| word.contains("localhost") || word.contains("127.0.0.1"))
+}
+
+/// Loopback, and an interface for each network of a task. NiFi passes over a name that it does not find.
+fn interface_names(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vec<String> {
+    let container = member.host(ctx).zip(member.app).and_then(|(host, app)| {
+        host.containers
+            .peek()?
+            .iter()
+            .find(|container| container.id == app.container)
+    });
+
+    let mut names = vec!["lo".to_owned()];
+    if let Some(netns) = container.and_then(|container| container.netns.peek()) {
+        let links = netns
+            .interfaces
+            .iter()
+            .filter(|link| link.up && link.name != "lo");
+        names.extend(links.map(|link| link.name.clone()));
+    } else {
+        // The engine adds the ingress network and docker_gwbridge to those of the service.
+        let count = member.spec.map_or(1, |spec| spec.networks.len()) + 2;
+        names.extend((0..count).map(|number| format!("eth{number}")));
+    }
+    names
+}

@@ -1,0 +1,288 @@
+//! Writes an identity to where a NiFi node reads its settings.
+
+use super::identity::Identity;
+use crate::apps::app_member::Member;
+use crate::apps::host_scope::scope_of_literal;
+use crate::remedy::shell_quote;
+use crate::service_change::update_command;
+use crate::service_edit::{edit_config_with, next_name};
+use crate::{CheckContext, Effect, Properties, Repair, ServiceChange, Step, Target};
+use swarm_facts::NodeName;
+use swarm_facts::app::{HostSetting, Origin, nifi_property, nifi_variable};
+use swarm_facts::service::{ConfigFile, Service};
+
+/// Where a change of nifi.properties lasts.
+enum Source<'a> {
+    /// A file of this node. The start script of the official image cannot replace a file that is mounted by itself.
+    File { node: NodeName, path: String },
+    /// A config of the swarm.
+    Config(&'a ConfigFile),
+    /// The start script writes the hosts from variables.
+    Variables,
+    /// Only a person knows.
+    Unknown,
+}
+
+/// An identity, sorted by the way in which each part is changed.
+#[derive(Default)]
+struct Changes {
+    of_service: Vec<ServiceChange>,
+    of_file: Properties,
+    /// What only a person can do, as imperatives.
+    by_hand: Vec<String>,
+}
+
+/// The steps in order. Only the last one replaces the task.
+pub(super) fn to_reach(
+    identity: &Identity<'_>,
+    member: &Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Vec<Step> {
+    let path = properties_path(member);
+    let source = source_of(path, member, ctx);
+
+    let mut changes = Changes::default();
+    if identity.is_new_hostname {
+        changes
+            .of_service
+            .push(ServiceChange::Hostname(identity.hostname.clone()));
+    }
+    for host in &identity.hosts {
+        changes.add_host(host, &identity.hostname, &source, member);
+    }
+    changes.add_interfaces(&identity.interfaces, path, &source, member);
+    if identity.needs_certificate {
+        changes.by_hand.push(format!(
+            "first give it a certificate that lists {}",
+            identity.hostname
+        ));
+    }
+
+    let mut steps = changes.into_steps(&source, member);
+    if identity.opens_port {
+        steps[0] = steps[0].clone().with_effect(Effect::GrantsAccess);
+    }
+    steps
+}
+
+impl Changes {
+    fn add_host(
+        &mut self,
+        host: &HostSetting,
+        hostname: &str,
+        source: &Source<'_>,
+        member: &Member<'_>,
+    ) {
+        let setting = &host.setting;
+        let as_variable = |name: &str| ServiceChange::Environment {
+            name: name.to_owned(),
+            value: hostname.to_owned(),
+        };
+        let follows_hostname =
+            member.hostname() == Some(&setting.value) && scope_of_literal(hostname).is_none();
+        // Swarm fills in a template only in the specification of a service.
+        let fits_in_file = !hostname.contains("{{");
+
+        match (&setting.origin, source, nifi_variable(&setting.name)) {
+            (Origin::Environment, Source::File { .. } | Source::Config(_), _) if fits_in_file => {
+                // The file had the same value as the variable, and it is the file that NiFi reads.
+                self.of_service.push(as_variable(&setting.name));
+                self.of_file.changed.extend(
+                    nifi_property(&setting.name).map(|name| (name.to_owned(), hostname.to_owned())),
+                );
+            }
+            (Origin::Environment, ..) => self.of_service.push(as_variable(&setting.name)),
+            // Without its variable, the start script writes the hostname there.
+            (_, Source::Variables, Some(_)) if follows_hostname => {}
+            (_, Source::Variables, Some(variable)) => self.of_service.push(as_variable(variable)),
+            (_, Source::File { .. } | Source::Config(_), _) if fits_in_file => {
+                self.of_file
+                    .changed
+                    .push((setting.name.clone(), hostname.to_owned()));
+            }
+            _ => self.by_hand.push(format!(
+                "set {} in nifi.properties to {hostname}",
+                setting.name
+            )),
+        }
+    }
+
+    fn add_interfaces(
+        &mut self,
+        interfaces: &[String],
+        path: &str,
+        source: &Source<'_>,
+        member: &Member<'_>,
+    ) {
+        if interfaces.is_empty() {
+            return;
+        }
+        let scheme = if member.config.tls { "https" } else { "http" };
+        let prefix = format!("nifi.web.{scheme}.network.interface");
+        let line = |name: &String| (format!("{prefix}.{name}"), name.clone());
+        let lines = Properties {
+            changed: Vec::new(),
+            added: interfaces.iter().map(line).collect(),
+        };
+
+        match source {
+            Source::File { .. } | Source::Config(_) => self.of_file.added = lines.added,
+            // The official image has no variable for these lines.
+            Source::Variables => {
+                let names = interfaces.join(" ");
+                let append = format!("for i in {names}; do echo {prefix}.$i=$i; done >> {path}");
+                let script = format!("{append} && exec ../scripts/start.sh");
+                self.of_service.push(ServiceChange::Entrypoint(format!(
+                    "sh -c {}",
+                    shell_quote(&script)
+                )));
+            }
+            Source::Unknown => self.by_hand.push(format!(
+                "in nifi.properties, {lines} for the interfaces {}",
+                interfaces.join(", ")
+            )),
+        }
+    }
+
+    fn into_steps(self, source: &Source<'_>, member: &Member<'_>) -> Vec<Step> {
+        let service = member.service;
+        let mut imperatives = Vec::from_iter(self.of_service.iter().map(imperative));
+
+        // A part of it alone would leave NiFi between two names.
+        if !self.by_hand.is_empty() {
+            imperatives.extend(
+                (!self.of_file.is_empty()).then(|| format!("in nifi.properties, {}", self.of_file)),
+            );
+            let text = [self.by_hand, imperatives].concat().join("; ");
+            return vec![if self.of_service.is_empty() || member.spec.is_none() {
+                Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None)
+            } else {
+                let flags = Vec::from_iter(self.of_service.iter().map(ServiceChange::flag));
+                Step::manual(
+                    Target::AnyManager,
+                    Effect::RestartsTasks,
+                    text,
+                    [update_command(flags.join(" "), service)],
+                )
+            }];
+        }
+
+        let update = if self.of_service.is_empty() {
+            crate::remedies::app_address::restart(service)
+        } else {
+            Step::update(service, imperatives.join("; "), self.of_service.clone())
+        };
+        match source {
+            _ if self.of_file.is_empty() => vec![update],
+            Source::File { node, path } => {
+                let text = format!("in {path}, {}", self.of_file);
+                let edit = Step::manual(
+                    node.clone(),
+                    Effect::Configures,
+                    text,
+                    [self.of_file.command(path)],
+                );
+                let repair = Repair::SetProperties {
+                    path: path.clone(),
+                    properties: self.of_file,
+                };
+                vec![edit.offering([repair]), update]
+            }
+            Source::Config(config) => vec![self.into_new_config(config, service)],
+            Source::Variables | Source::Unknown => vec![update],
+        }
+    }
+
+    /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
+    fn into_new_config(self, config: &ConfigFile, service: &str) -> Step {
+        let flags: Vec<String> = self.of_service.iter().map(ServiceChange::flag).collect();
+        let commands = edit_config_with(service, config, &self.of_file.sed_script(), &flags);
+        let text = format!(
+            "in a copy of the config {} and in its source, {}",
+            config.name, self.of_file
+        );
+
+        let repair = Repair::SetConfigProperties {
+            service: service.to_owned(),
+            config: config.name.clone(),
+            copy: next_name(&config.name),
+            properties: self.of_file,
+            changes: self.of_service,
+        };
+        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, commands).offering([repair])
+    }
+}
+
+fn imperative(change: &ServiceChange) -> String {
+    match change {
+        ServiceChange::Hostname(name) => format!("set the hostname {name}"),
+        ServiceChange::Environment { name, value } => format!("set {name}={value}"),
+        _ => "list its interfaces in nifi.properties at each start".to_owned(),
+    }
+}
+
+/// The path of nifi.properties in the container.
+fn properties_path<'m>(member: &'m Member<'_>) -> &'m str {
+    let mut settings = member.app.iter().flat_map(|app| &app.settings.entries);
+    let read = settings.find_map(|setting| match &setting.origin {
+        Origin::File { path, .. } => Some(path.as_str()),
+        _ => None,
+    });
+
+    let is_given = |path: &&str| {
+        member.spec.is_some_and(|spec| {
+            spec.configs.iter().any(|config| config.path == *path)
+                || spec.mounts.iter().any(|mount| mount.target == *path)
+        })
+    };
+    let known = member.program.files;
+    read.or_else(|| known.iter().copied().find(is_given))
+        .unwrap_or(known[0])
+}
+
+fn source_of<'a>(path: &str, member: &Member<'a>, ctx: &CheckContext<'_>) -> Source<'a> {
+    let Some(spec) = member.spec else {
+        return Source::Unknown;
+    };
+    if let Some(config) = spec.configs.iter().find(|config| config.path == path) {
+        return Source::Config(config);
+    }
+
+    let is_mounted_alone = spec.mounts.iter().any(|mount| mount.target == path);
+    if runs_official_script(spec) && !is_mounted_alone {
+        return Source::Variables;
+    }
+
+    match (path_on_node(path, spec), member.host(ctx)) {
+        (Some(on_node), Some(host)) if !is_shared(&on_node, path, member, ctx) => Source::File {
+            node: host.name.clone(),
+            path: on_node,
+        },
+        _ => Source::Unknown,
+    }
+}
+
+fn runs_official_script(spec: &Service) -> bool {
+    spec.image.contains("apache/nifi") && spec.command.is_empty() && spec.args.is_empty()
+}
+
+/// The file of the node that a bind mount shows at this path of the container.
+fn path_on_node(path: &str, spec: &Service) -> Option<String> {
+    let mut binds = spec.mounts.iter().filter(|mount| mount.kind == "bind");
+    binds.find_map(|mount| {
+        let rest = path.strip_prefix(mount.target.trim_end_matches('/'))?;
+        (rest.is_empty() || rest.starts_with('/'))
+            .then(|| format!("{}{rest}", mount.source.trim_end_matches('/')))
+    })
+}
+
+/// Whether another service on that node reads the same file, and would get this node's name.
+fn is_shared(on_node: &str, path: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> bool {
+    let containers = member.host(ctx).and_then(|host| host.containers.peek());
+    ctx.known_services().iter().any(|other| {
+        other.name != member.service
+            && path_on_node(path, other).as_deref() == Some(on_node)
+            && containers
+                .is_none_or(|all| all.iter().any(|container| container.service == other.id))
+    })
+}

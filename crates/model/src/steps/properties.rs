@@ -1,0 +1,111 @@
+//! New values for a file of Java properties.
+
+use crate::phrase::counted;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use swarm_catalogue::quote::shell_quote;
+
+/// Names with their values, which are hostnames or names of interfaces.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Properties {
+    /// Those that may have another value now.
+    pub changed: Vec<(String, String)>,
+    /// Those that have no value yet.
+    pub added: Vec<(String, String)>,
+}
+
+impl Properties {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.changed.is_empty() && self.added.is_empty()
+    }
+
+    /// The text with these values. A name that it lacks is added at its end.
+    pub fn apply(&self, text: &str) -> String {
+        let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
+        let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+
+        for (name, value) in self.changed.iter().chain(&self.added) {
+            let new = format!("{name}={value}");
+            let mut is_set = false;
+            for line in lines.iter_mut().filter(|line| sets(line, name)) {
+                line.clone_from(&new);
+                is_set = true;
+            }
+            if !is_set {
+                lines.push(new);
+            }
+        }
+        lines.join(line_end) + line_end
+    }
+
+    /// The command that gives a file these values.
+    pub(crate) fn command(&self, path: &str) -> String {
+        format!(
+            "sed -i {} {}",
+            shell_quote(&self.sed_script()),
+            shell_quote(path)
+        )
+    }
+
+    /// A script for `sed` that comments out the old lines, and appends the new ones. NiFi refuses a name with two values.
+    pub(crate) fn sed_script(&self) -> String {
+        let mut script = String::new();
+        for (name, _) in &self.changed {
+            script += &format!("s/^{name} *=/#&/; ");
+        }
+
+        let lines: Vec<String> = self.changed.iter().chain(&self.added).map(line).collect();
+        format!("{script}$a {}", lines.join(r"\n"))
+    }
+}
+
+/// An imperative, such as `set a=1, and add b=2 and 3 more lines`.
+impl fmt::Display for Properties {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::new();
+        if !self.changed.is_empty() {
+            parts.push(format!(
+                "set {}",
+                Vec::from_iter(self.changed.iter().map(line)).join(" and ")
+            ));
+        }
+        match &self.added[..] {
+            [] => {}
+            [only] => parts.push(format!("add {}", line(only))),
+            [first, rest @ ..] => parts.push(format!(
+                "add {} and {}",
+                line(first),
+                counted(rest.len(), "similar line")
+            )),
+        }
+        formatter.write_str(&parts.join(", and "))
+    }
+}
+
+fn line((name, value): &(String, String)) -> String {
+    format!("{name}={value}")
+}
+
+fn sets(line: &str, name: &str) -> bool {
+    let rest = line.trim_start().strip_prefix(name);
+    rest.is_some_and(|rest| rest.trim_start().starts_with(['=', ':']))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Properties;
+
+    #[test]
+    fn a_value_is_replaced_in_its_place_or_added_at_the_end() {
+        let properties = Properties {
+            changed: vec![("web.host".into(), "a".into())],
+            added: vec![("new".into(), "b".into())],
+        };
+        let before = "#web.host=old\r\nweb.host = \r\nweb.hostname=c";
+
+        assert_eq!(
+            properties.apply(before),
+            "#web.host=old\r\nweb.host=a\r\nweb.hostname=c\r\nnew=b\r\n"
+        );
+    }
+}
