@@ -22,6 +22,7 @@ pub(super) fn of_step(
         | Step::StartUnit { .. }
         | Step::EnableUnit { .. }
         | Step::CreateIngress { .. }
+        | Step::CreateGatewayBridge { .. }
         | Step::RepairJson { .. }
         | Step::Init { .. } => Vec::new(),
         Step::EditJson { pointer, to, .. } => {

@@ -6,6 +6,7 @@ use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
 use swarm_model::members::join_evidence::{message, progress};
 use swarm_model::phrase::joined;
+use swarm_model::remedies::gateway_bridge::create_step;
 use swarm_model::vitals::Outage;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
@@ -246,7 +247,11 @@ fn remedy(host: &Host, error: &str) -> Remedy {
             )
         }
         Kind::NoBridgeFilter => remedy!("network/load-bridge-module", host),
-        Kind::AddressPool => remedy!("network/create-gwbridge-outside-pools", host),
+        Kind::AddressPool => match create_step(host) {
+            Some(create) => remedy!("network/create-gwbridge-and-restart", host)
+                .then([create, Step::restart_engine(host)]),
+            None => remedy!("network/create-gwbridge-outside-pools", host),
+        },
         Kind::NoGatewayBridge => remedy!("network/fix-gwbridge-error", host),
         _ => remedy!("network/delete-vxlan-interface", host),
     }

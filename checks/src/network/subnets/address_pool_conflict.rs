@@ -6,6 +6,7 @@ use swarm_facts::network::Network;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::freshness;
 use swarm_model::networks::free_subnet::free_subnet;
+use swarm_model::remedies::gateway_bridge::create_step;
 use swarm_model::remedies::larger_subnet::with_subnet;
 use swarm_model::remedies::remove_network::{create_again_in_use, save_and_remove};
 use swarm_model::tasks::present::{got_to_its_image, starts_tasks_again};
@@ -164,7 +165,10 @@ fn without_pool<'f>(
             format!("\"default-address-pools\": {pools}"),
         ));
     }
-    Ok(finding.remedy(remedy!("network/create-gwbridge", host, shell_free = free)))
+    Ok(finding.remedy(match create_step(host) {
+        Some(create) => remedy!("network/create-missing-gwbridge", host).then([create]),
+        None => remedy!("network/create-gwbridge", host, shell_free = free),
+    }))
 }
 
 /// A bridge network of the node has the subnet of an overlay.

@@ -29,6 +29,7 @@ impl Operation {
             | Self::Folder(_)
             | Self::Container(_)
             | Self::Attachment(_)
+            | Self::GatewayBridge(_)
             | Self::StateCopy(_) => vec![Impact::Configure],
             // No service uses the network by then, because `MeshPorts` has come first.
             Self::IngressRemove(_) | Self::IngressCreate(_) => vec![Impact::Configure],
@@ -92,6 +93,7 @@ impl Operation {
             | Self::Unit(_)
             | Self::Folder(_)
             | Self::Attachment(_)
+            | Self::GatewayBridge(_)
             | Self::IngressRemove(_)
             | Self::IngressCreate(_) => vec![Impact::Configure],
             Self::File(edit) => of_restored_file(&edit.path, &edit.before, saved, context)?,

@@ -13,6 +13,7 @@ mod engine;
 mod file;
 mod firewall;
 mod folder;
+mod gateway_bridge;
 mod gossip;
 mod impacts;
 mod ingress;
@@ -171,6 +172,7 @@ operations! {
     Folder(folder::FolderCreate),
     NodeLabel(node_label::NodeLabel),
     MeshPorts(mesh_ports::MeshPorts),
+    GatewayBridge(gateway_bridge::GatewayBridge),
     IngressRemove(ingress::IngressRemove),
     IngressCreate(ingress::IngressCreate),
     Availability(nodes::Availability),
@@ -373,6 +375,9 @@ impl Planned {
                 self.operations
                     .push(Operation::IngressCreate(ingress::IngressCreate::default()));
                 Ok(())
+            }
+            Step::CreateGatewayBridge { subnet, .. } => {
+                gateway_bridge::plan(self, subnet, context).await
             }
             Step::RecreateIngress { subnet, .. } => ingress::plan(self, subnet, context).await,
             Step::ActivateNode { id, .. } => nodes::plan_activate(self, id, context).await,

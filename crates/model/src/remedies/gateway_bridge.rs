@@ -1,0 +1,64 @@
+//! Creating docker_gwbridge where the engine finds no free subnet for it. Without it, a node has no ingress network.
+
+use crate::Step;
+use crate::networks::gateway_bridge::GATEWAY;
+use std::net::Ipv4Addr;
+use swarm_facts::Host;
+use swarm_facts::host::Address;
+
+/// The options with which the engine creates the bridge itself.
+pub const OPTIONS: [(&str, &str); 3] = [
+    ("com.docker.network.bridge.name", GATEWAY),
+    ("com.docker.network.bridge.enable_icc", "false"),
+    ("com.docker.network.bridge.enable_ip_masquerade", "true"),
+];
+
+/// The step that `--fix` can apply. `None` unless the bridge is seen to be missing, and a subnet to be free.
+pub fn create_step(host: &Host) -> Option<Step> {
+    let networks = host.networks.peek()?;
+    if networks.iter().any(|network| network.name == GATEWAY) {
+        return None;
+    }
+
+    let mut taken: Vec<Address> = Vec::new();
+    for network in networks {
+        taken.extend(
+            network
+                .subnets
+                .iter()
+                .filter_map(|subnet| subnet.parse::<Address>().ok()),
+        );
+    }
+    for interface in host.interfaces.peek()? {
+        taken.extend(&interface.addresses);
+    }
+    // A VPN sends everything through two routes of length 1, which name no network of their own.
+    for route in host.routes.peek()?.iter().filter(|route| route.prefix > 1) {
+        taken.push(Address {
+            addr: route.network,
+            prefix: route.prefix,
+        });
+    }
+
+    let subnet = candidates().find(|subnet| !taken.iter().any(|other| other.overlaps(subnet)))?;
+    Some(Step::CreateGatewayBridge {
+        node: host.into(),
+        subnet: format!("{}/{}", subnet.addr, subnet.prefix),
+    })
+}
+
+/// Private subnets outside the engine's pools for bridges, and far from the first ones that swarm gives to overlays.
+fn candidates() -> impl Iterator<Item = Address> {
+    (201..=250).map(|second| Address {
+        addr: Ipv4Addr::new(10, second, 0, 0).into(),
+        prefix: 24,
+    })
+}
+
+pub(crate) fn create_command(subnet: &str) -> String {
+    let options = OPTIONS.map(|(name, value)| format!("--opt {name}={value}"));
+    format!(
+        "docker network create --subnet {subnet} {} {GATEWAY}",
+        options.join(" ")
+    )
+}
