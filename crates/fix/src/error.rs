@@ -112,6 +112,11 @@ impl FixError {
         )
     }
 
+    /// Whether the engine has given up waiting for its own swarm component.
+    pub(super) fn is_deadline_of_engine(&self) -> bool {
+        matches!(self, Self::Api { why: GapReason::Refused { what, .. }, .. } if what.contains("context deadline exceeded"))
+    }
+
     /// Whether a program ran and answered with this exit status.
     pub(super) fn exited_with(&self, code: i32) -> bool {
         matches!(self, Self::Command { failure: CommandFailure::Exit { status: Some(status), .. }, .. } if *status == code)

@@ -158,7 +158,7 @@ pub(super) async fn plan_leave(
         planned.push(live_state_copy(&info));
     }
     planned.notes.push(format!(
-        "If dockerd still holds {GOSSIP_PORT}/tcp {} s after it has left the swarm, it is restarted.",
+        "dockerd is restarted if it fails to leave in time, or still holds {GOSSIP_PORT}/tcp {} s later.",
         PORT_RELEASE_TIMEOUT.as_secs()
     ));
     planned.push(Operation::Leave(Leave { force, state }));
@@ -473,6 +473,32 @@ impl Change for Forget {
     }
 }
 
+impl Leave {
+    fn has_raft_log(&self, context: &FixContext<'_>) -> bool {
+        context.system.is_directory(&self.state.join("raft"))
+    }
+
+    /// Deletes what makes a worker a member. The engine gives up after 15 s if a task hangs, as it does on a node whose
+    /// gossip cannot start (moby `noderunner.go`). The receipt has a copy of these files.
+    async fn leave_while_stopped(&self, context: &FixContext<'_>) -> Result<()> {
+        engine::stop(context)?;
+        for file in [
+            DOCKER_STATE,
+            "state.json",
+            CERTIFICATE,
+            "certificates/swarm-node.key",
+            "certificates/swarm-root-ca.crt",
+            TASKS,
+        ] {
+            let path = self.state.join(file);
+            if context.system.size(&path).is_some() {
+                context.system.remove_file(&path)?;
+            }
+        }
+        engine::start(context).await
+    }
+}
+
 impl Change for Leave {
     fn describe(&self) -> String {
         if self.force {
@@ -500,8 +526,13 @@ impl Change for Leave {
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
         let path = format!("/swarm/leave?force={}", self.force);
-        context.change(Method::POST, &path, &Value::Null).await?;
-        gossip_ends(context).await
+        match context.change(Method::POST, &path, &Value::Null).await {
+            Ok(()) => gossip_ends(context).await,
+            Err(error) if error.is_deadline_of_engine() && !self.has_raft_log(context) => {
+                self.leave_while_stopped(context).await
+            }
+            Err(error) => Err(error),
+        }
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
