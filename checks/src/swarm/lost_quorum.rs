@@ -1,6 +1,7 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::artifact::{Artifact as _, Info};
 use swarm_facts::join_progress::since_start;
+use swarm_facts::link::{Outcome, Probe};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::MANAGER_PORT;
 use swarm_facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
@@ -303,6 +304,13 @@ fn run_on_another_manager(host: &Host) -> Remedy {
     remedy!("swarm/ask-another-manager", host)
 }
 
+/// Whether no probe of any other node was answered. From here, that looks the same as their loss.
+fn reaches_nobody(host: &Host) -> bool {
+    let is_answered =
+        |probe: &Probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. });
+    !host.probes.items().is_empty() && host.probes.lacks(is_answered)
+}
+
 fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
     let managers = Managers::seen_from(host, 1);
     let enough = managers
@@ -336,6 +344,13 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
                 ),
             )
         }
+        Ok(managers) if reaches_nobody(host) => (
+            Subject::Cluster,
+            format!(
+                "this manager sees no leader because only {}. It may be the one that is cut off",
+                managers.count()
+            ),
+        ),
         Ok(managers) => (
             Subject::Cluster,
             format!(

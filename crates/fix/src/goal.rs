@@ -7,7 +7,7 @@ use crate::problem::Problem;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::{Cause, Diagnosis};
-use swarm_facts::Snapshot;
+use swarm_facts::{NodeName, Snapshot};
 use swarm_model::conditions::State;
 use swarm_model::vitals::{Health, Part, Vital};
 use swarm_model::{Severity, Subject};
@@ -115,6 +115,16 @@ impl Goal {
         );
         goal.others.remove(&goal.problem);
         goal
+    }
+
+    /// A forced cluster does not bring back the managers that it gives up, nor the links to them.
+    pub(crate) fn give_up(&mut self, managers: &[String]) {
+        let is_lost = |node: &NodeName| managers.iter().any(|lost| lost == node.as_str());
+        self.restores.retain(|part| match part {
+            Part::Link { from, to, .. } => !is_lost(from) && !is_lost(to),
+            Part::Node(node) => !is_lost(node),
+            _ => true,
+        });
     }
 
     /// Takes an examination from just before the fix, so that nothing that broke earlier is held against it.

@@ -22,6 +22,17 @@ pub struct Chosen {
     /// The options.
     #[command(flatten)]
     pub run: Run,
+    /// With --fix: recover a swarm without a leader on this manager
+    ///
+    /// It has all the guards of that fix, and refuses on a swarm with a leader.
+    #[arg(
+        long,
+        requires = "fix",
+        conflicts_with = "checks",
+        help_heading = "Fix options",
+        hide_short_help = true
+    )]
+    pub force_new_cluster: bool,
     /// What has to be seen.
     #[command(flatten)]
     pub coverage: crate::Coverage,

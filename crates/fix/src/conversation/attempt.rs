@@ -38,6 +38,7 @@ impl Conversation<'_> {
             return Ok(());
         };
         goal.resolved = tally.resolved();
+        goal.give_up(plan.lost_managers().unwrap_or_default());
 
         let applied = self.apply(&mut proposal, &plan, &clearance).await;
         if proposal.cycles_engine() {

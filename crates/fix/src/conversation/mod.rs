@@ -15,6 +15,7 @@ use proposal::Proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::judge::Cause;
+use swarm_examine::fleet::Reach;
 use swarm_model::phrase::join_names;
 use swarm_model::{Remedy, Severity};
 use swarm_terminal::error::ExpectedError;
@@ -150,9 +151,7 @@ impl Conversation<'_> {
         let host = self.host_of(plan);
         let why = match host {
             None => plan.too_weak?.to_owned(),
-            Some((node, _))
-                if self.session.run.fleet.all_nodes && plan.level() == Level::Destructive =>
-            {
+            Some((node, Reach::Ssh(_))) if plan.level() == Level::Destructive => {
                 format!("it is destructive, so run `swarm-doctor run --fix` on {node}")
             }
             Some(_) => return self.terms(plan.level(), plan).ensure_level().err(),

@@ -119,7 +119,22 @@ async fn other_nodes(moved: bool, context: &FixContext<'_>) -> Result<Vec<Advice
         all.extend(
             (!workers.is_empty()).then(|| "Workers reconnect by themselves.".to_owned().into()),
         );
-        all.extend(returning(&managers, here));
+
+        let has_left = |node: &&Value| {
+            text(&node["Status"]["Addr"])
+                .parse()
+                .is_ok_and(|addr| context.departed.contains(&addr))
+        };
+        let (departed, absent): (Vec<&Value>, Vec<&Value>) =
+            managers.into_iter().partition(has_left);
+        all.extend(departed.iter().map(|node| Advice {
+            text: format!(
+                "{} has left the swarm, so remove its entry:",
+                hostname(node)
+            ),
+            commands: vec![remove_entry(node, here)],
+        }));
+        all.extend(returning(&absent, here));
     }
     Ok(all)
 }

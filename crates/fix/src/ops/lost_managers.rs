@@ -85,10 +85,14 @@ pub(super) async fn ensure_all_lost(
                 "the manager at {name} is running: {sign}; a new cluster would be a second swarm beside it"
             )));
         }
+        if matches!(sign, SignOfLife::HostAnswers) && context.departed.contains(&addr.ip()) {
+            notes.push(format!("The manager at {name} has left: its engine is in no swarm, and its manager port is closed."));
+            continue;
+        }
         if !context.lost.contains(&name) {
             return Err(FixError::Refused(format!(
                 "the manager at {name} may return: {sign}; restore it, or declare it permanently lost with --lost \
-                 {name} once it is switched off or wiped"
+                 {name} once it is switched off or wiped. With --all-nodes, the doctor asks it whether it has left"
             )));
         }
         notes.push(format!(

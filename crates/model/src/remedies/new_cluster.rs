@@ -1,9 +1,30 @@
 //! The last resort of a swarm without a quorum: `--force-new-cluster`.
 
-use crate::Remedy;
-use swarm_facts::NodeName;
+use super::init_flags::init_flags;
+use crate::members::managers::Managers;
+use crate::{Remedy, Step};
+use swarm_facts::{Host, NodeName};
 
 /// The title and the impact of forcing a new cluster on a manager.
 pub fn forced_cluster(node: &NodeName) -> Remedy {
     remedy!("swarm/continue-without-managers", node)
+}
+
+/// The same with its step, for a user who has asked for it. `None` unless the host is a manager.
+pub fn on_request(host: &Host) -> Option<Remedy> {
+    if host.certified_manager() != Ok(true) {
+        return None;
+    }
+
+    let managers = Managers::seen_from(host, 1).ok()?;
+    let step = Step::ForceNewCluster {
+        node: host.into(),
+        lost: managers
+            .others
+            .iter()
+            .map(|manager| manager.label.to_string())
+            .collect(),
+        flags: init_flags(host),
+    };
+    Some(forced_cluster(&host.name).then([step]))
 }

@@ -1,0 +1,69 @@
+//! `--force-new-cluster`: the user asks for the last resort. The guards of its operation still decide.
+
+use super::Swarm;
+use crate::error::{FixError, Result};
+use std::net::IpAddr;
+use swarm_model::remedies::new_cluster::on_request;
+use swarm_model::{CheckContext, Step};
+
+/// The check whose remedy it is.
+pub(crate) const LOST_QUORUM: &str = "swarm/lost-quorum";
+
+impl Swarm {
+    /// Makes a new cluster on this node the remedy of the lost quorum.
+    ///
+    /// # Errors
+    /// If the swarm has a leader, or this node is no manager.
+    pub(super) fn ask_for_new_cluster(&mut self) -> Result<()> {
+        let refused = |why: &str| {
+            FixError::Refused(format!(
+                "{why}, so --force-new-cluster is refused. Nothing was changed"
+            ))
+        };
+        if self.snapshot.nodes.peek().is_some() {
+            return Err(refused("the swarm has a leader"));
+        }
+
+        let host = self
+            .snapshot
+            .hosts
+            .iter()
+            .find(|host| Some(&host.name) == self.here());
+        let remedy = host
+            .and_then(on_request)
+            .ok_or_else(|| refused("this node is not a manager"))?;
+
+        let mut all = self.diagnosis.all_findings();
+        let mut finding = all.find(|finding| finding.check == LOST_QUORUM).cloned().ok_or_else(|| {
+            refused("the doctor has not seen that the leader is lost (`swarm-doctor run` says what it sees)")
+        })?;
+        drop(all);
+
+        // The check's own step names the managers that it has seen to be gone.
+        let mut steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
+        if !steps.any(|step| matches!(step, Step::ForceNewCluster { node, .. } if self.here().is_some_and(|here| node.is(here)))) {
+            finding.remedy = Some(remedy);
+        }
+
+        // Another finding, such as a stopped engine elsewhere, may be shown as its cause.
+        let mut causes = self.diagnosis.findings.iter_mut();
+        let is_its = |cause: &&mut swarm_diagnosis::judge::Cause| {
+            std::iter::once(&cause.finding)
+                .chain(&cause.consequences)
+                .any(|other| other.check == LOST_QUORUM)
+        };
+        if let Some(cause) = causes.find(is_its) {
+            cause.finding = finding;
+        }
+        Ok(())
+    }
+
+    /// The addresses of the examined hosts whose own engine says that it is in no swarm.
+    pub(super) fn departed(&self) -> Vec<IpAddr> {
+        let roster = CheckContext::new(&self.snapshot).roster();
+        let present = roster.nodes().iter().filter_map(|node| node.present);
+        present
+            .filter(|addr| roster.outsider_at(*addr).is_some())
+            .collect()
+    }
+}
