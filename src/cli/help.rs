@@ -24,7 +24,7 @@ Share:        collect, merge, mcp
 Automate:     serve, rules, list, init, schema
 Other:        demo, completions, man, version
 
-No swarm at hand? Try `demo`, `demo why` and `demo show`.
+No swarm at hand? Try `demo`, and `demo quorum --fix`.
 `COMMAND --help` has its options. `help` has all commands and exit codes.
 ";
 

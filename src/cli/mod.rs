@@ -132,12 +132,21 @@ pub enum Command {
     ///
     /// Each path is ok, broken, or unknown with the reason. Without --listen it captures gossip for at most 30 s.
     Matrix(Matrix),
-    /// Report on a bundle of a broken swarm; needs no engine
+    /// Report on a recording of a broken swarm; needs no engine
+    ///
+    /// `demo NAME --fix` plays the repair: the real plan, forecast and dialogue, on the recorded facts. Nothing on this host is changed.
     Demo {
-        /// Try this command on a recorded web site instead
+        /// The recorded trouble, or a command to try on a recorded web site
+        #[arg(value_name = "DEMO")]
         command: Option<Demonstrated>,
-        /// What to ask about
+        /// What `why` or `show` is asked about
         name: Option<String>,
+        /// Play the repair of the trouble
+        #[arg(long)]
+        fix: bool,
+        /// Answer each question of the repair with yes
+        #[arg(short, long, requires = "fix")]
+        yes: bool,
         /// How the report is written.
         #[command(flatten)]
         output: Output,
@@ -289,9 +298,25 @@ impl Command {
     }
 }
 
-/// The commands that `demo` can try.
+/// What `demo` can show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Demonstrated {
+    /// A firewall drops the traffic of the overlay networks
+    Ports,
+    /// dockerd does not start, because of live-restore
+    LiveRestore,
+    /// A worker advertises an address that it no longer has
+    Advertise,
+    /// A worker has no ingress network
+    Ingress,
+    /// /etc/hosts and the VIP of a service disagree
+    Vip,
+    /// NiFi binds the VIP of its service
+    Nifi,
+    /// One of two managers is gone, and the leader with it
+    Quorum,
+    /// A swarm that works
+    Healthy,
     /// Follow a request that fails
     Why,
     /// Show the service at which it fails

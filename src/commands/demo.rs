@@ -1,23 +1,65 @@
-//! `demo why` and `demo show`, on a recorded web site that fails although all its services run.
+//! `demo`: the real checks and fixes, on recordings of lab swarms that were really broken.
 
-use super::print;
-use crate::cli::{Demonstrated, When};
+use super::report::{console, report_fix, show as show_report};
+use super::{print, to_the_end};
+use crate::cli::{Demonstrated, Format, Output, Run};
 use crate::report;
-use swarm_diagnosis::{demo, show, why};
-use swarm_terminal::Terminal;
+use clap::ValueEnum as _;
+use std::io::{self, IsTerminal as _};
+use std::time::Instant;
+use swarm_bundle::embedded;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::{demo, diagnose, show, why};
+use swarm_fix::{HostRecord, Recording};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind, Stream, Terminal};
 
+/// The files that `cargo xtask troubles --record` writes for one trouble.
+struct Files {
+    before: &'static [u8],
+    after: &'static [u8],
+    host: &'static [u8],
+}
+
+macro_rules! files {
+    ($name:literal) => {
+        Files {
+            before: include_bytes!(concat!("../../fixtures/demos/", $name, "/before.tar.zst")),
+            after: include_bytes!(concat!("../../fixtures/demos/", $name, "/after.tar.zst")),
+            host: include_bytes!(concat!("../../fixtures/demos/", $name, "/host.json.zst")),
+        }
+    };
+}
+
+const HEALTHY: &[u8] = include_bytes!("../../fixtures/demos/healthy/before.tar.zst");
+
+fn files_of(demo: Demonstrated) -> Option<Files> {
+    Some(match demo {
+        Demonstrated::Ports => files!("ports"),
+        Demonstrated::LiveRestore => files!("live-restore"),
+        Demonstrated::Advertise => files!("advertise"),
+        Demonstrated::Ingress => files!("ingress"),
+        Demonstrated::Vip => files!("vip"),
+        Demonstrated::Nifi => files!("nifi"),
+        Demonstrated::Quorum => files!("quorum"),
+        Demonstrated::Healthy | Demonstrated::Why | Demonstrated::Show => return None,
+    })
+}
+
+/// `question` is what `why` or `show` is asked about.
 pub(super) fn demonstrate(
-    command: Demonstrated,
-    name: Option<&str>,
-    color: When,
+    demo: Option<Demonstrated>,
+    question: Option<&str>,
+    output: &Output,
+    began: Instant,
 ) -> Result<ExitCode, ExpectedError> {
-    let (site, terminal) = (demo::site()?, Terminal::stdout(color));
-    match command {
-        Demonstrated::Why => {
+    let terminal = Terminal::stdout(output.color);
+    match (demo, question) {
+        (Some(Demonstrated::Why), _) => {
+            let site = demo::site()?;
             let answer = why::explain(
-                name.unwrap_or(demo::URL),
+                question.unwrap_or(demo::URL),
                 None,
                 &site.snapshot,
                 &site.diagnosis,
@@ -25,9 +67,114 @@ pub(super) fn demonstrate(
             print(|out| report::why(&answer, terminal, out))?;
             Ok(answer.exit_code())
         }
-        Demonstrated::Show => {
-            let sheet = show::show(name.or(Some("api")), &site)?;
+        (Some(Demonstrated::Show), _) => {
+            let site = demo::site()?;
+            let sheet = show::show(question.or(Some("api")), &site)?;
             print(|out| report::show(&sheet, terminal, out))
         }
+        (_, Some(question)) => Err(ExpectedError::usage(format!(
+            "only `demo why` and `demo show` take a name such as {question:?}"
+        ))),
+        (Some(trouble), None) => report_on(trouble, output, began),
+        (None, None) => {
+            let code = show_report(
+                &demo::diagnosis()?,
+                &Policy::default(),
+                output,
+                false,
+                began,
+            )?;
+            remark(
+                output,
+                &format!(
+                    "This is a recording. More: swarm-doctor demo NAME [--fix], with {}.",
+                    all_names()
+                ),
+            );
+            Ok(code)
+        }
     }
+}
+
+fn report_on(
+    trouble: Demonstrated,
+    output: &Output,
+    began: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let files = files_of(trouble);
+    let bundle = embedded(files.as_ref().map_or(HEALTHY, |files| files.before))?;
+    let code = show_report(&diagnose(&bundle), &Policy::default(), output, false, began)?;
+
+    let mut text = "This is a recording.".to_owned();
+    if files.is_some() {
+        text += &format!(
+            " To see the repair: swarm-doctor demo {} --fix",
+            name_of(trouble)
+        );
+    }
+    remark(output, &text);
+    Ok(code)
+}
+
+/// Plays the repair of a trouble. Without a name, it is that of a blocked port, like the plain demo.
+pub(super) fn repair(
+    demo: Option<Demonstrated>,
+    yes: bool,
+    output: &Output,
+    began: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let demo = demo.unwrap_or(Demonstrated::Ports);
+    let Some(files) = files_of(demo) else {
+        if demo == Demonstrated::Healthy {
+            return report_on(demo, output, began);
+        }
+        return Err(ExpectedError::usage(format!(
+            "`demo {}` has no repair; try `demo ports --fix`",
+            name_of(demo)
+        )));
+    };
+    let recording = Recording {
+        before: embedded(files.before)?,
+        after: embedded(files.after)?,
+        host: HostRecord::from_bytes(files.host).map_err(|error| {
+            ExpectedError::usage(format!("failed to read the recording: {error}"))
+        })?,
+    };
+
+    let console = console(output);
+    console.say(
+        MessageKind::Plain,
+        "This is a recording of a lab swarm. Nothing on this host is read or changed.",
+    );
+
+    // Nothing is at stake, so a pipe need not keep the story from being shown.
+    let agrees = yes || !io::stdin().is_terminal();
+    let ended = to_the_end(swarm_fix::replay(recording, agrees, &console))?;
+    let run = Run {
+        output: output.clone(),
+        ..Run::default()
+    };
+    report_fix(ended, &run, &Policy::default(), began)
+}
+
+/// Standard output has only the report, and a report for programs gets no remark at all.
+fn remark(output: &Output, text: &str) {
+    if output.format == Format::Human && !output.quiet {
+        Console::new(Terminal::stdout(output.color), Stream::Error).say(MessageKind::Plain, text);
+    }
+}
+
+fn name_of(demo: Demonstrated) -> String {
+    demo.to_possible_value()
+        .map(|value| value.get_name().to_owned())
+        .unwrap_or_default()
+}
+
+fn all_names() -> String {
+    let names: Vec<String> = Demonstrated::value_variants()
+        .iter()
+        .copied()
+        .map(name_of)
+        .collect();
+    names.join(", ")
 }

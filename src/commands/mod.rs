@@ -62,11 +62,18 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
         Command::Demo {
-            command: Some(command),
+            command,
+            fix: true,
+            yes,
+            output,
+            ..
+        } => demo::repair(command, yes, &output, began),
+        Command::Demo {
+            command,
             name,
             output,
-        } => demo::demonstrate(command, name.as_deref(), output.color),
-        Command::Demo { output, .. } => report::demo(&output, began),
+            ..
+        } => demo::demonstrate(command, name.as_deref(), &output, began),
         Command::Merge(merge) => interruptible(async { report::merge(&merge, began) }),
         Command::Serve(serve) => report::serve(&serve),
         Command::Matrix(matrix) => bundles::matrix(&matrix),

@@ -1,4 +1,4 @@
-//! Commands that end in a report: run, fix, preflight, merge, demo, serve.
+//! Commands that end in a report: run, fix, preflight, merge, serve.
 
 use super::output;
 use super::{interruptible, interruptible_with, to_the_end};
@@ -7,12 +7,11 @@ use crate::report::{self, Progress};
 use crate::{preflight as preflights, serve as server, watch};
 use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
-use swarm_diagnosis::demo as recorded;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::request::ExtraFacts;
 use swarm_facts::Vantage;
-use swarm_fix::{self as fixes, Level, Plan};
+use swarm_fix::{self as fixes, Level, Plan, Scope};
 use swarm_notify::Notifier;
 use swarm_rules::check_id;
 use swarm_terminal::error::{ExpectedError, notice};
@@ -46,6 +45,16 @@ pub(super) fn run(chosen: &crate::cli::Chosen, began: Instant) -> Result<ExitCod
             "--notify needs --watch, such as --watch 30s",
         ));
     }
+
+    // The option names a destructive fix, so it needs no level beside it. It still needs its confirmation.
+    let (scope, level) = if chosen.force_new_cluster {
+        (
+            Scope::NewCluster,
+            run.fix.flatten().or(Some(Level::Destructive)),
+        )
+    } else {
+        (Scope::Everything, run.fix.flatten())
+    };
     if run.fleet.all_nodes {
         let plans_only = run.fixing.dry_run || run.fixing.emit_script.is_some();
         let uses_ssh =
@@ -54,17 +63,8 @@ pub(super) fn run(chosen: &crate::cli::Chosen, began: Instant) -> Result<ExitCod
         let applies = run.fixing.yes
             || io::stdin().is_terminal()
             || run.fleet.via == Via::Ssh && run.fix != Some(None);
-        if let Some(level) = run.fix
-            && uses_ssh
-            && applies
-            && !plans_only
-        {
-            let level = level.unwrap_or(if run.fixing.yes {
-                Level::Safe
-            } else {
-                Level::Disruptive
-            });
-            return to_the_end(fix_and_report(run, Some(level), None, &policy, began));
+        if run.fix.is_some() && uses_ssh && applies && !plans_only {
+            return to_the_end(fix_and_report(run, level, scope, &policy, began));
         }
         if plans_only || run.fixing.yes {
             let what = "with --all-nodes, fixes need --fix and ssh; --dry-run and --emit-script work only on one node";
@@ -73,7 +73,7 @@ pub(super) fn run(chosen: &crate::cli::Chosen, began: Instant) -> Result<ExitCod
         return interruptible(examine_and_report(run, &policy, began));
     }
     if run.fix.is_some() || run.fixing.dry_run || run.fixing.emit_script.is_some() {
-        to_the_end(fix_and_report(run, run.fix.flatten(), None, &policy, began))
+        to_the_end(fix_and_report(run, level, scope, &policy, began))
     } else {
         interruptible(examine_and_report(run, &policy, began))
     }
@@ -227,7 +227,7 @@ pub(super) fn fix(fix: Fix, began: Instant) -> Result<ExitCode, ExpectedError> {
     to_the_end(fix_and_report(
         &run,
         run.fix.flatten(),
-        Some(found.id()),
+        Scope::Check(found.id()),
         &policy,
         began,
     ))
@@ -241,15 +241,23 @@ fn answer_node(answer: &str) -> Result<ExitCode, ExpectedError> {
 async fn fix_and_report(
     run: &Run,
     level: Option<Level>,
-    only: Option<&str>,
+    scope: Scope<'_>,
     policy: &Policy,
     began: Instant,
 ) -> Result<ExitCode, ExpectedError> {
-    let ended = fixes::fix(run, &run.fixing, level, only, policy, &console(&run.output)).await?;
+    let ended = fixes::fix(
+        run,
+        &run.fixing,
+        level,
+        scope,
+        policy,
+        &console(&run.output),
+    )
+    .await?;
     report_fix(ended, run, policy, began)
 }
 
-fn report_fix(
+pub(super) fn report_fix(
     ended: fixes::Ended,
     run: &Run,
     policy: &Policy,
@@ -359,11 +367,6 @@ pub(super) fn merge(merge: &Merge, began: Instant) -> Result<ExitCode, ExpectedE
     }
 }
 
-pub(super) fn demo(output: &Output, began: Instant) -> Result<ExitCode, ExpectedError> {
-    let diagnosis = recorded::diagnosis()?;
-    show(&diagnosis, &Policy::default(), output, false, began)
-}
-
 /// Serves until the service manager ends it (SIGTERM), which is not an error, or the user interrupts it.
 pub(super) fn serve(serve: &Serve) -> Result<ExitCode, ExpectedError> {
     interruptible_with(ExitCode::Healthy, async {
@@ -383,7 +386,7 @@ pub(super) fn serve(serve: &Serve) -> Result<ExitCode, ExpectedError> {
     })
 }
 
-fn console(output: &Output) -> Console {
+pub(super) fn console(output: &Output) -> Console {
     let stream = if output.format.is_prose() {
         Stream::Output
     } else {

@@ -8,7 +8,7 @@ use crate::ops::Planned;
 use crate::order::Order;
 use crate::preview::{Preview, Undo};
 use crate::sequence::Heading;
-use crate::session::{Place, Session};
+use crate::session::{Place, Session, Stage};
 use crate::work::Work;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
@@ -67,6 +67,14 @@ impl Job {
         session: &Session<'_>,
         context: &FixContext<'_>,
     ) -> Result<()> {
+        if let Stage::Recorded(replay) = session.stage {
+            for operation in &self.planned.operations {
+                crate::run::announce(operation, session.console);
+            }
+            replay.go_past_the_repair();
+            return Ok(());
+        }
+
         self.receipt = Some(match &self.reach {
             Reach::Here => {
                 let cleared = clearance.admit(std::mem::take(&mut self.planned))?;

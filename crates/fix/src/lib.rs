@@ -24,6 +24,7 @@ mod plan;
 mod preview;
 mod problem;
 mod raft;
+mod replay;
 mod restart;
 mod run;
 mod script;
@@ -43,6 +44,7 @@ mod workload;
 pub use interrupted::{interrupted_fixes, interrupted_fixes_on, note_interrupted_fixes};
 pub use order::{serve_order, serve_preview};
 pub use plan::Plan;
+pub use replay::{HostRecord, Recording, replay};
 pub use script::script;
 pub use signals::{Interrupts, Signal};
 pub use swarm_options::Level;
@@ -55,7 +57,7 @@ use hyper::Method;
 use journal::Outcome;
 use lock::State;
 use serde_json::Value;
-use session::{Session, StackFile};
+use session::{Session, StackFile, Stage};
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
@@ -87,6 +89,8 @@ pub struct FixContext<'a> {
     restart_key: OnceCell<Secret>,
     manager: Option<String>,
     lost: Vec<String>,
+    /// The hosts that were seen to be in no swarm.
+    departed: Vec<std::net::IpAddr>,
     compare: Vec<PathBuf>,
     advertise: Option<String>,
     /// The services that had a task on this node before anything was changed; `None` if the engine was down.
@@ -109,6 +113,7 @@ impl<'a> FixContext<'a> {
             restart_key: OnceCell::new(),
             manager: None,
             lost: Vec::new(),
+            departed: Vec::new(),
             compare: Vec::new(),
             advertise: None,
             ran_here: None,
@@ -210,7 +215,18 @@ impl From<FixError> for ExpectedError {
     }
 }
 
-/// Fixes what can be fixed. `only` is the check to which it is limited.
+/// What a run of `--fix` is about.
+#[derive(Clone, Copy)]
+pub enum Scope<'a> {
+    /// Each root cause.
+    Everything,
+    /// The findings of the check with this id.
+    Check(&'a str),
+    /// The recovery of a swarm without a leader.
+    NewCluster,
+}
+
+/// Fixes what can be fixed.
 ///
 /// # Errors
 /// Where nothing may be changed from here, or the journal cannot be read or written.
@@ -218,17 +234,24 @@ pub fn fix<'a>(
     run: &'a Run,
     fixing: &'a Fixing,
     allowed: Option<Level>,
-    only: Option<&'a str>,
+    scope: Scope<'a>,
     policy: &'a Policy,
     console: &'a Console,
 ) -> LocalBoxFuture<'a, std::result::Result<Ended, ExpectedError>> {
     Box::pin(async move {
         let interrupts = Interrupts::default();
+        let only = match scope {
+            Scope::Everything => None,
+            Scope::Check(check) => Some(check),
+            Scope::NewCluster => Some(session::LOST_QUORUM),
+        };
         let plans_only = fixing.dry_run || fixing.emit_script.is_some();
         let work = async {
             // The move of the only manager is made on that node, and its workers follow.
             if run.fleet.all_nodes
                 && allowed == Some(Level::Destructive)
+                && (fixing.yes || !std::io::stdin().is_terminal())
+                && !matches!(scope, Scope::NewCluster)
                 && fixing.advertise_addr.is_none()
                 && fixing.confirm.is_empty()
             {
@@ -260,6 +283,8 @@ pub fn fix<'a>(
                 fixing,
                 permission,
                 only,
+                forces_cluster: matches!(scope, Scope::NewCluster),
+                stage: Stage::Live,
                 policy,
                 console,
                 interrupts: interrupts.clone(),

@@ -26,7 +26,7 @@ pub(super) async fn apply_all(
         receipt.note(&Event::Applying {
             operation: Box::new(operation.clone()),
         })?;
-        console.say(MessageKind::Plain, &format!("... {}", operation.describe()));
+        announce(&operation, console);
         if let Err(error) = operation.apply(&receipt.directory, context).await {
             // The first error is the one that counts.
             drop(receipt.note(&Event::Failed {
@@ -307,4 +307,9 @@ pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>
         }
         _ => Ok(()),
     }
+}
+
+/// Says which operation comes next.
+pub(crate) fn announce(operation: &Operation, console: &Console) {
+    console.say(MessageKind::Plain, &format!("... {}", operation.describe()));
 }

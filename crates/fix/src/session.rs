@@ -1,5 +1,6 @@
 //! One run of `--fix`: it goes through the root causes of the examined nodes, and holds a conversation about each.
 
+mod forced;
 mod moved;
 mod recheck;
 mod rejoin;
@@ -18,7 +19,9 @@ use crate::ops::Planned;
 use crate::plan::note_open_steps;
 use crate::problem::Problem;
 use crate::stack_file::Origin;
+use crate::system::System;
 use crate::system::real::RealSystem;
+use crate::system::replay::Replay;
 use crate::unsettled::OutOfSight;
 use crate::work::Worker;
 use crate::{Ended, FixContext, Interrupts, Level, Plan, ensure_here, script, show};
@@ -36,6 +39,7 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
 
+pub(crate) use forced::LOST_QUORUM;
 pub(crate) use swarm::{Place, Swarm};
 pub(crate) use tally::{Applied, Tally};
 
@@ -49,6 +53,9 @@ pub(super) struct Session<'a> {
     pub(super) fixing: &'a Fixing,
     pub(super) permission: Permission<'a>,
     pub(super) only: Option<&'a str>,
+    /// `--force-new-cluster`.
+    pub(super) forces_cluster: bool,
+    pub(super) stage: Stage<'a>,
     pub(super) policy: &'a Policy,
     pub(super) console: &'a Console,
     pub(super) interrupts: Interrupts,
@@ -59,6 +66,15 @@ pub(super) struct Session<'a> {
     pub(super) state: OnceCell<State>,
     /// The answer to the question for the unlock key.
     pub(super) unlock_key: OnceCell<Option<swarm_collect::Secret>>,
+}
+
+/// Where a session takes place.
+#[derive(Clone, Copy)]
+pub(crate) enum Stage<'a> {
+    /// On this host, and perhaps on others over ssh.
+    Live,
+    /// On a recording. Nothing is locked, written or started.
+    Recorded(&'a Replay),
 }
 
 /// The file of `--stack`.
@@ -77,6 +93,10 @@ type Expected<T> = std::result::Result<T, ExpectedError>;
 impl Session<'_> {
     pub(super) async fn run(mut self, plans_only: bool) -> Expected<Ended> {
         let mut swarm = self.examine().await?;
+        if self.forces_cluster {
+            swarm.ask_for_new_cluster()?;
+        }
+
         let system = match swarm.here() {
             Some(_) => RealSystem::new(options(&self.run.source, ExtraFacts::default())?),
             None => RealSystem::of_files(),
@@ -84,7 +104,8 @@ impl Session<'_> {
         if self.run.fleet.all_nodes && swarm.here().is_some() {
             ensure_here(false, &system)?;
         }
-        let mut context = self.context(&system, &swarm).await;
+        let here = swarm.here().cloned().unwrap_or_else(|| system.hostname());
+        let mut context = self.context(&system, here, &swarm).await;
         if let Some((check, relocation)) = self.requested_move(&swarm.diagnosis, &context.here) {
             let comparison = Box::pin(self.move_swarm(relocation, check, &swarm, &context)).await?;
             if plans_only {
@@ -125,13 +146,31 @@ impl Session<'_> {
             );
             swarm = self.after_start(&context).await?;
         }
+        self.fix_and_end(swarm, &mut context, tally).await
+    }
+
+    /// Holds the same conversations on a recording.
+    pub(super) async fn replay(mut self, replay: &Replay) -> Expected<Ended> {
+        let swarm = self.examine().await?;
+        let here = swarm.here().cloned().unwrap_or_default();
+        let mut context = self.context(replay, here, &swarm).await;
+        self.fix_and_end(swarm, &mut context, Tally::default())
+            .await
+    }
+
+    async fn fix_and_end(
+        &mut self,
+        mut swarm: Swarm,
+        context: &mut FixContext<'_>,
+        mut tally: Tally,
+    ) -> Expected<Ended> {
         tally.earlier = swarm
             .diagnosis
             .findings
             .iter()
             .map(|cause| cause.finding.clone())
             .collect();
-        let out_of_sight = self.fix_each(&mut swarm, &mut context, &mut tally).await?;
+        let out_of_sight = self.fix_each(&mut swarm, context, &mut tally).await?;
         if self.fixing.agreed.is_some() && tally.applied.is_empty() && tally.failed() == 0 {
             return Err(FixError::Changed {
                 what: "the object of this fix".into(),
@@ -141,8 +180,12 @@ impl Session<'_> {
         Ok(self.ended(swarm, &out_of_sight, tally))
     }
 
-    async fn context<'s>(&self, system: &'s RealSystem, swarm: &Swarm) -> FixContext<'s> {
-        let here = swarm.here().cloned().unwrap_or_else(|| system.hostname());
+    async fn context<'s>(
+        &self,
+        system: &'s dyn System,
+        here: NodeName,
+        swarm: &Swarm,
+    ) -> FixContext<'s> {
         FixContext {
             cluster: swarm.diagnosis.header.cluster_id.clone(),
             manager: self.fixing.manager.clone(),
@@ -162,6 +205,7 @@ impl Session<'_> {
     ) -> Expected<OutOfSight> {
         context.renew(&swarm.diagnosis).await;
         while let Some(cause) = self.next(swarm, tally) {
+            context.departed = swarm.departed();
             let plan = swarm.plan(&cause.finding, self.permission.limit());
             let is_local = plan.here.iter().all(|step| step.target().is(&context.here));
             if is_local
@@ -193,6 +237,10 @@ impl Session<'_> {
                     }
                     let lost = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
                     *swarm = after;
+                    // A recording has one repair.
+                    if matches!(self.stage, Stage::Recorded(_)) {
+                        break;
+                    }
                     context.renew(&swarm.diagnosis).await;
                     // What has gone wrong on one node is not repeated on the next.
                     let has_gone_wrong = if self.permission.yes {
@@ -268,7 +316,7 @@ impl Session<'_> {
         work: &crate::work::Work,
         context: &FixContext<'_>,
     ) -> Result<Planned> {
-        if !self.fixing.dry_run {
+        if !self.fixing.dry_run && matches!(self.stage, Stage::Live) {
             return self.worker(context)?.plan(work).await;
         }
         let receipts = &self.fixing.receipts.state_dir.join("receipts");

@@ -6,6 +6,7 @@ mod file;
 mod interfaces;
 mod program;
 pub mod real;
+pub(crate) mod replay;
 
 use super::error::Result;
 use futures_util::future::LocalBoxFuture;

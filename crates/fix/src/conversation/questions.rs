@@ -1,6 +1,7 @@
 //! Asks for what only the user knows. A bad answer is asked again.
 
 use super::{Conversation, Halt, Reply};
+use crate::session::Stage;
 use crate::{Plan, show};
 use swarm_facts::Availability;
 use swarm_facts::swarm::NodeState;
@@ -70,6 +71,11 @@ impl Conversation<'_> {
                 )
             }
         };
+        if matches!(self.session.stage, Stage::Recorded(replay) if replay.agrees) {
+            self.say(&format!("{question} {}", name.unwrap_or("y")));
+            return Ok(());
+        }
+
         let Some(name) = name else {
             return self.confirm(&question, "to apply it").await;
         };

@@ -1,6 +1,6 @@
 //! Examines the swarm before and after a fix, and waits until its effects show.
 
-use super::{Expected, SETTLE_TIMEOUT, Session, Swarm, Tally};
+use super::{Expected, SETTLE_TIMEOUT, Session, Stage, Swarm, Tally};
 use crate::FixContext;
 use crate::comparison::Comparison;
 use crate::error::{FixError, Result};
@@ -34,8 +34,12 @@ impl Session<'_> {
 
     async fn examine_by(&self, policy: &Policy) -> Expected<Swarm> {
         if !self.run.fleet.all_nodes {
-            let (snapshot, diagnosis) =
-                swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?;
+            let (snapshot, diagnosis) = match self.stage {
+                Stage::Live => {
+                    swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?
+                }
+                Stage::Recorded(replay) => replay.examine(policy),
+            };
             let here = snapshot
                 .hosts
                 .first()

@@ -1,6 +1,6 @@
 //! Asks for the unlock key and the join token.
 
-use super::Session;
+use super::{Session, Stage};
 use crate::{FixContext, Plan};
 use std::io::IsTerminal as _;
 use swarm_collect::Secret;
@@ -53,6 +53,13 @@ impl Session<'_> {
 
     /// A secret from the terminal or standard input; never from the command line, which other users can read.
     async fn secret(&self, question: &str, piped: bool) -> Option<Secret> {
+        if let Stage::Recorded(replay) = self.stage {
+            self.console.say(
+                swarm_terminal::MessageKind::Plain,
+                &format!("{question} (from the recording)"),
+            );
+            return replay.token();
+        }
         if piped {
             let mut line = String::new();
             return std::io::stdin()

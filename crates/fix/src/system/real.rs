@@ -57,7 +57,7 @@ impl RealSystem {
     }
 
     /// This host without an engine.
-    pub(crate) fn of_files() -> Self {
+    pub fn of_files() -> Self {
         Self {
             options: None,
             began: Instant::now(),
