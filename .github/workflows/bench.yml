@@ -30,10 +30,14 @@ jobs:
           path: |
             target/outcomes.json
             target/faults
-  # The sweeps over all scenarios, the static binary, the heavy report readers and many nodes.
+  # The sweeps over all scenarios, the static binary, the heavy report readers, many nodes, all live tests, and the whole acceptance suite.
   slow-tests:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
+    strategy:
+      fail-fast: false
+      matrix:
+        stages: ["offline,slow", live, guest]
     container:
       image: rust:1-bookworm
       options: --privileged --cgroupns host --volume /var/tmp
@@ -42,4 +46,4 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/prepare
-      - run: .ci/run --all --only offline,slow
+      - run: .ci/run --all --only ${{ matrix.stages }}

@@ -28,6 +28,15 @@ const LONGEST: [&str; 11] = [
     "request::",
 ];
 
+/// The tests for which a run of under an hour has no room. The weekly job runs them.
+const WEEKLY: [&str; 5] = [
+    "crash::a_killed_creation_of_the_ingress_network",
+    "faults::the_printed_remedy_connects_a_cluster_of_real_nifi",
+    "members::a_forced_new_cluster_keeps_its_services",
+    "moved::two_managers_swap_their_addresses",
+    "secrets::repeated::",
+];
+
 /// A live test mostly waits for its engines.
 const TESTS_PER_CORE: usize = 2;
 const MAX_TESTS_AT_ONCE: usize = 8;
@@ -68,7 +77,7 @@ pub(crate) fn build() -> Result<Vec<LiveTest>> {
         tests.extend(list_tests(&program, &folder, filter)?);
     }
 
-    for module in LONGEST {
+    for module in LONGEST.iter().chain(&WEEKLY) {
         ensure!(
             tests.iter().any(|test| test.name.starts_with(module)),
             "there is no test in {module}"
@@ -79,7 +88,7 @@ pub(crate) fn build() -> Result<Vec<LiveTest>> {
 }
 
 /// Returns the path of the program and the folder of its package.
-fn build_test_program(name: &str) -> Result<(PathBuf, PathBuf)> {
+pub(crate) fn build_test_program(name: &str) -> Result<(PathBuf, PathBuf)> {
     let mut cargo = xtask::cargo();
     cargo
         .args(["test", "--test", name])
@@ -110,7 +119,8 @@ fn build_test_program(name: &str) -> Result<(PathBuf, PathBuf)> {
     Err(anyhow!("cargo built no test program named {name}"))
 }
 
-fn list_tests(program: &Path, folder: &Path, filter: &str) -> Result<Vec<LiveTest>> {
+/// The names of the ignored tests of a program.
+pub(crate) fn list_names(program: &Path, filter: &str) -> Result<Vec<String>> {
     let list = Command::new(program)
         .args(["--ignored", "--list", filter])
         .output()?;
@@ -121,12 +131,16 @@ fn list_tests(program: &Path, folder: &Path, filter: &str) -> Result<Vec<LiveTes
     );
     let list = String::from_utf8(list.stdout)?;
     let names = list.lines().filter_map(|line| line.strip_suffix(": test"));
-    let test = |name: &str| LiveTest {
-        name: name.into(),
+    Ok(names.map(str::to_owned).collect())
+}
+
+fn list_tests(program: &Path, folder: &Path, filter: &str) -> Result<Vec<LiveTest>> {
+    let test = |name| LiveTest {
+        name,
         program: program.into(),
         folder: folder.into(),
     };
-    Ok(names.map(test).collect())
+    Ok(list_names(program, filter)?.into_iter().map(test).collect())
 }
 
 fn rank(name: &str) -> usize {
@@ -187,6 +201,10 @@ fn tests_at_once() -> Result<usize> {
 }
 
 impl LiveTest {
+    pub(crate) fn is_weekly(&self) -> bool {
+        WEEKLY.iter().any(|start| self.name.starts_with(start))
+    }
+
     /// Runs the test. If it fails, the error has the output that was held back.
     fn run(&self, shown: Shown, failed_starts: &Path) -> Result<()> {
         let mut test = Command::new(&self.program);

@@ -20,6 +20,7 @@ mod new_check;
 mod record_release;
 mod skips;
 mod test;
+mod troubles;
 mod vm;
 
 use clap::Parser;
@@ -39,6 +40,8 @@ enum Xtask {
         /// Part of the name of a test, such as secrets [default: all]
         name: Option<String>,
     },
+    /// Run the acceptance suite: make, name and repair each of the seven troubles; needs root
+    Troubles(troubles::Troubles),
     /// Install the packages that labs and tests need, with apt
     Install,
     /// Build one stripped static binary
@@ -106,6 +109,7 @@ fn run(command: Xtask) -> anyhow::Result<ExitCode> {
         Xtask::Lab(command) => return command.run(),
         Xtask::Test(test) => test.run()?,
         Xtask::Live { name } => live::live(&name.unwrap_or_default())?,
+        Xtask::Troubles(troubles) => troubles.run()?,
         Xtask::Install => test::install(false)?,
         Xtask::Dist { arch } => drop(xtask::dist::dist(arch)?),
         Xtask::NewCheck { id } => new_check::new_check(&id)?,

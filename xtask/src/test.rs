@@ -6,6 +6,7 @@ mod steps;
 
 pub(crate) use install::install;
 
+use crate::troubles::Troubles;
 use crate::{consumers, deny, features, live, skips};
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, ValueEnum};
@@ -15,12 +16,15 @@ use steps::Steps;
 use swarm_harness::sweep::Breadth;
 use xtask::guest::STARVED;
 
+/// The whole suite takes most of an hour.
+const STORIES_IN_EACH_RUN: [&str; 2] = ["ports::the_worker", "vip::"];
+
 const LOWEST_PRIORITY: i32 = 19;
 
 /// The options of `cargo xtask test`.
 #[derive(Args)]
 pub(crate) struct Test {
-    /// Also run the stage `slow`, and let the sweeps take all scenarios
+    /// Also run the stage `slow`, the longest live tests and all stories, and let the sweeps take all scenarios
     #[arg(long, conflicts_with = "quick")]
     all: bool,
     /// Only what needs neither root nor an engine: format, lints, pages, tests except live ones
@@ -47,7 +51,7 @@ enum Stage {
     Offline,
     /// The optimised static binary, heavy report readers and many nodes
     Slow,
-    /// The routing mesh, in a guest with IPVS
+    /// The routing mesh and the acceptance suite, in a guest with IPVS
     Guest,
 }
 
@@ -92,7 +96,7 @@ impl Test {
             },
         };
         if self.selects(Stage::Live) {
-            live_tests_beside(steps, || self.compute(&offline, steps));
+            live_tests_beside(self.all, steps, || self.compute(&offline, steps));
         } else {
             self.compute(&offline, steps);
         }
@@ -104,7 +108,7 @@ impl Test {
         }
         // The guest comes last and has the machine to itself.
         if self.selects(Stage::Guest) {
-            steps.run("guest", guest);
+            steps.run("guest", || guest(self.all));
         }
 
         steps.run("skipped tests", skips::report);
@@ -162,10 +166,12 @@ fn clippy() -> Result<()> {
 }
 
 /// Runs the live tests, and other work at a low priority while they wait for their engines.
-fn live_tests_beside(steps: &Steps, work: impl FnOnce() + Send) {
-    let Some(tests) = steps.run("build of the live tests", live::build) else {
+fn live_tests_beside(all: bool, steps: &Steps, work: impl FnOnce() + Send) {
+    let Some(mut tests) = steps.run("build of the live tests", live::build) else {
         return work();
     };
+    tests.retain(|test| all || !test.is_weekly());
+
     thread::scope(|scope| {
         scope.spawn(|| {
             // The priority is that of this thread, and of the programs that it starts.
@@ -198,8 +204,8 @@ fn run_ignored(program: &str, module: &str) -> Result<()> {
     cargo(&arguments)
 }
 
-/// A healthy swarm with the routing mesh, and faults of the mesh.
-fn guest() -> Result<()> {
+/// Faults of the routing mesh, and stories of the acceptance suite: with `all` each of them.
+fn guest(all: bool) -> Result<()> {
     let missing = [swarm_lab::missing(), swarm_lab::missing_for_guest()].concat();
     if !missing.is_empty() {
         return skips::note("guest", &missing.join(", "));
@@ -213,7 +219,13 @@ fn guest() -> Result<()> {
         return Ok(());
     }
     ensure!(status.success(), "the bench ended with {status}");
-    Ok(())
+
+    let names = if all { &[][..] } else { &STORIES_IN_EACH_RUN };
+    let troubles = Troubles {
+        names: names.iter().map(ToString::to_string).collect(),
+        ..Troubles::default()
+    };
+    troubles.run()
 }
 
 /// A lab that remains after its tests is a leak: it is taken down, and the run fails.

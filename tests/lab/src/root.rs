@@ -13,11 +13,10 @@ use crate::guest::stock;
 use crate::{server, switch};
 
 /// The scripts that faults call in a node.
-const PROGRAMS: [(&str, &str); 4] = [
+const PROGRAMS: [(&str, &str); 3] = [
     ("lab-firewalld", include_str!("programs/lab-firewalld")),
     ("lab-mesh", include_str!("programs/lab-mesh")),
     ("lab-shop", include_str!("programs/lab-shop")),
-    ("lab-tutorial", include_str!("programs/lab-tutorial")),
 ];
 
 /// The parent cgroup of everything that the engine of a node starts, relative to the root of a hierarchy.

@@ -13,7 +13,6 @@ fn shellcheck_accepts_the_scripts_of_the_lab_and_the_packages() {
         "zookeeper.sh",
         "../programs/lab-mesh",
         "../programs/lab-shop",
-        "../programs/lab-tutorial",
         "../guest/init.sh",
         "../guest/start.sh",
     ];

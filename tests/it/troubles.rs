@@ -1,0 +1,198 @@
+//! Recordings of the seven troubles on which an answer was once wrong. `tests/troubles` makes the troubles themselves.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::harm::seen;
+use swarm_doctor::policy::Policy;
+use swarm_facts::Snapshot;
+use swarm_facts::bundle::Bundle;
+use swarm_facts::host::Firewalld;
+use swarm_model::{Finding, Severity};
+use swarm_support::{Scenario, fixtures};
+
+fn bundle(name: &str) -> Bundle {
+    swarm_doctor::bundle::read(&fixtures().join(format!("troubles/{name}.tar.zst"))).unwrap()
+}
+
+/// The findings of a bundle, after a change of its facts.
+fn findings_after(bundle: &Bundle, change: impl FnOnce(&mut Snapshot)) -> Vec<Finding> {
+    let mut snapshot = Snapshot::from_bundle(bundle);
+    change(&mut snapshot);
+    let diagnosis = swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
+    diagnosis.all_findings().cloned().collect()
+}
+
+fn findings(name: &str) -> Vec<Finding> {
+    findings_after(&bundle(name), |_| {})
+}
+
+fn commands(finding: &Finding) -> String {
+    let steps = &finding.remedy.as_ref().unwrap().steps;
+    Vec::from_iter(steps.iter().flat_map(|step| step.commands())).join("\n")
+}
+
+#[test]
+fn one_plan_with_one_restart_gives_nifi_all_that_it_needs() {
+    for (name, wanted, update) in [
+        ("nifi-hostname", &[][..], "--force"),
+        ("nifi-service-name", &[], "--hostname nifi1 "),
+        (
+            "nifi-blank-with-hostname",
+            &[r"nifi.web.http.host=nifi1\n"],
+            "--force",
+        ),
+        (
+            "nifi-blank",
+            &[
+                "nifi.web.http.host=nifi1-1",
+                "nifi.cluster.node.address=nifi1-1",
+            ],
+            "--hostname nifi1-1 ",
+        ),
+    ] {
+        let commands = commands(&findings(name)[0]);
+        let updates: Vec<&str> = commands
+            .lines()
+            .filter(|line| line.starts_with("docker service update"))
+            .collect();
+
+        assert!(
+            matches!(updates[..], [only] if only.contains(update)),
+            "{name}: {commands}"
+        );
+        for text in wanted
+            .iter()
+            .chain(&["network.interface.lo=lo", "network.interface.eth2=eth2"])
+        {
+            assert!(commands.contains(text), "{name} lacks {text}: {commands}");
+        }
+    }
+}
+
+#[test]
+fn the_hostname_that_nifi_binds_is_not_taken_away() {
+    let all = findings("nifi-hostname");
+    let line = all
+        .iter()
+        .find(|finding| finding.check == "dns/vip-pinned-in-hosts")
+        .unwrap();
+
+    assert_eq!(commands(line), "swarm-doctor show flow_nifi1");
+}
+
+#[test]
+fn the_address_of_a_task_is_a_warning() {
+    let all = findings("nifi-task-address");
+    let fixed = all
+        .iter()
+        .find(|finding| finding.check == "apps/fixed-task-address")
+        .unwrap();
+
+    assert_eq!(fixed.severity, Severity::Warning);
+    assert!(
+        commands(fixed).contains("nifi.web.http.host=nifi1"),
+        "{}",
+        commands(fixed)
+    );
+}
+
+#[test]
+fn the_first_label_of_a_hostname_is_not_blamed_on_extra_hosts() {
+    let all = findings("hostname-with-dot");
+    let line = all
+        .iter()
+        .find(|finding| finding.summary.contains("odd_store"))
+        .unwrap();
+
+    assert_eq!(line.severity, Severity::Info);
+    assert!(commands(line).contains("--hostname"), "{}", commands(line));
+}
+
+#[test]
+fn firewalld_owns_the_chains_of_the_zones_that_it_names() {
+    let bundle = bundle("firewalld-with-iptables");
+    let with_zone = |zone: &str| {
+        let answered = findings_after(&bundle, |snapshot| {
+            let host = &mut snapshot.hosts[0];
+            host.firewalld = host.os.clone().map(|_| Firewalld {
+                zones: vec![zone.into()],
+            });
+        });
+        commands(&answered[0])
+    };
+
+    assert!(with_zone("public").starts_with("firewall-cmd --zone=public --permanent"));
+    assert!(with_zone("internal").starts_with("iptables "));
+    assert!(commands(&findings("firewalld-with-iptables")[0]).starts_with("firewall-cmd "));
+}
+
+#[test]
+fn the_bridge_is_created_only_with_a_subnet_that_no_route_covers() {
+    let bundle = bundle("pools-covered");
+    let is_automatic = |all: Vec<Finding>| !all[0].remedy.as_ref().unwrap().steps[0].is_manual();
+
+    assert!(is_automatic(findings_after(&bundle, |_| {})));
+    assert!(!is_automatic(findings_after(&bundle, |snapshot| {
+        let routes = seen(&mut snapshot.hosts[0].routes);
+        let mut company = routes[0].clone();
+        (company.network, company.prefix) = ([10, 0, 0, 0].into(), 8);
+        routes.push(company);
+    })));
+}
+
+#[test]
+fn what_an_old_engine_never_had_is_not_missing() {
+    let bundle = bundle("imitated-17.03");
+    let without_later_chains = findings_after(&bundle, |snapshot| {
+        for table in &mut seen(&mut snapshot.hosts[0].firewall).tables {
+            if table.name == "filter" {
+                table
+                    .chains
+                    .iter_mut()
+                    .for_each(|chain| chain.rules.clear());
+                table
+                    .chains
+                    .retain(|chain| !chain.name.starts_with("DOCKER-"));
+            }
+        }
+    });
+
+    let never_had = [
+        "network/ingress-missing",
+        "network/endpoint-missing",
+        "host/docker-chains-missing",
+    ];
+    for finding in without_later_chains {
+        assert!(!never_had.contains(&&*finding.check), "{}", finding.summary);
+    }
+    let report = swarm_support::report(&bundle).to_string();
+    assert!(report.contains("engine 17.03.0-ce is older than any"));
+}
+
+#[test]
+fn a_remedy_uses_the_package_manager_of_its_node() {
+    let bundle = &Scenario::named("engine/unreachable/fires-containerd-exits").bundle;
+    for (id, kernel, wanted) in [
+        (
+            "debian",
+            "6.1.0-18-amd64",
+            "apt-get install --only-upgrade libseccomp2\n",
+        ),
+        ("rocky", "5.14.0-1.el9.x86_64", "dnf upgrade libseccomp\n"),
+        (
+            "centos",
+            "3.10.0-1160.el7.x86_64",
+            "yum update libseccomp\n",
+        ),
+    ] {
+        let all = findings_after(bundle, |snapshot| {
+            let os = seen(&mut snapshot.hosts[0].os);
+            (os.id, os.id_like, os.kernel) = (id.into(), Vec::new(), kernel.into());
+        });
+        assert!(
+            commands(&all[0]).contains(wanted),
+            "{id}: {}",
+            commands(&all[0])
+        );
+    }
+}

@@ -1,0 +1,164 @@
+//! Real NiFi 1.18 is told to bind an address that its clients do not reach, or that it does not have.
+
+use crate::story::{Cause, NODE1, NODE2, Story};
+use std::time::Duration;
+
+const PROPERTIES: &str = "/srv/nifi.properties";
+
+/// How long NiFi may take to start.
+const START: Duration = Duration::from_secs(200);
+
+/// The settings that make it a cluster of one node, over HTTP.
+const CLUSTER_OF_ONE: [(&str, &str); 18] = [
+    ("web.http.port", "8080"),
+    ("web.https.host", ""),
+    ("web.https.port", ""),
+    ("security.keystore", ""),
+    ("security.keystoreType", ""),
+    ("security.truststore", ""),
+    ("security.truststoreType", ""),
+    ("remote.input.secure", "false"),
+    ("sensitive.props.key", "only-for-this-test"),
+    ("zookeeper.connect.string", "zookeeper1:2181"),
+    ("zookeeper.connect.timeout", "40 secs"),
+    ("zookeeper.session.timeout", "40 secs"),
+    ("cluster.is.node", "true"),
+    ("cluster.node.address", "nifi1"),
+    ("cluster.node.protocol.port", "10001"),
+    ("cluster.node.read.timeout", "60 secs"),
+    ("cluster.node.connection.timeout", "60 secs"),
+    ("cluster.flow.election.max.candidates", "1"),
+];
+
+/// Succeeds once a task that began after the last restart has joined its cluster or failed to bind.
+const HAS_STARTED: &str = r#"for folder in /var/lib/docker/containers/*; do
+    [ "$folder/hostname" -nt /run/restarted ] || continue
+    ! grep -sEq 'Heartbeat created|Failed to bind|BindException' "$folder"/*-json.log || exit 0
+done
+exit 1"#;
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn it_binds_the_name_of_its_service() {
+    let story = cluster_of_one();
+    restart_with(&story, "nifi1", None);
+
+    story.record_as("nifi");
+    let cause = Cause {
+        topic: "nifi",
+        check: "apps/binds-foreign-address",
+        says: "the VIP",
+    };
+    story.doctor_names("node1", &cause);
+    story.operator_fixes("node1", "");
+
+    nifi_works(&story);
+    story.doctor_finds_nothing("node1");
+}
+
+/// It takes half an hour. The remedies of two cases are typed as they are printed.
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn every_other_web_host_with_and_without_a_hostname() {
+    let story = cluster_of_one();
+    let vip = "docker service inspect -f '{{range .Endpoint.VirtualIPs}}{{println .Addr}}{{end}}' flow_nifi1";
+    let vip = story.on(
+        "node1",
+        &format!("{vip} | grep -v '^10.0.0.' | grep . | cut -d/ -f1"),
+    );
+
+    for (web_host, hostname, check, is_typed) in [
+        ("", Some("nifi1"), "apps/advertises-loopback", true),
+        ("nifi1", Some("nifi1"), "service/target-port-closed", false),
+        ("localhost", Some("nifi1"), "apps/binds-loopback", false),
+        (
+            vip.as_str(),
+            Some("nifi1"),
+            "apps/binds-foreign-address",
+            false,
+        ),
+        ("", None, "apps/binds-foreign-address", false),
+        ("localhost", None, "apps/binds-foreign-address", true),
+        (vip.as_str(), None, "apps/binds-foreign-address", false),
+    ] {
+        println!("=== web host {web_host:?}, hostname {hostname:?}");
+        restart_with(&story, web_host, hostname);
+
+        let report = story.examine("node1", &[]);
+        let first = &report["findings"][0];
+        assert_eq!(first["check"], check);
+
+        if is_typed {
+            for step in first["remedy"]["steps"].as_array().unwrap() {
+                for command in step["commands"].as_array().unwrap() {
+                    story.on("node1", command.as_str().unwrap());
+                }
+            }
+        } else {
+            story.operator_fixes("node1", "");
+        }
+        nifi_works(&story);
+    }
+}
+
+/// ZooKeeper and a client run. NiFi has no task yet.
+fn cluster_of_one() -> Story {
+    let story = Story::without_shop(1);
+    // While Java starts, the engines of a guest get little CPU time.
+    story.on("node1", "docker swarm update --dispatcher-heartbeat 60s");
+    story.on("node1", "docker run --rm --entrypoint cat apache/nifi:1.18.0 conf/nifi.properties > /srv/nifi.original");
+    story.deploy("flow", include_str!("stacks/flow.yml"));
+    story
+}
+
+/// Starts NiFi with this web host, and waits until that has shown its effect.
+fn restart_with(story: &Story, web_host: &str, hostname: Option<&str>) {
+    let settings = CLUSTER_OF_ONE
+        .into_iter()
+        .chain([("web.http.host", web_host)]);
+    let script: Vec<String> = settings
+        .map(|(name, value)| format!("s/^nifi.{name}=.*/nifi.{name}={value}/"))
+        .collect();
+    let write = format!(
+        "sed \"$1\" /srv/nifi.original > {PROPERTIES}.new; mv {PROPERTIES}.new {PROPERTIES}"
+    );
+    story
+        .node("node1")
+        .shell(&write, &[&script.join(";")])
+        .unwrap();
+
+    let hostname = hostname.unwrap_or_default();
+    story.on("node1", &format!("touch /run/restarted; docker service update --detach --force --replicas 1 --hostname '{hostname}' flow_nifi1"));
+    story.until_within(
+        START,
+        "node1",
+        "that NiFi has started or failed",
+        HAS_STARTED,
+    );
+}
+
+/// It answers through the mesh and another container, and its cluster knows it by its hostname.
+fn nifi_works(story: &Story) {
+    for address in [NODE1, NODE2] {
+        let get = format!(
+            "curl -fsS -m 20 http://{address}:8080/nifi-api/controller/cluster | grep '\"CONNECTED\"'"
+        );
+        story.until_within(START, "node3", "NiFi through the mesh", &get);
+    }
+
+    let from_container = "docker exec $(docker ps -q -f name=flow_client) wget -qO- http://nifi1:8080/nifi-api/controller/cluster";
+    let cluster: serde_json::Value =
+        serde_json::from_str(&story.on("node2", from_container)).unwrap();
+    let hostname = story.on(
+        "node1",
+        "docker service inspect -f '{{.Spec.TaskTemplate.ContainerSpec.Hostname}}' flow_nifi1",
+    );
+
+    let nodes = cluster["cluster"]["nodes"].as_array().unwrap();
+    let mut connected = nodes.iter().filter(|node| node["status"] == "CONNECTED");
+    assert_eq!(
+        connected.next().unwrap()["address"],
+        hostname.as_str(),
+        "{cluster}"
+    );
+}

@@ -1,0 +1,74 @@
+//! One of two managers is gone, so the swarm has no leader.
+
+use crate::story::{Cause, NODE1, Story};
+
+const CAUSE: Cause<'static> = Cause {
+    topic: "quorum",
+    check: "swarm/lost-quorum",
+    says: "no leader",
+};
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn the_host_of_the_other_manager_is_gone() {
+    let story = Story::with_two_managers();
+
+    let too_early = [
+        "swarm-doctor",
+        "run",
+        "--fix",
+        "--force-new-cluster",
+        "--yes",
+    ];
+    let refusal = story.node("node1").exec(&too_early).unwrap();
+    assert_eq!(refusal.status.code(), Some(5), "{}", refusal.stderr);
+    assert!(
+        refusal.stderr.contains("the swarm has a leader"),
+        "{}",
+        refusal.stderr
+    );
+
+    story.node("node2").power_off().unwrap();
+    wait_until_the_leader_is_lost(&story);
+
+    story.record_as("quorum");
+    story.doctor_names("node1", &CAUSE);
+    story.operator_fixes("node1", "--force-new-cluster");
+
+    the_swarm_takes_orders_again(&story);
+    story.doctor_no_longer_names("node1", &CAUSE);
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn the_other_manager_has_left_with_force() {
+    let story = Story::with_two_managers();
+    story.lab().start_ssh().unwrap();
+    story.on("node2", "docker swarm leave --force");
+    wait_until_the_leader_is_lost(&story);
+
+    story.doctor_names("node1", &CAUSE);
+    let screen = story.operator_fixes("node1", "");
+    assert!(
+        screen.contains("has left"),
+        "the plan does not say why node2 counts as gone"
+    );
+
+    the_swarm_takes_orders_again(&story);
+}
+
+fn wait_until_the_leader_is_lost(story: &Story) {
+    story.until(
+        "node1",
+        "no leader",
+        "docker node ls 2>&1 | grep 'does not have a leader'",
+    );
+}
+
+fn the_swarm_takes_orders_again(story: &Story) {
+    story.on(
+        "node1",
+        "docker service update --detach --label-add recovered=true shop_web",
+    );
+    story.client_can_buy_at(&[NODE1]);
+}
