@@ -136,7 +136,7 @@ pub enum Command {
     ///
     /// `demo NAME --fix` plays the repair: the real plan, forecast and dialogue, on the recorded facts. Nothing on this host is changed.
     Demo {
-        /// The recorded trouble, or a command to try on a recorded web site
+        /// The recorded trouble, or a command to try on a web site
         #[arg(value_name = "DEMO")]
         command: Option<Demonstrated>,
         /// What `why` or `show` is asked about

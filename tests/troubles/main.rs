@@ -5,11 +5,7 @@
 //!
 //! `cargo xtask troubles` runs the stories in a guest with IPVS. With `--record` they write the recordings of `demo`.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::panic,
-    reason = "a failed lab must fail the story"
-)]
+#![expect(clippy::unwrap_used, reason = "a failed lab must fail the story")]
 #![expect(clippy::print_stdout, reason = "a story prints what the operator sees")]
 
 mod story;

@@ -16,7 +16,7 @@ check! {
     /// Give the service a hostname, and configure that name in place of the address.
     ///
     /// ## When it is wrong
-    /// A start script writes the address into the settings anew at each start. Only variables of the service, and files
+    /// A start script writes the address into the settings again at each start. Only variables of the service, and files
     /// that it mounts, are reported.
     ///
     /// Source: swarmkit `manager/allocator` (addresses belong to tasks); moby#24170.

@@ -21,7 +21,7 @@ check! {
     /// `service/target-port-closed` looks at the sockets of one that was.
     ///
     /// Source: `JettyServer` of NiFi; libnetwork `service_linux.go`.
-    "apps/hostname-closes-port": Warning, "NiFi binds its hostname, which its published port does not lead to";
+    "apps/hostname-closes-port": Warning, "the published port of NiFi does not lead to the hostname that it binds";
     healthy "the settings of NiFi leave its published port open";
     needs Services, Apps;
     for each Cluster: run

@@ -22,7 +22,7 @@ pub struct Chosen {
     /// The options.
     #[command(flatten)]
     pub run: Run,
-    /// With --fix: recover a swarm without a leader on this manager
+    /// With --fix, recover a swarm that has no leader
     ///
     /// It has all the guards of that fix, and refuses on a swarm with a leader.
     #[arg(

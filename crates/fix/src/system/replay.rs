@@ -91,7 +91,9 @@ impl Replay {
     }
 
     fn get(&self, path: &str) -> Result<Value> {
-        if let Some(answer) = self.recording.host.answers.get(path) {
+        if !self.is_repaired.get()
+            && let Some(answer) = self.recording.host.answers.get(path)
+        {
             return Ok(answer.clone());
         }
         if let Err(gap) = self.host().ping.get() {
