@@ -132,12 +132,25 @@ fn the_bridge_is_created_only_with_a_subnet_that_no_route_covers() {
     let is_automatic = |all: Vec<Finding>| !all[0].remedy.as_ref().unwrap().steps[0].is_manual();
 
     assert!(is_automatic(findings_after(&bundle, |_| {})));
-    assert!(!is_automatic(findings_after(&bundle, |snapshot| {
-        let routes = seen(&mut snapshot.hosts[0].routes);
-        let mut company = routes[0].clone();
-        (company.network, company.prefix) = ([10, 0, 0, 0].into(), 8);
-        routes.push(company);
-    })));
+    assert!(!is_automatic(findings_after(&bundle, route_to_company)));
+}
+
+#[test]
+fn no_printed_subnet_lies_behind_a_route() {
+    let all = findings_after(&bundle("pools-covered"), route_to_company);
+
+    assert!(
+        commands(&all[0]).contains("--subnet SUBNET "),
+        "{}",
+        commands(&all[0])
+    );
+}
+
+fn route_to_company(snapshot: &mut Snapshot) {
+    let routes = seen(&mut snapshot.hosts[0].routes);
+    let mut company = routes[0].clone();
+    (company.network, company.prefix) = ([10, 0, 0, 0].into(), 8);
+    routes.push(company);
 }
 
 #[test]

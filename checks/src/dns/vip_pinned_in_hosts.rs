@@ -398,7 +398,9 @@ fn unique_hostname(
             dnsrr.instead(),
         ]
     } else if spec.is_some_and(uses_hostname) {
-        let text = format!("{text}; replace the old hostname in its command in the same update");
+        let text = format!(
+            "{text}; replace the old hostname in its command and health check in the same update"
+        );
         vec![Step::update_by_hand(service, text, hostname.flag())]
     } else {
         vec![Step::update(service, text, [hostname])]
@@ -429,13 +431,14 @@ fn for_application(service: &str, deliberate: bool, ctx: &CheckContext<'_>) -> O
     })
 }
 
-/// Whether its command has a URL with its hostname, which would lead to the VIP after the hostname changed.
+/// Whether its health check, or a URL in its command, has its hostname, which would lead to the VIP after the hostname changed.
 fn uses_hostname(service: &Service) -> bool {
     let mut urls = service
         .command
         .iter()
         .chain(&service.args)
-        .filter(|word| word.contains("://"));
+        .filter(|word| word.contains("://"))
+        .chain(&service.health_test);
     service
         .hostname
         .as_ref()

@@ -77,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ),
         Some(Kind::Leave) => (
             "this manager did not leave the swarm",
-            !is_member || is_old,
+            !is_member || is_old || host.is_manager() == Ok(false),
             Severity::Info,
         ),
         Some(Kind::Demote) => ("a manager was not demoted", is_old, Severity::Info),

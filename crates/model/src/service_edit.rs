@@ -55,19 +55,20 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
 
 /// The commands that pass a config through `sed` into a new one, and give that to the service: a config cannot change.
 pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String; 2] {
-    edit_config_with(service, config, script, &[])
+    edit_config_as(&next_name(&config.name), service, config, script, &[])
 }
 
-/// The same, with further flags for the update of the service.
-pub(crate) fn edit_config_with(
+/// The same, with a name for the copy and further flags for the update of the service.
+pub(crate) fn edit_config_as(
+    name: &str,
     service: &str,
     config: &ConfigFile,
     script: &str,
     flags: &[String],
 ) -> [String; 2] {
-    let (old, name) = (shell_quote(&config.name), next_name(&config.name));
+    let old = shell_quote(&config.name);
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
-    let swap = format!("--config-rm {old} --config-add {}", mounted(&name, config));
+    let swap = format!("--config-rm {old} --config-add {}", mounted(name, config));
     let options = [&[swap], flags].concat().join(" ");
     // The old config may be a template, which no service shows. An empty driver is none.
     let driver = if script.contains("{{.") {
@@ -80,7 +81,7 @@ pub(crate) fn edit_config_with(
     [
         format!(
             "{} --template-driver {driver}",
-            create_config(&read, script, &name)
+            create_config(&read, script, name)
         ),
         update_command(options, service),
     ]

@@ -28,7 +28,6 @@ pub struct Chosen {
     #[arg(
         long,
         requires = "fix",
-        conflicts_with = "checks",
         help_heading = "Fix options",
         hide_short_help = true
     )]

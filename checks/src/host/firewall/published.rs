@@ -8,8 +8,8 @@ use super::rule_owner::render;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_facts::firewall::{
-    Expr, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate, evaluate_after_dnat,
-    evaluate_before_routing,
+    Expr, Family, Field, Link, Load, Location, Outcome, Packet, Rule, Ruleset, Xt, evaluate,
+    evaluate_after_dnat, evaluate_before_routing,
 };
 use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::{Gap, Host};
@@ -140,7 +140,7 @@ impl Published<'_> {
                 return match evaluate(rules, packet) {
                     Outcome::Blocked {
                         location, rejected, ..
-                    } => block(location, rejected, true),
+                    } => block(location, rejected, !has_dnat_rule(rules, self.port)),
                     _ => Ok(None),
                 };
             }
@@ -201,6 +201,21 @@ impl Block<'_> {
             && own.chain == its.chain
             && self.lacks_engine_rule == other.lacks_engine_rule
     }
+}
+
+/// Whether the engine has written its rule for the port. A rule of another program may keep packets from getting there.
+fn has_dnat_rule(rules: &Ruleset, port: u16) -> bool {
+    let mut tables = rules
+        .tables
+        .iter()
+        .filter(|table| table.name == "nat" && table.family == Family::Ip);
+    tables.any(|table| {
+        let of_engine = table.chains.iter().filter(|chain| chain.name == "DOCKER");
+        let mut written = of_engine.flat_map(|chain| &chain.rules);
+        written.any(|rule| {
+            super::policy::named_in::<u16>(table, rule, &Field::DestinationPort).contains(&port)
+        })
+    })
 }
 
 /// The engine has chains of its own in iptables, and a table of its own in nftables.

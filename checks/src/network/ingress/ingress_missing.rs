@@ -6,7 +6,7 @@ use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
 use swarm_model::members::join_evidence::{message, progress};
 use swarm_model::phrase::joined;
-use swarm_model::remedies::gateway_bridge::create_step;
+use swarm_model::remedies::gateway_bridge;
 use swarm_model::vitals::Outage;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
@@ -247,10 +247,16 @@ fn remedy(host: &Host, error: &str) -> Remedy {
             )
         }
         Kind::NoBridgeFilter => remedy!("network/load-bridge-module", host),
-        Kind::AddressPool => match create_step(host) {
+        // The engine creates its ingress network only when it starts or joins.
+        Kind::AddressPool if gateway_bridge::exists(host) => remedy!("shared/restart-engine", host),
+        Kind::AddressPool => match gateway_bridge::create_step(host) {
             Some(create) => remedy!("network/create-gwbridge-and-restart", host)
                 .then([create, Step::restart_engine(host)]),
-            None => remedy!("network/create-gwbridge-outside-pools", host),
+            None => remedy!(
+                "network/create-gwbridge-outside-pools",
+                host,
+                shell_free = gateway_bridge::subnet_to_print(host)
+            ),
         },
         Kind::NoGatewayBridge => remedy!("network/fix-gwbridge-error", host),
         _ => remedy!("network/delete-vxlan-interface", host),

@@ -6,7 +6,7 @@ use swarm_facts::network::Network;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::freshness;
 use swarm_model::networks::free_subnet::free_subnet;
-use swarm_model::remedies::gateway_bridge::create_step;
+use swarm_model::remedies::gateway_bridge::{create_step, subnet_to_print};
 use swarm_model::remedies::larger_subnet::with_subnet;
 use swarm_model::remedies::remove_network::{create_again_in_use, save_and_remove};
 use swarm_model::tasks::present::{got_to_its_image, starts_tasks_again};
@@ -86,7 +86,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let finding = if no_pool(last) {
-        without_pool(host, networks, proof, out)?
+        without_pool(host, proof, out)?
     } else {
         overlap(host, networks, proof, ctx, out)
     };
@@ -121,18 +121,13 @@ fn has_started_since(error: &Line, host: &Host) -> bool {
 /// The engine has no free pool for docker_gwbridge.
 fn without_pool<'f>(
     host: &Host,
-    networks: &Sourced<Vec<Network>>,
     proof: Evidence,
     out: &'f mut Findings<'_>,
 ) -> Result<&'f mut Finding, Gap> {
     let routes = host.routes.get()?;
-    let interfaces = host.interfaces.get()?;
+    host.interfaces.get()?;
     let file = host.daemon_json.get()?;
-    let taken: Vec<Address> = interfaces
-        .iter()
-        .flat_map(|one| one.addresses.iter().copied())
-        .collect();
-    let free = free_subnet(networks, &taken, 24);
+    let free = subnet_to_print(host);
     let pools = file
         .value
         .as_ref()

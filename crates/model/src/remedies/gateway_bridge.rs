@@ -13,13 +13,30 @@ pub const OPTIONS: [(&str, &str); 3] = [
     ("com.docker.network.bridge.enable_ip_masquerade", "true"),
 ];
 
+/// Whether the node is seen to have the bridge.
+pub fn exists(host: &Host) -> bool {
+    host.networks
+        .peek()
+        .is_some_and(|networks| networks.iter().any(|network| network.name == GATEWAY))
+}
+
 /// The step that `--fix` can apply. `None` unless the bridge is seen to be missing, and a subnet to be free.
 pub fn create_step(host: &Host) -> Option<Step> {
-    let networks = host.networks.peek()?;
-    if networks.iter().any(|network| network.name == GATEWAY) {
-        return None;
-    }
+    let subnet = free_subnet(host).filter(|_| !exists(host))?;
+    Some(Step::CreateGatewayBridge {
+        node: host.into(),
+        subnet,
+    })
+}
 
+/// The subnet for a printed command. Where none is seen to be free, a person has to choose one.
+pub fn subnet_to_print(host: &Host) -> String {
+    free_subnet(host).unwrap_or_else(|| "SUBNET".to_owned())
+}
+
+/// A subnet that no network, address or route of the node overlaps.
+fn free_subnet(host: &Host) -> Option<String> {
+    let networks = host.networks.peek()?;
     let mut taken: Vec<Address> = Vec::new();
     for network in networks {
         taken.extend(
@@ -41,10 +58,7 @@ pub fn create_step(host: &Host) -> Option<Step> {
     }
 
     let subnet = candidates().find(|subnet| !taken.iter().any(|other| other.overlaps(subnet)))?;
-    Some(Step::CreateGatewayBridge {
-        node: host.into(),
-        subnet: format!("{}/{}", subnet.addr, subnet.prefix),
-    })
+    Some(format!("{}/{}", subnet.addr, subnet.prefix))
 }
 
 /// Private subnets outside the engine's pools for bridges, and far from the first ones that swarm gives to overlays.

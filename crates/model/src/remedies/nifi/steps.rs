@@ -5,7 +5,7 @@ use crate::apps::app_member::Member;
 use crate::apps::host_scope::scope_of_literal;
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
-use crate::service_edit::{edit_config_with, next_name};
+use crate::service_edit::{edit_config_as, next_name};
 use crate::{CheckContext, Effect, Properties, Repair, ServiceChange, Step, Target};
 use swarm_facts::NodeName;
 use swarm_facts::app::{HostSetting, Origin, nifi_property, nifi_variable};
@@ -196,7 +196,14 @@ impl Changes {
     /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
     fn into_new_config(self, config: &ConfigFile, service: &str) -> Step {
         let flags: Vec<String> = self.of_service.iter().map(ServiceChange::flag).collect();
-        let commands = edit_config_with(service, config, &self.of_file.sed_script(), &flags);
+        // Other nodes may share the config, and each needs a copy with its own names.
+        let copy = if config.name.starts_with(service) {
+            next_name(&config.name)
+        } else {
+            format!("{service}.properties")
+        };
+        let command =
+            edit_config_as(&copy, service, config, &self.of_file.sed_script(), &flags).join(" && ");
         let text = format!(
             "in a copy of the config {} and in its source, {}",
             config.name, self.of_file
@@ -205,11 +212,11 @@ impl Changes {
         let repair = Repair::SetConfigProperties {
             service: service.to_owned(),
             config: config.name.clone(),
-            copy: next_name(&config.name),
+            copy,
             properties: self.of_file,
             changes: self.of_service,
         };
-        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, commands).offering([repair])
+        Step::manual(Target::AnyManager, Effect::RestartsTasks, text, [command]).offering([repair])
     }
 }
 
