@@ -56,49 +56,114 @@ fn it_binds_the_name_of_its_service() {
     story.doctor_finds_nothing("node1");
 }
 
-/// It takes half an hour. The remedies of two cases are typed as they are printed.
 #[test]
 #[ignore = "in a guest: cargo xtask troubles"]
-fn every_other_web_host_with_and_without_a_hostname() {
-    let story = cluster_of_one();
-    let vip = "docker service inspect -f '{{range .Endpoint.VirtualIPs}}{{println .Addr}}{{end}}' flow_nifi1";
-    let vip = story.on(
-        "node1",
-        &format!("{vip} | grep -v '^10.0.0.' | grep . | cut -d/ -f1"),
+fn a_blank_host_with_a_hostname() {
+    repair(
+        WebHost::Blank,
+        Some("nifi1"),
+        "apps/advertises-loopback",
+        Way::Typed,
     );
+}
 
-    for (web_host, hostname, check, is_typed) in [
-        ("", Some("nifi1"), "apps/advertises-loopback", true),
-        ("nifi1", Some("nifi1"), "service/target-port-closed", false),
-        ("localhost", Some("nifi1"), "apps/binds-loopback", false),
-        (
-            vip.as_str(),
-            Some("nifi1"),
-            "apps/binds-foreign-address",
-            false,
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn its_name_with_a_hostname() {
+    repair(
+        WebHost::ServiceName,
+        Some("nifi1"),
+        "service/target-port-closed",
+        Way::Fix,
+    );
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn localhost_with_a_hostname() {
+    repair(
+        WebHost::Localhost,
+        Some("nifi1"),
+        "apps/binds-loopback",
+        Way::Fix,
+    );
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn the_vip_with_a_hostname() {
+    repair(
+        WebHost::Vip,
+        Some("nifi1"),
+        "apps/binds-foreign-address",
+        Way::Fix,
+    );
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn a_blank_host_without_a_hostname() {
+    repair(WebHost::Blank, None, "apps/binds-foreign-address", Way::Fix);
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn localhost_without_a_hostname() {
+    repair(WebHost::Localhost, None, "apps/binds-loopback", Way::Typed);
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn the_vip_without_a_hostname() {
+    repair(WebHost::Vip, None, "apps/binds-foreign-address", Way::Fix);
+}
+
+#[derive(Clone, Copy)]
+enum WebHost {
+    Blank,
+    Localhost,
+    ServiceName,
+    Vip,
+}
+
+#[derive(Clone, Copy)]
+enum Way {
+    /// The operator runs `--fix`.
+    Fix,
+    /// The operator types the printed commands.
+    Typed,
+}
+
+/// The first finding has to be that of `check`, and its remedy has to leave a working node.
+fn repair(web_host: WebHost, hostname: Option<&str>, check: &str, way: Way) {
+    let story = cluster_of_one();
+    let vips = "docker service inspect -f '{{range .Endpoint.VirtualIPs}}{{println .Addr}}{{end}}' flow_nifi1";
+    let web_host = match web_host {
+        WebHost::Blank => String::new(),
+        WebHost::Localhost => "localhost".to_owned(),
+        WebHost::ServiceName => "nifi1".to_owned(),
+        WebHost::Vip => story.on(
+            "node1",
+            &format!("{vips} | grep -v '^10.0.0.' | grep . | cut -d/ -f1"),
         ),
-        ("", None, "apps/binds-foreign-address", false),
-        ("localhost", None, "apps/binds-foreign-address", true),
-        (vip.as_str(), None, "apps/binds-foreign-address", false),
-    ] {
-        println!("=== web host {web_host:?}, hostname {hostname:?}");
-        restart_with(&story, web_host, hostname);
+    };
+    restart_with(&story, &web_host, hostname);
 
-        let report = story.examine("node1", &[]);
-        let first = &report["findings"][0];
-        assert_eq!(first["check"], check);
+    let report = story.examine("node1", &[]);
+    let first = &report["findings"][0];
+    assert_eq!(first["check"], check);
 
-        if is_typed {
+    match way {
+        Way::Fix => drop(story.operator_fixes("node1", "")),
+        Way::Typed => {
             for step in first["remedy"]["steps"].as_array().unwrap() {
                 for command in step["commands"].as_array().unwrap() {
                     story.on("node1", command.as_str().unwrap());
                 }
             }
-        } else {
-            story.operator_fixes("node1", "");
         }
-        nifi_works(&story);
     }
+    nifi_works(&story);
 }
 
 /// ZooKeeper and a client run. NiFi has no task yet.

@@ -16,7 +16,7 @@ use steps::Steps;
 use swarm_harness::sweep::Breadth;
 use xtask::guest::STARVED;
 
-/// The whole suite takes most of an hour.
+/// The whole suite takes over an hour.
 const STORIES_IN_EACH_RUN: [&str; 2] = ["ports::the_worker", "vip::"];
 
 const LOWEST_PRIORITY: i32 = 19;

@@ -27,6 +27,8 @@ const AT_ONCE: usize = 256;
 enum SignOfLife {
     /// Its manager port accepts connections.
     ManagerPortOpen,
+    /// Its manager port has the certificate of another swarm, as after `docker swarm leave --force` and `init`.
+    OtherSwarm,
     /// Its host refuses connections to the manager port.
     HostAnswers,
     /// Its host answers ARP or neighbour discovery, behind a firewall.
@@ -50,6 +52,7 @@ impl fmt::Display for SignOfLife {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ManagerPortOpen => f.write_str("its manager port accepts connections"),
+            Self::OtherSwarm => f.write_str("its host is running, as a manager of another swarm"),
             Self::HostAnswers => f.write_str("its host refuses connections, so it is running"),
             Self::NeighbourReachable => {
                 f.write_str("its host answers on the local network, behind a firewall")
@@ -112,6 +115,9 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
             return Some(SignOfLife::NoRoute);
         }
         let failure = match context.system.connect(addr, CONNECT_TIMEOUT).await {
+            Ok(()) if is_of_other_swarm(addr, context).await => {
+                return Some(SignOfLife::OtherSwarm);
+            }
             Ok(()) => return Some(SignOfLife::ManagerPortOpen),
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 return Some(SignOfLife::HostAnswers);
@@ -149,6 +155,17 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
         failed_before = neighbour.failed;
         // No time passes where this host itself rejects the connection.
         context.system.sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// The organisation in the certificate of a manager is the ID of its swarm.
+async fn is_of_other_swarm(addr: SocketAddr, context: &FixContext<'_>) -> bool {
+    let TlsHandshake::Tls(answer) = context.system.greet(addr, CONNECT_TIMEOUT).await else {
+        return false;
+    };
+    match (answer.certificate, &context.cluster) {
+        (Some(certificate), Some(own)) => !own.is_empty() && certificate.organisation != *own,
+        _ => false,
     }
 }
 

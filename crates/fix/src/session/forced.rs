@@ -3,8 +3,10 @@
 use super::Swarm;
 use crate::error::{FixError, Result};
 use std::net::IpAddr;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::engine::Info;
 use swarm_model::remedies::new_cluster::on_request;
-use swarm_model::{CheckContext, Step};
+use swarm_model::{CheckContext, Confidence, Step};
 
 /// The check whose remedy it is.
 pub(crate) const LOST_QUORUM: &str = "swarm/lost-quorum";
@@ -35,9 +37,15 @@ impl Swarm {
 
         let mut all = self.diagnosis.all_findings();
         let mut finding = all.find(|finding| finding.check == LOST_QUORUM).cloned().ok_or_else(|| {
-            refused("the doctor has not seen that the leader is lost (`swarm-doctor run` says what it sees)")
+            refused("the doctor has not seen yet that the leader is lost, and an election can take two minutes")
         })?;
         drop(all);
+
+        // A host that answers at the manager port lowers the check's confidence. The operation finds out who that is.
+        let says_so = |info: &Info| shows(Kind::Leaderless, &info.swarm.error);
+        if host.and_then(|host| host.info.peek()).is_some_and(says_so) {
+            finding.confidence = Confidence::High;
+        }
 
         // The check's own step names the managers that it has seen to be gone.
         let mut steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);

@@ -5,7 +5,7 @@ use crate::apps::app_member::Member;
 use crate::apps::host_scope::scope_of_literal;
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
-use crate::service_edit::{edit_config_as, next_name};
+use crate::service_edit::edit_config_as;
 use crate::{CheckContext, Effect, Properties, Repair, ServiceChange, Step, Target};
 use swarm_facts::NodeName;
 use swarm_facts::app::{HostSetting, Origin, nifi_property, nifi_variable};
@@ -100,6 +100,10 @@ impl Changes {
                     .changed
                     .push((setting.name.clone(), hostname.to_owned()));
             }
+            _ if !fits_in_file => self.by_hand.push(format!(
+                "first set {} to {hostname} in a config with template_driver: golang, because swarm fills in no other file",
+                setting.name
+            )),
             _ => self.by_hand.push(format!(
                 "set {} in nifi.properties to {hostname}",
                 setting.name
@@ -188,20 +192,18 @@ impl Changes {
                 };
                 vec![edit.offering([repair]), update]
             }
-            Source::Config(config) => vec![self.into_new_config(config, service)],
+            Source::Config(config) => vec![self.into_new_config(config, member)],
             Source::Variables | Source::Unknown => vec![update],
         }
     }
 
     /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
-    fn into_new_config(self, config: &ConfigFile, service: &str) -> Step {
+    fn into_new_config(self, config: &ConfigFile, member: &Member<'_>) -> Step {
         let flags: Vec<String> = self.of_service.iter().map(ServiceChange::flag).collect();
-        // Other nodes may share the config, and each needs a copy with its own names.
-        let copy = if config.name.starts_with(service) {
-            next_name(&config.name)
-        } else {
-            format!("{service}.properties")
-        };
+        // Other nodes may share the config, and a deploy leaves an earlier copy behind. So the name is new with each update.
+        let service = member.service;
+        let updated = member.spec.and_then(|spec| spec.updated);
+        let copy = format!("{service}.{}", updated.map_or(0, |at| at.as_second()));
         let command =
             edit_config_as(&copy, service, config, &self.of_file.sed_script(), &flags).join(" && ");
         let text = format!(
