@@ -23,7 +23,7 @@ check! {
     /// Source: `NiFiProperties.getNodeApiAddress`, `getClusterNodeProtocolAddress`.
     "apps/advertises-loopback": Error, "a clustered application advertises localhost";
     healthy "no clustered application advertises localhost";
-    needs Services, Apps, Containers, Info;
+    needs Services, Apps, Containers;
     shows Advertise;
     it infers;
     for each Cluster: run

@@ -25,7 +25,7 @@ check! {
     /// Source: `nifi.web.https.host=127.0.0.1` in `nifi.properties` from 1.14.0 on.
     "apps/binds-loopback": Error, "a clustered application listens on loopback only";
     healthy "no clustered application listens on loopback only";
-    needs Services, Apps, Containers, TaskNetns, Info;
+    needs Services, Apps, Containers, TaskNetns;
     explains Advertise, Listening;
     it infers;
     for each Cluster: run
