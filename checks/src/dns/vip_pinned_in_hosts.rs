@@ -1,3 +1,5 @@
+mod other_services;
+
 use std::net::IpAddr;
 use swarm_facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
 use swarm_facts::service::Service;
@@ -28,11 +30,12 @@ check! {
     ///
     /// ## When it is wrong
     /// With one replica this is a known way to make an application bind to its own address. The severity is then info.
+    /// A worker learns of a service only once its tasks run. Until then, an entry for that service leaves the check incomplete.
     ///
     /// Source: moby#30963.
     "dns/vip-pinned-in-hosts": Warning, "a container's /etc/hosts overrides a service name";
     healthy "/etc/hosts of containers agrees with DNS for service names";
-    needs Containers, TaskNetns, Services, Networks, Apps;
+    needs Containers, TaskNetns, Services, Tasks, Networks, Apps;
     for each Host: run
 }
 
@@ -50,111 +53,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(hosts) = out.known(container, container.hosts.get()) else {
             continue;
         };
-        other_services(container, hosts, ctx, out);
+        other_services::check_hosts_file(host, container, hosts, ctx, out);
         if let Err(gap) = own_names(container, hosts, ctx, out) {
             out.inconclusive(subject, gap);
         }
     }
     tasks_elsewhere(host, containers, ctx, out);
-    entries_elsewhere(ctx, out);
+    other_services::check_extra_hosts(ctx, out);
     Ok(())
-}
-
-/// Names of other services. Only `extra_hosts` or a mount puts them into the file. A worker has no list of services.
-fn other_services(
-    container: &Container,
-    hosts: &Sourced<HostsFile>,
-    ctx: &CheckContext<'_>,
-    out: &mut Findings<'_>,
-) {
-    let services = match ctx.snapshot.services.get() {
-        Ok(services) => services,
-        Err(gap) if !gap.why.is_inconclusive() => {
-            return other_services_by_dns(container, hosts, ctx, out);
-        }
-        Err(gap) => return out.inconclusive(container, gap),
-    };
-    for service in services
-        .iter()
-        .filter(|s| s.name != container.service_name && !s.vips.is_empty())
-    {
-        let own = |name: &&str| {
-            container
-                .attachments
-                .iter()
-                .any(|attachment| attachment.aliases.iter().any(|alias| alias == name))
-                || is_from_hostname(name, &container.hostname)
-        };
-        let names = service.names().filter(|name| !own(name));
-        let Some((name, line)) = names
-            .filter_map(|name| Some((name, hosts.lines_for(name).next()?)))
-            .next()
-        else {
-            continue;
-        };
-        let vip_of_other = services.iter().any(|other| {
-            other.id != service.id && other.vips.iter().any(|(_, vip)| *vip == line.addr)
-        });
-        if vip_of_other && name != service.name {
-            continue;
-        }
-        if service.vips.iter().any(|(_, vip)| *vip == line.addr) {
-            continue;
-        }
-        let vips: Vec<_> = service.vips.iter().map(|(_, vip)| *vip).collect();
-        let summary = disagreement(container, name, line, &vips);
-        let evidence = Evidence::line(hosts, line.number, &line.text);
-        out.report(container, summary, evidence)
-            .remedy(remove_entry(&container.service_name, name, line.addr, ctx));
-    }
-}
-
-/// The same without a list of services: a name with a `tasks.NAME` answer is a service.
-fn other_services_by_dns(
-    container: &Container,
-    hosts: &Sourced<HostsFile>,
-    ctx: &CheckContext<'_>,
-    out: &mut Findings<'_>,
-) {
-    let Ok(netns) = container.netns.get() else {
-        return;
-    };
-    let own = |name: &str| {
-        name.eq_ignore_ascii_case(&container.service_name)
-            || is_from_hostname(name, &container.hostname)
-            || container
-                .attachments
-                .iter()
-                .any(|attachment| attachment.aliases.iter().any(|alias| alias == name))
-    };
-    for answer in netns
-        .answers
-        .iter()
-        .filter(|answer| !answer.name.starts_with("tasks.") && !own(&answer.name))
-    {
-        let name = &answer.name;
-        let addrs = netns.addresses_of(name);
-        let tasks = netns.addresses_of(&format!("tasks.{name}"));
-        let Some(line) = hosts.lines_for(name).next() else {
-            continue;
-        };
-        if addrs.is_empty() || tasks.is_empty() {
-            continue;
-        }
-        if addrs.contains(&line.addr) || tasks.contains(&line.addr) {
-            continue;
-        }
-        let summary = disagreement(container, name, line, addrs);
-        let subject = Subject::Service(container.service_name.clone());
-        let finding = out.report(
-            subject,
-            summary,
-            Evidence::line(hosts, line.number, &line.text),
-        );
-        finding
-            .with(Evidence::value(netns, dns_answer(answer)))
-            .remedy(remove_entry(&container.service_name, name, line.addr, ctx));
-    }
 }
 
 /// The names of the task itself. The engine writes them into the file with the task's own address.
@@ -298,72 +204,6 @@ fn tasks_elsewhere(
         finding.confidence(Confidence::Medium).remedy(remedy);
         if deliberate {
             finding.severity(Severity::Info);
-        }
-    }
-}
-
-/// The `extra_hosts` of services that have no task on an examined node.
-fn entries_elsewhere(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-    let Ok(services) = ctx.snapshot.services.get() else {
-        return;
-    };
-    let is_examined = |service: &Service| {
-        let mut containers = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .flat_map(|host| host.containers.items());
-        containers.any(|container| container.service == service.id)
-    };
-    let is_vip = |addr: IpAddr| {
-        services
-            .iter()
-            .flat_map(|service| &service.vips)
-            .any(|(_, vip)| *vip == addr)
-    };
-
-    for client in services
-        .iter()
-        .filter(|service| !service.hosts.is_empty() && !is_examined(service))
-    {
-        let subject = Subject::from(client);
-        if out.found.iter().any(|finding| finding.subject == subject) {
-            continue;
-        }
-
-        for entry in &client.hosts {
-            let Some((Ok(addr), name)) = entry
-                .split_once(' ')
-                .map(|(addr, name)| (addr.parse::<IpAddr>(), name))
-            else {
-                continue;
-            };
-            let server = services.iter().find(|other| {
-                other.id != client.id
-                    && other.is_called(name)
-                    && other
-                        .networks
-                        .iter()
-                        .any(|network| client.networks.contains(network))
-            });
-            let is_of_task = |server: &Service| {
-                ctx.tasks_of(server)
-                    .any(|task| task.addresses.contains(&addr))
-            };
-            let Some(server) = server.filter(|server| !is_vip(addr) && !is_of_task(server)) else {
-                continue;
-            };
-
-            let summary = format!(
-                "/etc/hosts of {} maps {name} to {addr}, which is not an address of {}",
-                client.name, server.name
-            );
-            out.report(
-                client,
-                summary,
-                Evidence::value(services, format!("extra_hosts: {name}:{addr}")),
-            )
-            .remedy(remove_entry(&client.name, name, addr, ctx));
         }
     }
 }

@@ -1,0 +1,307 @@
+//! Entries that pin the name of another service. They come from `extra_hosts` or from a mounted file.
+
+use super::{disagreement, dns_answer, is_from_hostname};
+use std::net::IpAddr;
+use swarm_facts::container::{Container, HostsFile, HostsLine};
+use swarm_facts::network::Network;
+use swarm_facts::service::Service;
+use swarm_facts::{Gap, Host, NetworkId, Sourced, TaskState};
+use swarm_model::remedies::host_entry::remove_entry;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject};
+
+/// One name in the hosts file of a container.
+struct Entry<'a> {
+    container: &'a Container,
+    file: &'a Sourced<HostsFile>,
+    line: &'a HostsLine,
+    name: &'a str,
+}
+
+impl Entry<'_> {
+    fn evidence(&self) -> Evidence {
+        Evidence::line(self.file, self.line.number, &self.line.text)
+    }
+}
+
+/// A service that an entry hides from its client.
+struct HiddenService<'a> {
+    service: &'a Service,
+    /// The addresses that DNS would return. A dnsrr service without tasks has none.
+    addresses: Vec<IpAddr>,
+}
+
+impl HiddenService<'_> {
+    fn remedy(&self, client: &str, name: &str, pinned: IpAddr, ctx: &CheckContext<'_>) -> Remedy {
+        // The entry may lead to the server that has replaced a stopped service.
+        let is_stopped = self.service.replicas == Some(0);
+        remove_entry(client, name, pinned, ctx).not_automatic(is_stopped)
+    }
+}
+
+/// Compares each name in a container's hosts file with the service that it would mean without the entry.
+pub(super) fn check_hosts_file(
+    host: &Host,
+    container: &Container,
+    file: &Sourced<HostsFile>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Some(services) = out.known(container, ctx.snapshot.services.if_collected()) else {
+        return;
+    };
+
+    for line in &file.value.0 {
+        for name in &line.names {
+            let is_first_line = file
+                .lines_for(name)
+                .next()
+                .is_some_and(|first| first.number == line.number);
+            if !is_first_line || is_own_name(name, container) {
+                continue;
+            }
+
+            let entry = Entry {
+                container,
+                file,
+                line,
+                name,
+            };
+            let compared = match services {
+                Some(_) => compare_with_services(&entry, ctx, out),
+                None => compare_with_dns(&entry, host, ctx, out),
+            };
+            if let Err(gap) = compared {
+                out.inconclusive(container, gap);
+            }
+        }
+    }
+}
+
+/// Checks the `extra_hosts` of all services, because their tasks may run elsewhere or may not have started yet.
+pub(super) fn check_extra_hosts(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return;
+    };
+
+    for client in services.iter().filter(|service| !service.hosts.is_empty()) {
+        let subject = Subject::from(client);
+        if out
+            .found
+            .iter()
+            .any(|finding| finding.subject == subject && finding.severity > Severity::Info)
+        {
+            continue;
+        }
+
+        let networks: Vec<NetworkId> = client
+            .networks
+            .iter()
+            .map(|id| id.as_str().into())
+            .collect();
+        for (name, pinned) in extra_hosts(client) {
+            let hidden = find_hidden_service(name, pinned, &networks, ctx);
+            let Some(hidden) = out.known(client, hidden).flatten() else {
+                continue;
+            };
+
+            let summary = format!(
+                "/etc/hosts of {} maps {name} to {pinned}, which is not the address of {}",
+                client.name, hidden.service.name
+            );
+            let evidence = Evidence::value(services, format!("extra_hosts: {name}:{pinned}"));
+            out.report(client, summary, evidence).remedy(hidden.remedy(
+                &client.name,
+                name,
+                pinned,
+                ctx,
+            ));
+        }
+    }
+}
+
+/// The names of others in a service's `extra_hosts`. Swarm stores each entry as `ADDRESS NAME [NAME...]`.
+fn extra_hosts(service: &Service) -> Vec<(&str, IpAddr)> {
+    let mut entries = Vec::new();
+    for line in &service.hosts {
+        let mut words = line.split_whitespace();
+        let Some(Ok(address)) = words.next().map(str::parse) else {
+            continue;
+        };
+        for name in words.filter(|name| !service.is_called(name)) {
+            entries.push((name, address));
+        }
+    }
+    entries
+}
+
+fn is_own_name(name: &str, container: &Container) -> bool {
+    let mut aliases = container
+        .attachments
+        .iter()
+        .flat_map(|attachment| &attachment.aliases);
+
+    name.eq_ignore_ascii_case(&container.service_name)
+        || is_from_hostname(name, &container.hostname)
+        || aliases.any(|alias| alias == name)
+}
+
+fn compare_with_services(
+    entry: &Entry<'_>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Entry {
+        container,
+        line,
+        name,
+        ..
+    } = *entry;
+    let networks: Vec<NetworkId> = container
+        .attachments
+        .iter()
+        .map(|attachment| attachment.network.clone())
+        .collect();
+    let Some(hidden) = find_hidden_service(name, line.addr, &networks, ctx)? else {
+        return Ok(());
+    };
+    if hidden.service.id == container.service {
+        return Ok(());
+    }
+
+    let summary = if hidden.addresses.is_empty() {
+        format!(
+            "/etc/hosts in container {} maps {name} to {}, which is not the address of {}",
+            container.name, line.addr, hidden.service.name
+        )
+    } else {
+        disagreement(container, name, line, &hidden.addresses)
+    };
+    out.report(container, summary, entry.evidence())
+        .remedy(hidden.remedy(&container.service_name, name, line.addr, ctx));
+    Ok(())
+}
+
+/// Finds the service that has this name on one of the client's networks, unless the pinned address is that service's.
+fn find_hidden_service<'a>(
+    name: &str,
+    pinned: IpAddr,
+    networks: &[NetworkId],
+    ctx: &CheckContext<'a>,
+) -> Result<Option<HiddenService<'a>>, Gap> {
+    let mut hidden = None;
+    for service in ctx.services_called(name) {
+        if !networks
+            .iter()
+            .any(|network| service.goes_by(name, network.as_str()))
+        {
+            continue;
+        }
+
+        let mut addresses = Vec::new();
+        for network in networks {
+            // No name resolves on the ingress network, which a service does not list.
+            if service.networks.iter().any(|own| own == network.as_str()) {
+                addresses.extend(addresses_in_dns(service, network, ctx)?);
+            }
+        }
+        if addresses.contains(&pinned) {
+            return Ok(None);
+        }
+        hidden.get_or_insert(HiddenService { service, addresses });
+    }
+    Ok(hidden)
+}
+
+/// The VIP of a service on a network, or with dnsrr the addresses of its tasks.
+fn addresses_in_dns(
+    service: &Service,
+    network: &NetworkId,
+    ctx: &CheckContext<'_>,
+) -> Result<Vec<IpAddr>, Gap> {
+    if !service.dnsrr {
+        let vips = service.vips.iter().filter(|(on, _)| on == network);
+        return Ok(vips.map(|(_, vip)| *vip).collect());
+    }
+
+    let mut addresses = Vec::new();
+    for task in ctx.snapshot.tasks.listed()? {
+        if task.service == service.id && task.desired == TaskState::Running {
+            addresses.extend(task.addresses_on(network));
+        }
+    }
+    Ok(addresses)
+}
+
+/// A worker has no list of services. There, a name is that of a service if `tasks.NAME` resolves.
+fn compare_with_dns(
+    entry: &Entry<'_>,
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Entry {
+        container,
+        line,
+        name,
+        ..
+    } = *entry;
+    let Ok(netns) = container.netns.get() else {
+        return ensure_address_is_in_use(entry, host);
+    };
+
+    let addresses = netns.addresses_of(name);
+    let tasks = netns.addresses_of(&format!("tasks.{name}"));
+    if addresses.is_empty() || tasks.is_empty() {
+        return ensure_address_is_in_use(entry, host);
+    }
+    if addresses.contains(&line.addr) {
+        return Ok(());
+    }
+
+    let answer = netns.answers.iter().find(|answer| answer.name == name);
+    out.report(
+        container,
+        disagreement(container, name, line, addresses),
+        entry.evidence(),
+    )
+    .with_all(answer.map(|answer| Evidence::value(netns, dns_answer(answer))))
+    .remedy(remove_entry(&container.service_name, name, line.addr, ctx));
+    Ok(())
+}
+
+/// DNS knows a service only while a task of it runs. An unused address on an overlay may therefore be a stale pin.
+fn ensure_address_is_in_use(entry: &Entry<'_>, host: &Host) -> CheckResult {
+    let Entry {
+        container,
+        line,
+        name,
+        ..
+    } = *entry;
+
+    for network in host.networks.items() {
+        let attachment = container
+            .attachments
+            .iter()
+            .find(|attachment| attachment.network == network.id);
+        let may_be_neighbour = attachment.is_some_and(|own| own.addr != Some(line.addr));
+
+        if may_be_neighbour && is_unused_on_overlay(line.addr, network) {
+            return Err(entry.file.undecidable(format!(
+                "whether {} is still the address of {name}, because nothing on {} uses it now; a manager can tell",
+                line.addr, network.name
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn is_unused_on_overlay(address: IpAddr, network: &Network) -> bool {
+    let is_vip = network.servers.iter().any(|server| server.vip == address);
+    let is_endpoint = network
+        .records
+        .iter()
+        .flatten()
+        .any(|record| record.addr == address);
+
+    network.driver == "overlay" && network.subnet_of(address).is_some() && !is_vip && !is_endpoint
+}
