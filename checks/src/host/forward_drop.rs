@@ -90,7 +90,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Outcome::Blocked {
                 location, rejected, ..
             } => {
-                let owner = RuleOwner::of(&location);
+                let owner = RuleOwner::on(host, &location);
                 let verb = if rejected.is_some() {
                     "rejects"
                 } else {
@@ -218,7 +218,7 @@ fn single_tasks(
             if !reported.insert(&container.service_name) {
                 break;
             }
-            let (owner, rule) = (RuleOwner::of(&location), render(&location));
+            let (owner, rule) = (RuleOwner::on(host, &location), render(&location));
             let summary = format!(
                 "{} on {} blocks traffic between task {} ({addr}) and the outside: {rule}",
                 owner.name(),
@@ -284,7 +284,11 @@ fn inward(
         ports,
     ) in blocked
     {
-        let (owner, rule, node) = (RuleOwner::of(&location), render(&location), &host.name);
+        let (owner, rule, node) = (
+            RuleOwner::on(host, &location),
+            render(&location),
+            &host.name,
+        );
         let listed = joined(ports.iter().map(Published::describe));
         let verb = match (diverts, rejects) {
             (true, _) => "diverts",

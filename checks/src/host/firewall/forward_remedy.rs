@@ -74,7 +74,7 @@ impl Obstacle<'_> {
 
     /// Lets clients connect to published ports.
     pub(in crate::host) fn let_in(&self, ports: &[Published<'_>]) -> Remedy {
-        if RuleOwner::of(self.location) == RuleOwner::Ufw {
+        if self.owner() == RuleOwner::Ufw {
             return let_in_by_ufw(self.host, ports);
         }
         let Some(chain) = self.chain() else {
@@ -140,7 +140,7 @@ impl Obstacle<'_> {
         let Location {
             table, chain, rule, ..
         } = self.location;
-        match RuleOwner::of(self.location) {
+        match self.owner() {
             RuleOwner::Iptables { legacy, .. } => Some(RuleChain::Iptables {
                 needs_legacy: legacy && self.ruleset.tables.iter().any(|other| !other.legacy),
                 table: table.name.clone(),
@@ -152,6 +152,10 @@ impl Obstacle<'_> {
             }),
             _ => None,
         }
+    }
+
+    fn owner(&self) -> RuleOwner {
+        RuleOwner::on(self.host, self.location)
     }
 
     /// A return from DOCKER-USER leaves the engine's own rules in force, which keep its networks apart.
@@ -203,7 +207,7 @@ impl Obstacle<'_> {
             }
             .command(),
             RuleChain::Iptables { .. } => {
-                let program = RuleOwner::of(self.location).program(self.ruleset);
+                let program = self.owner().program(self.ruleset);
                 iptables_delete(program, self.location, (number, rule))
                     .map_or_else(|command| command, |change| change.command())
             }
@@ -213,7 +217,7 @@ impl Obstacle<'_> {
 
     /// The remedy where another program writes the rules.
     fn ask_owner(&self, banned: &str) -> Remedy {
-        match RuleOwner::of(self.location) {
+        match self.owner() {
             RuleOwner::Firewalld { panic: true, .. } => self.by_hand(
                 "firewalld is in panic mode and drops all packets: switch panic mode off",
                 "firewall-cmd --panic-off",
