@@ -4,22 +4,26 @@ use std::net::Ipv4Addr;
 use swarm_facts::host::Address;
 use swarm_facts::network::Network;
 
-/// A subnet that overlaps none of `networks` and none of `taken`; the placeholder `SUBNET` if there is none.
+/// Stands in a printed command where a person has to choose the subnet.
+pub const PLACEHOLDER: &str = "SUBNET";
+
+/// The subnet for a printed command: a free one, or else [`PLACEHOLDER`].
 pub fn free_subnet(networks: &[Network], taken: &[Address], prefix: u8) -> String {
-    let subnets = networks
-        .iter()
-        .flat_map(|network| &network.subnets)
-        .filter_map(|subnet| subnet.parse().ok());
-    let taken: Vec<Address> = subnets.chain(taken.iter().copied()).collect();
-    let candidates = (201..=250).map(|second| Address {
-        addr: Ipv4Addr::new(10, second, 0, 0).into(),
-        prefix,
-    });
-    let free = candidates
-        .into_iter()
-        .find(|subnet| !taken.iter().any(|other| other.overlaps(subnet)));
-    free.map_or_else(
-        || "SUBNET".to_owned(),
-        |subnet| format!("{}/{}", subnet.addr, subnet.prefix),
-    )
+    find_free_subnet(networks, taken, prefix).unwrap_or_else(|| PLACEHOLDER.to_owned())
+}
+
+/// Finds a subnet that overlaps none of `networks` and none of `taken`.
+pub fn find_free_subnet(networks: &[Network], taken: &[Address], prefix: u8) -> Option<String> {
+    let mut taken = taken.to_vec();
+    taken.extend(networks.iter().flat_map(Network::cidrs));
+
+    // These lie outside the engine's pools for bridges, and far from the first subnets that swarm gives to overlays.
+    for second_byte in 201..=250 {
+        let addr = Ipv4Addr::new(10, second_byte, 0, 0).into();
+        let candidate = Address { addr, prefix };
+        if !taken.iter().any(|other| other.overlaps(&candidate)) {
+            return Some(format!("{addr}/{prefix}"));
+        }
+    }
+    None
 }

@@ -1,8 +1,8 @@
 //! Creating docker_gwbridge where the engine finds no free subnet for it. Without it, a node has no ingress network.
 
 use crate::Step;
+use crate::networks::free_subnet::{PLACEHOLDER, find_free_subnet};
 use crate::networks::gateway_bridge::GATEWAY;
-use std::net::Ipv4Addr;
 use swarm_facts::Host;
 use swarm_facts::host::Address;
 
@@ -31,21 +31,13 @@ pub fn create_step(host: &Host) -> Option<Step> {
 
 /// The subnet for a printed command. Where none is seen to be free, a person has to choose one.
 pub fn subnet_to_print(host: &Host) -> String {
-    free_subnet(host).unwrap_or_else(|| "SUBNET".to_owned())
+    free_subnet(host).unwrap_or_else(|| PLACEHOLDER.to_owned())
 }
 
 /// A subnet that no network, address or route of the node overlaps.
 fn free_subnet(host: &Host) -> Option<String> {
     let networks = host.networks.peek()?;
     let mut taken: Vec<Address> = Vec::new();
-    for network in networks {
-        taken.extend(
-            network
-                .subnets
-                .iter()
-                .filter_map(|subnet| subnet.parse::<Address>().ok()),
-        );
-    }
     for interface in host.interfaces.peek()? {
         taken.extend(&interface.addresses);
     }
@@ -57,16 +49,7 @@ fn free_subnet(host: &Host) -> Option<String> {
         });
     }
 
-    let subnet = candidates().find(|subnet| !taken.iter().any(|other| other.overlaps(subnet)))?;
-    Some(format!("{}/{}", subnet.addr, subnet.prefix))
-}
-
-/// Private subnets outside the engine's pools for bridges, and far from the first ones that swarm gives to overlays.
-fn candidates() -> impl Iterator<Item = Address> {
-    (201..=250).map(|second| Address {
-        addr: Ipv4Addr::new(10, second, 0, 0).into(),
-        prefix: 24,
-    })
+    find_free_subnet(networks, &taken, 24)
 }
 
 pub(crate) fn create_command(subnet: &str) -> String {
