@@ -11,6 +11,7 @@ use swarm_checks::forecast::Impact;
 use swarm_facts::GapReason;
 
 const QUESTIONS_AT_ONCE: usize = 50;
+const MAX_QUESTIONS: usize = 200;
 const REGISTRY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Adds an impact for each such service that has a task on this host, if the impacts replace that task.
@@ -45,7 +46,15 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
     }
 
     let images: Vec<_> = images.into_iter().collect();
-    for batch in images.chunks(QUESTIONS_AT_ONCE) {
+    let (asked, unasked) = images.split_at(images.len().min(MAX_QUESTIONS));
+    for (service, _) in unasked {
+        impacts.push(Impact::PullUnknownImage {
+            service: (*service).to_owned(),
+            why: format!("only the tags of {MAX_QUESTIONS} services are looked up"),
+        });
+    }
+
+    for batch in asked.chunks(QUESTIONS_AT_ONCE) {
         let questions = batch
             .iter()
             .map(|(service, (name, id))| impact_of_pull(service, name, id, context));
