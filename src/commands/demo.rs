@@ -116,7 +116,7 @@ fn report_on(
     Ok(code)
 }
 
-/// Plays the repair of a trouble. Without a name, it is that of a blocked port, like the plain demo.
+/// Plays the repair of a trouble. Without a name, it is that of `demo ports`.
 pub(super) fn repair(
     demo: Option<Demonstrated>,
     yes: bool,
@@ -144,7 +144,10 @@ pub(super) fn repair(
     let console = console(output);
     console.say(
         MessageKind::Plain,
-        "This is a recording of a lab swarm. Nothing on this host is read or changed.",
+        &format!(
+            "This is a recording of the swarm in `demo {}`. Nothing on this host is read or changed.",
+            name_of(demo)
+        ),
     );
 
     // Nothing is at stake, so a pipe need not keep the story from being shown.
