@@ -5,6 +5,9 @@ use std::time::Duration;
 
 const PROPERTIES: &str = "/srv/nifi.properties";
 
+/// The user of the official image, who usually owns that file.
+const NIFI_USER: &str = "1000";
+
 /// How long NiFi may take to start.
 const START: Duration = Duration::from_secs(200);
 
@@ -53,6 +56,10 @@ fn it_binds_the_name_of_its_service() {
     story.operator_fixes("node1", "");
 
     nifi_works(&story);
+    assert_eq!(
+        story.on("node1", &format!("stat -c %u {PROPERTIES}")),
+        NIFI_USER
+    );
     story.doctor_finds_nothing("node1");
 }
 
@@ -116,6 +123,32 @@ fn localhost_without_a_hostname() {
 #[ignore = "in a guest: cargo xtask troubles"]
 fn the_vip_without_a_hostname() {
     repair(WebHost::Vip, None, "apps/binds-foreign-address", Way::Fix);
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn a_single_nifi_gets_localhost_from_a_variable() {
+    let story = Story::without_shop(1);
+    story.on("node1", "docker swarm update --dispatcher-heartbeat 60s");
+    story.deploy("flow", include_str!("stacks/single-nifi.yml"));
+    let has_started = "grep -sq 'NiFi has started' /var/lib/docker/containers/*/*-json.log";
+    story.until_within(START, "node1", "that NiFi has started", has_started);
+
+    let cause = Cause {
+        topic: "nifi",
+        check: "apps/binds-loopback",
+        says: "localhost",
+    };
+    story.doctor_names("node1", &cause);
+    story.operator_fixes("node1", "");
+
+    // "Fixed" means that it works now, so the client does not wait.
+    for address in [NODE1, NODE2] {
+        story.on(
+            "node3",
+            &format!("curl -fsS -m 60 http://{address}:8080/nifi-api/flow/about"),
+        );
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -185,7 +218,7 @@ fn restart_with(story: &Story, web_host: &str, hostname: Option<&str>) {
         .map(|(name, value)| format!("s/^nifi.{name}=.*/nifi.{name}={value}/"))
         .collect();
     let write = format!(
-        "sed \"$1\" /srv/nifi.original > {PROPERTIES}.new; mv {PROPERTIES}.new {PROPERTIES}"
+        "sed \"$1\" /srv/nifi.original > {PROPERTIES}.new; chown {NIFI_USER} {PROPERTIES}.new; mv {PROPERTIES}.new {PROPERTIES}"
     );
     story
         .node("node1")

@@ -31,7 +31,7 @@ pub trait System {
     /// The content of a configuration file that may be replaced; none where there is no such file.
     ///
     /// # Errors
-    /// Where it may not be replaced: a link, a directory, the file of another user.
+    /// Where it may not be replaced: a link, a directory, another user's file in /etc.
     fn config(&self, path: &Path) -> Result<Option<Vec<u8>>>;
 
     /// Replaces a configuration file as a whole, if it still is `before`; owner, mode and attributes stay.

@@ -1,16 +1,60 @@
-//! Replacing one file by another: as a whole, or not at all.
+//! Replaces one file by another: as a whole, or not at all.
+//!
+//! An application's file and folder usually belong to the user of its container, who could swap either for a link at any time. So the
+//! folder is opened once, without following links, and all further calls go through its descriptor.
 
 use crate::error::{FixError, Result};
-use nix::errno::Errno;
-use rustix::fs::{XattrFlags, fgetxattr, flistxattr, fsetxattr};
-use std::ffi::CString;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use rustix::fs::{
+    AtFlags, CWD, Mode, OFlags, XattrFlags, fgetxattr, flistxattr, fsetxattr, fsync, linkat,
+    openat, renameat, unlinkat,
+};
+use rustix::io::Errno;
+use std::ffi::{CString, OsStr};
+use std::fmt::Display;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// The largest file that is changed, in bytes.
 const MAX_SIZE: u64 = 1 << 20;
+
+/// Reads a file that may be changed. Returns `None` if there is no such file.
+pub(super) fn content(path: &Path) -> Result<Option<Vec<u8>>> {
+    let Some(place) = Place::open(path)? else {
+        return Ok(None);
+    };
+    Ok(place.read()?.map(|found| found.content))
+}
+
+/// Replaces a file if it still has the content `before`. A reader sees the old or the new content.
+pub(super) fn replace(path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) -> Result<()> {
+    let Some(place) = Place::open(path)? else {
+        return match (before, after) {
+            (None, None) => Ok(()),
+            (None, Some(_)) => Err(failed("write", path)(Errno::NOENT)),
+            (Some(_), _) => Err(changed(path)),
+        };
+    };
+    let old = place.read_unchanged(before)?;
+
+    // An interrupted change may have left its partial file behind.
+    let partial = partial(path);
+    place.remove(&partial)?;
+
+    match after {
+        None if old.is_none() => return Ok(()),
+        None => place.remove(path)?,
+        Some(after) => {
+            let replaced = place.write_and_move(&partial, after, old.as_ref());
+            // Only the result of the replacement counts.
+            drop(place.remove(&partial));
+            replaced?;
+        }
+    }
+    place.sync_folder()
+}
 
 /// An open file that may be changed.
 struct Opened {
@@ -19,170 +63,197 @@ struct Opened {
     inode: u64,
 }
 
-/// The content of a file that may be changed; none where there is no such file.
-pub(super) fn content(path: &Path) -> Result<Option<Vec<u8>>> {
-    Ok(open(path)?.map(|found| found.content))
+/// The path of a file, with its folder held open.
+struct Place<'a> {
+    path: &'a Path,
+    folder: OwnedFd,
 }
 
-/// Replaces a file if it still is what it was. A reader sees the old or the new content.
-pub(super) fn replace(path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) -> Result<()> {
-    let old = unchanged(path, before)?;
-    remove_partial(path)?;
-    match (after, &old) {
-        (None, None) => return Ok(()),
-        (None, Some(_)) => fs::remove_file(path).map_err(FixError::io("remove", path))?,
-        (Some(after), old) => {
-            let partial = partial(path);
-            let written = write(path, &partial, before, after, old.as_ref());
-            if written.is_err() || old.is_none() {
-                // It may not exist; the result is what counts.
-                drop(fs::remove_file(&partial));
+impl<'a> Place<'a> {
+    /// Returns `None` if the folder does not exist.
+    fn open(path: &'a Path) -> Result<Option<Self>> {
+        let parent = path.parent().unwrap_or(Path::new("/"));
+        if let Ok(real) = parent.canonicalize()
+            && real != parent
+        {
+            let reason = format!("{} leads to {}", parent.display(), real.display());
+            return Err(protected(path, reason));
+        }
+
+        match open_folder_without_links(parent) {
+            Ok(folder) => Ok(Some(Self { path, folder })),
+            Err(Errno::NOENT) => Ok(None),
+            Err(error) => Err(protected(path, error)),
+        }
+    }
+
+    fn read(&self) -> Result<Option<Opened>> {
+        let path = self.path;
+        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
+        let file = match openat(&self.folder, file_name(path), flags, Mode::empty()) {
+            Ok(descriptor) => File::from(descriptor),
+            Err(Errno::NOENT) => return Ok(None),
+            Err(Errno::LOOP) => {
+                let target = fs::read_link(path).unwrap_or_default();
+                return Err(protected(
+                    path,
+                    format!("it is a symbolic link to {}", target.display()),
+                ));
             }
-            written?;
-        }
-    }
-    // The names in the directory must survive a power failure.
-    let parent = path.parent().unwrap_or(Path::new("/"));
-    File::open(parent)
-        .and_then(|parent| parent.sync_all())
-        .map_err(FixError::io("write", parent))
-}
-
-/// The file, where it still has the content of the plan.
-fn unchanged(path: &Path, before: Option<&[u8]>) -> Result<Option<Opened>> {
-    let found = open(path)?;
-    if found.as_ref().map(|found| found.content.as_slice()) == before {
-        return Ok(found);
-    }
-    Err(FixError::Changed {
-        what: path.display().to_string(),
-    })
-}
-
-fn write(
-    path: &Path,
-    partial: &Path,
-    before: Option<&[u8]>,
-    after: &[u8],
-    old: Option<&Opened>,
-) -> Result<()> {
-    let failed = |error: io::Error| FixError::io("write", partial)(error);
-    let mut new = OpenOptions::new();
-    let new = new
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .custom_flags(libc::O_NOFOLLOW);
-    let mut new = new.open(partial).map_err(failed)?;
-    new.write_all(after).map_err(failed)?;
-    match old {
-        Some(old) => copy_metadata(&new, &old.file).map_err(failed)?,
-        None => new
-            .set_permissions(fs::Permissions::from_mode(0o644))
-            .map_err(failed)?,
-    }
-    new.sync_all().map_err(failed)?;
-    match (old, unchanged(path, before)?) {
-        (Some(old), Some(now)) if now.inode == old.inode => fs::rename(partial, path),
-        // Unlike a rename, a link does not replace a file that appeared in between.
-        (None, None) => fs::hard_link(partial, path),
-        _ => {
-            return Err(FixError::Changed {
-                what: path.display().to_string(),
-            });
-        }
-    }
-    .map_err(FixError::io("replace", path))
-}
-
-/// Removes what an interrupted change left beside a file.
-fn remove_partial(path: &Path) -> Result<()> {
-    let partial = partial(path);
-    match fs::remove_file(&partial) {
-        Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
-            Err(FixError::io("remove", partial)(error))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// A file that may be changed: a regular file of root, of this user or of the one who called sudo, reached by no link.
-fn open(path: &Path) -> Result<Option<Opened>> {
-    let refused = |reason: String| FixError::Protected {
-        path: path.to_owned(),
-        reason,
-    };
-    let parent = path.parent().unwrap_or(Path::new("/"));
-    match parent.canonicalize() {
-        Ok(real) if real != parent => {
-            return Err(refused(format!(
-                "{} leads to {}",
-                parent.display(),
-                real.display()
-            )));
-        }
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            return Err(refused(error.to_string()));
-        }
-        _ => {}
-    }
-    let file = OpenOptions::new()
-        .read(true)
-        .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
-        .open(path);
-    let file = match file {
-        Ok(file) => file,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) if error.raw_os_error() == Some(Errno::ELOOP as i32) => {
-            let target = fs::read_link(path).unwrap_or_default();
-            return Err(refused(format!(
-                "it is a symbolic link to {}",
-                target.display()
-            )));
-        }
-        Err(error) => return Err(refused(error.to_string())),
-    };
-    let metadata = file
-        .metadata()
-        .map_err(|error| refused(error.to_string()))?;
-    if !metadata.is_file() {
-        let what = if metadata.is_dir() {
-            "it is a directory"
-        } else {
-            "it is not a regular file"
+            Err(error) => return Err(protected(path, error)),
         };
-        return Err(refused(what.into()));
+
+        let metadata = file.metadata().map_err(|error| protected(path, error))?;
+        ensure_replaceable(path, &metadata)?;
+
+        let mut content = Vec::new();
+        (&file)
+            .take(MAX_SIZE + 1)
+            .read_to_end(&mut content)
+            .map_err(|error| protected(path, error))?;
+        if content.len() as u64 > MAX_SIZE {
+            return Err(protected(path, "it is larger than 1 MiB"));
+        }
+
+        Ok(Some(Opened {
+            file,
+            content,
+            inode: metadata.ino(),
+        }))
     }
-    let own = nix::unistd::geteuid().as_raw();
-    let caller = std::env::var("SUDO_UID")
+
+    /// Reads the file, and fails unless it still has the content that the plan was made for.
+    fn read_unchanged(&self, before: Option<&[u8]>) -> Result<Option<Opened>> {
+        let found = self.read()?;
+        if found.as_ref().map(|found| found.content.as_slice()) != before {
+            return Err(changed(self.path));
+        }
+        Ok(found)
+    }
+
+    fn write_and_move(&self, partial: &Path, content: &[u8], old: Option<&Opened>) -> Result<()> {
+        self.create(partial, content, old)
+            .map_err(FixError::io("write", partial))?;
+
+        let current = self.read_unchanged(old.map(|old| old.content.as_slice()))?;
+        let folder = &self.folder;
+        let from = file_name(partial);
+        let to = file_name(self.path);
+        let moved = match (old, current) {
+            (Some(old), Some(current)) if current.inode == old.inode => {
+                renameat(folder, from, folder, to)
+            }
+            // Unlike a rename, a link does not replace a file that appeared in between.
+            (None, None) => linkat(folder, from, folder, to, AtFlags::empty()),
+            _ => return Err(changed(self.path)),
+        };
+        moved.map_err(failed("replace", self.path))
+    }
+
+    fn create(&self, path: &Path, content: &[u8], old: Option<&Opened>) -> io::Result<()> {
+        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+        let mut file = File::from(openat(
+            &self.folder,
+            file_name(path),
+            flags,
+            Mode::RUSR | Mode::WUSR,
+        )?);
+        file.write_all(content)?;
+
+        match old {
+            Some(old) => copy_metadata(&file, &old.file)?,
+            None => file.set_permissions(fs::Permissions::from_mode(0o644))?,
+        }
+        file.sync_all()
+    }
+
+    /// Removes a file of this folder, if it exists.
+    fn remove(&self, path: &Path) -> Result<()> {
+        match unlinkat(&self.folder, file_name(path), AtFlags::empty()) {
+            Ok(()) | Err(Errno::NOENT) => Ok(()),
+            Err(error) => Err(failed("remove", path)(error)),
+        }
+    }
+
+    /// Makes the names in the folder survive a power failure.
+    fn sync_folder(&self) -> Result<()> {
+        openat(
+            &self.folder,
+            ".",
+            OFlags::RDONLY | OFlags::CLOEXEC,
+            Mode::empty(),
+        )
+        .and_then(fsync)
+        .map_err(failed("write", self.path))
+    }
+}
+
+/// Opens one component after the other, because old kernels lack `openat2`.
+fn open_folder_without_links(path: &Path) -> rustix::io::Result<OwnedFd> {
+    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    let start = if path.is_absolute() { "/" } else { "." };
+
+    let mut folder = openat(CWD, start, flags, Mode::empty())?;
+    for component in path {
+        folder = openat(&folder, component, flags, Mode::empty())?;
+    }
+    Ok(folder)
+}
+
+fn ensure_replaceable(path: &Path, metadata: &Metadata) -> Result<()> {
+    if metadata.is_dir() {
+        return Err(protected(path, "it is a directory"));
+    }
+    if !metadata.is_file() {
+        return Err(protected(path, "it is not a regular file"));
+    }
+    if !may_edit_file_of(metadata.uid(), path) {
+        return Err(protected(
+            path,
+            format!("it belongs to the user {}", metadata.uid()),
+        ));
+    }
+
+    let links = metadata.nlink();
+    if links > 1 {
+        return Err(protected(
+            path,
+            format!("it has {links} hard links, and only one would change"),
+        ));
+    }
+    Ok(())
+}
+
+/// Only root can give the new file to another user. In /etc, such an owner is a sign that somebody else manages the file.
+fn may_edit_file_of(owner: u32, path: &Path) -> bool {
+    let user = nix::unistd::geteuid();
+    let caller_of_sudo = std::env::var("SUDO_UID")
         .ok()
-        .and_then(|uid| uid.parse().ok())
-        .unwrap_or(own);
-    if ![0, own, caller].contains(&metadata.uid()) {
-        return Err(refused(format!(
-            "it belongs to the user {}",
-            metadata.uid()
-        )));
+        .and_then(|uid| uid.parse().ok());
+    let is_own = owner == 0 || owner == user.as_raw() || Some(owner) == caller_of_sudo;
+
+    is_own || (user.is_root() && !path.starts_with("/etc"))
+}
+
+fn file_name(path: &Path) -> &OsStr {
+    path.file_name().unwrap_or_default()
+}
+
+fn protected(path: &Path, reason: impl Display) -> FixError {
+    FixError::Protected {
+        path: path.to_owned(),
+        reason: reason.to_string(),
     }
-    if metadata.nlink() > 1 {
-        return Err(refused(format!(
-            "it has {} hard links, and only one would change",
-            metadata.nlink()
-        )));
+}
+
+fn changed(path: &Path) -> FixError {
+    FixError::Changed {
+        what: path.display().to_string(),
     }
-    let mut content = Vec::new();
-    (&file)
-        .take(MAX_SIZE + 1)
-        .read_to_end(&mut content)
-        .map_err(|error| refused(error.to_string()))?;
-    if content.len() as u64 > MAX_SIZE {
-        return Err(refused("it is larger than 1 MiB".into()));
-    }
-    Ok(Some(Opened {
-        file,
-        content,
-        inode: metadata.ino(),
-    }))
+}
+
+fn failed(action: &'static str, path: &Path) -> impl FnOnce(Errno) -> FixError {
+    move |error| FixError::io(action, path)(error.into())
 }
 
 /// Gives the new file the owner, the mode and the extended attributes of the old one.
@@ -224,7 +295,7 @@ fn partial(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
-    use super::{content, partial, replace};
+    use super::{Place, content, partial, replace};
     use crate::error::FixError;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
@@ -258,5 +329,23 @@ mod tests {
         assert!(!partial(&path).exists());
         change(Some("b"), None).unwrap();
         assert_eq!(content(&path).unwrap(), None);
+    }
+
+    #[test]
+    fn a_folder_that_is_swapped_for_a_link_does_not_divert_the_change() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path().canonicalize().unwrap();
+        fs::create_dir(root.join("conf")).unwrap();
+        fs::create_dir(root.join("other")).unwrap();
+        let path = root.join("conf/nifi.properties");
+        let place = Place::open(&path).unwrap().unwrap();
+
+        fs::rename(root.join("conf"), root.join("moved")).unwrap();
+        std::os::unix::fs::symlink("other", root.join("conf")).unwrap();
+        place.write_and_move(&partial(&path), b"new", None).unwrap();
+
+        assert!(root.join("moved/nifi.properties").exists());
+        assert!(!root.join("other/nifi.properties").exists());
+        assert!(matches!(content(&path), Err(FixError::Protected { .. })));
     }
 }
