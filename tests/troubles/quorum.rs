@@ -42,9 +42,21 @@ fn the_host_of_the_other_manager_is_gone() {
 #[test]
 #[ignore = "in a guest: cargo xtask troubles"]
 fn the_other_manager_has_left_with_force() {
+    recover_after("docker swarm leave --force");
+}
+
+#[test]
+#[ignore = "in a guest: cargo xtask troubles"]
+fn the_other_manager_has_created_a_swarm_of_its_own() {
+    recover_after(
+        "docker swarm leave --force; docker swarm init --advertise-addr eth0 > /dev/null",
+    );
+}
+
+fn recover_after(script_on_other_manager: &str) {
     let story = Story::with_two_managers();
     story.lab().start_ssh().unwrap();
-    story.on("node2", "docker swarm leave --force");
+    story.on("node2", script_on_other_manager);
     wait_until_the_leader_is_lost(&story);
 
     story.doctor_names("node1", &CAUSE);
@@ -53,6 +65,7 @@ fn the_other_manager_has_left_with_force() {
         screen.contains("has left"),
         "the plan does not say why node2 counts as gone"
     );
+    assert!(!screen.contains("switch it on"), "node2 is running");
 
     the_swarm_takes_orders_again(&story);
 }

@@ -2,7 +2,10 @@ use std::collections::BTreeMap;
 use swarm_facts::engine::Info;
 use swarm_facts::swarm::RemoteManager;
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
+use swarm_model::conditions::Role;
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Subject, Target,
+};
 
 check! {
     /// The examined hosts are members of different swarms, or the state of one host mixes two swarms.
@@ -68,11 +71,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 .push((host, one.evidence));
         }
     }
-    // The larger group is taken as the intended swarm; of two equal groups the first.
-    let Some(most) = by_swarm
-        .iter()
-        .max_by_key(|(id, hosts)| (hosts.len(), std::cmp::Reverse((*id).clone())))
-    else {
+    // The first host speaks for the swarm that is examined.
+    let mut swarms = ctx.snapshot.hosts.iter().filter_map(Host::swarm_id);
+    let Some(most) = swarms.find_map(|id| by_swarm.get_key_value(id)) else {
         return Ok(());
     };
     let (intended, names) = (most.0.clone(), names(most.1));
@@ -82,11 +83,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 "{} is a member of swarm {swarm}; {names} of swarm {intended}",
                 host.name
             );
-            out.report(*host, summary, evidence.clone())
-                .remedy(rejoin(host));
+            let finding = out.report(*host, summary, evidence.clone());
+            finding.remedy(rejoin(host));
+
+            // Nobody can join a swarm without a leader, so a lost quorum has to be repaired first.
+            if is_leaderless(most.1) {
+                finding.role = Role::showing(&[Condition::Join]);
+            }
         }
     }
     Ok(())
+}
+
+/// Whether the swarm has an examined manager, and none of its managers could read the swarm's ID from raft.
+fn is_leaderless(members: &[(&Host, Evidence)]) -> bool {
+    let has_manager = members
+        .iter()
+        .any(|(host, _)| host.certified_manager() == Ok(true));
+    let has_leader = members
+        .iter()
+        .any(|(host, _)| matches!(engine_swarm(host), Ok(Some(_))));
+    has_manager && !has_leader
 }
 
 /// Managers that `docker swarm init --force-new-cluster` took out of a swarm whose other managers go on: both swarms have one ID, and one

@@ -57,8 +57,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Names the managers that have left, if the rest can never be a majority again. Two facts show each: its swarm ports are closed,
-/// and its own engine says that it is in no swarm.
+/// Names the managers that have left, if the rest can never be a majority again. Two facts show each: its manager port does
+/// not answer for this swarm, and its own engine says that it is no member.
 fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> Option<()> {
     let managers = Managers::seen_from(host, 1).ok()?;
     if host.certified_manager() != Ok(true) {
@@ -66,21 +66,26 @@ fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> 
     }
     let roster = ctx.roster();
     let mut departed = Vec::new();
-    for manager in managers
-        .silent()
-        .filter(|manager| manager.standing == Standing::EngineOff)
-    {
+    for manager in managers.silent().filter(|manager| {
+        matches!(
+            manager.standing,
+            Standing::EngineOff | Standing::PortShut | Standing::OtherSwarm
+        )
+    }) {
         departed.extend(
             roster
-                .outsider_at(manager.addr)
-                .map(|outsider| (&outsider.name, manager)),
+                .outsider_at(manager.addr, host.swarm_id())
+                .map(|outsider| (outsider, manager)),
         );
     }
     // With another survivor, a person has to choose the one with the newest state.
     if departed.is_empty() || departed.len() < managers.others.len() {
         return None;
     }
-    let lost: Vec<String> = departed.iter().map(|(name, _)| name.to_string()).collect();
+    let lost: Vec<String> = departed
+        .iter()
+        .map(|(outsider, _)| outsider.name.to_string())
+        .collect();
     finding.summary = format!(
         "the swarm has no leader because {} left it without being demoted",
         join_names(&lost)
@@ -90,16 +95,18 @@ fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> 
         lost,
         flags: init_flags(host),
     }];
-    for (name, manager) in departed {
+    for (outsider, manager) in departed {
+        let name = &outsider.name;
+        let shown = match &outsider.swarm {
+            Some(other) => format!("a member of the swarm {other}"),
+            None => "Swarm.LocalNodeState: inactive".to_owned(),
+        };
         let source = Source {
             need: FactGroup::Info,
             artifact: Info::PATH.into(),
             origin: format!("GET /info of {name}"),
         };
-        finding.with(Evidence::Value {
-            source,
-            shown: "Swarm.LocalNodeState: inactive".into(),
-        });
+        finding.with(Evidence::Value { source, shown });
         steps.extend(
             manager
                 .id
@@ -281,6 +288,12 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
                 Target::RemainingManager
             ));
         }
+        if managers
+            .silent()
+            .any(|manager| manager.standing == Standing::OtherSwarm)
+        {
+            steps.push(step!("swarm/confirm-other-swarm", Target::RemainingManager));
+        }
         return remedy!("swarm/restore-unreachable-managers", Target::AnyManager).then(steps);
     }
     let node = own.map_or(Target::RemainingManager, |host| {
@@ -341,6 +354,17 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
                 Subject::Cluster,
                 format!(
                     "the swarm has no leader because its other manager, {other}, has left it or its dockerd is stopped"
+                ),
+            )
+        }
+        Ok(Managers { others, .. })
+            if others.len() == 1 && others[0].standing == Standing::OtherSwarm =>
+        {
+            let other = &others[0].label;
+            (
+                Subject::Cluster,
+                format!(
+                    "the swarm has no leader because its other manager, {other}, now manages another swarm"
                 ),
             )
         }

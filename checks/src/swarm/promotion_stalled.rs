@@ -1,3 +1,4 @@
+use swarm_facts::Host;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::members::node_entries::is_promoted;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
@@ -30,6 +31,29 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !is_promoted(node, nodes) || !matches!(node.state, NodeState::Ready | NodeState::Down) {
         return Ok(());
     }
+
+    let manager = Target::manager(ctx.manager());
+    let shown = format!(
+        "{} {}: Spec.Role: manager; no ManagerStatus",
+        node.name, node.id
+    );
+    if node.state == NodeState::Down && has_left(node, ctx) {
+        let name = &node.name;
+        let summary = format!("{name} has left the swarm, but is still listed as a manager");
+        let removal = step!(
+            "swarm/remove-departed-manager",
+            manager.clone(),
+            name,
+            id = node.id
+        );
+        out.report(node, summary, Evidence::value(nodes, shown))
+            .severity(Severity::Error)
+            .remedy(
+                remedy!("swarm/remove-entry-of-departed-manager", manager, name).then([removal]),
+            );
+        return Ok(());
+    }
+
     // A promoted node has no session until it is in raft.
     let down = node.state == NodeState::Down;
     let summary = if down {
@@ -43,11 +67,6 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             node.name
         )
     };
-    let manager = Target::manager(ctx.manager());
-    let shown = format!(
-        "{} {}: Spec.Role: manager; no ManagerStatus",
-        node.name, node.id
-    );
     out.report(node, summary, Evidence::value(nodes, shown))
         .severity(if down {
             Severity::Error
@@ -65,4 +84,13 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             remedy!("swarm/unblock-promotion", &node.name, other_site = manager)
         });
     Ok(())
+}
+
+/// Whether the node's own host was examined, and is no longer in this swarm.
+fn has_left(node: &Node, ctx: &CheckContext<'_>) -> bool {
+    let swarm = ctx.snapshot.hosts.first().and_then(Host::swarm_id);
+    let roster = ctx.roster();
+    let outsider = node.addr.and_then(|addr| roster.outsider_at(addr, swarm));
+
+    outsider.is_some_and(|host| host.name == node.name)
 }

@@ -57,6 +57,9 @@ pub struct Probe {
     /// The node id in the certificate at a manager port. It is asked for only while this node has no working swarm.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_by: Option<NodeId>,
+    /// The swarm ID in that certificate. Older bundles lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answered_for: Option<String>,
 }
 
 /// The result of several small echoes to one peer within a second.

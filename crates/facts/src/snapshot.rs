@@ -399,6 +399,21 @@ impl Host {
         reported.or_else(certified)
     }
 
+    /// The ID of the host's swarm. Only a manager with a leader reports it, but every member has it in its certificate.
+    pub fn swarm_id(&self) -> Option<&str> {
+        let reported = self
+            .info
+            .peek()
+            .and_then(|info| info.swarm.cluster_id.as_deref());
+        let certificate = self.certificate.peek().and_then(Option::as_ref);
+        let certified = certificate.map(|certificate| certificate.organisation.as_str());
+
+        [reported, certified]
+            .into_iter()
+            .flatten()
+            .find(|id| !id.is_empty())
+    }
+
     /// The service that starts its engine; systemd's where that is not known.
     pub fn engine_service(&self) -> EngineService {
         // Only commands in remedies depend on it, so it is not one of the facts that a check needs.

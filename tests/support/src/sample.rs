@@ -32,6 +32,7 @@ fn probe(at: u8, attempt: Attempt, outcome: Outcome) -> Probe {
         took_us: 310,
         burst: None,
         answered_by: None,
+        answered_for: None,
     }
 }
 

@@ -81,7 +81,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let (summary, mut remedy) = if refused
             && knows_no_manager
             && reach.peer.manager_port.is_some()
-            && ctx.roster().outsider_at(reach.peer.addr).is_some()
+            && ctx
+                .roster()
+                .outsider_at(reach.peer.addr, host.swarm_id())
+                .is_some()
         {
             (
                 format!("the manager {to} is no longer in the swarm"),

@@ -78,10 +78,10 @@ async fn identify(probe: &mut Probe, deadline: Duration) {
         })
         && probe.outcome == Outcome::Open
         && let TlsHandshake::Tls(answer) = greet((probe.peer.addr, port).into(), deadline / 2).await
+        && let Some(certificate) = answer.certificate
     {
-        probe.answered_by = answer
-            .certificate
-            .map(|certificate| certificate.common_name.as_str().into());
+        probe.answered_by = Some(certificate.common_name.as_str().into());
+        probe.answered_for = Some(certificate.organisation);
     }
 }
 
@@ -139,7 +139,7 @@ async fn probe(
             _ => None,
         };
         debug!(took = ?Duration::from_micros(took_us), "probe node {}, {attempt}: {outcome}", peer.addr);
-        Probe { peer, attempt, outcome, took_us, burst, answered_by: None }
+        Probe { peer, attempt, outcome, took_us, burst, answered_by: None, answered_for: None }
     });
     let mut probes: Vec<_> = stream::iter(probes)
         .buffer_unordered(AT_ONCE)

@@ -214,14 +214,17 @@ impl Gathered {
             .map(|member| member.host.clone())
             .collect();
         let (mut hosts, mut examined, mut known) = (Vec::new(), Vec::new(), Vec::new());
+        let mut strangers = Vec::new();
         for member in members {
-            // The nodes of another swarm may have the same addresses.
+            let identity = member.identity.map(|own| Identity {
+                name: member.host.clone(),
+                ..own
+            });
             if member.cluster.is_none() || member.cluster == swarm {
-                examined.extend(member.identity.map(|own| Identity {
-                    name: member.host.clone(),
-                    ..own
-                }));
+                examined.extend(identity);
                 known.extend(member.known);
+            } else {
+                strangers.extend(identity);
             }
             hosts.push(member.host);
         }
@@ -232,7 +235,7 @@ impl Gathered {
             lead: lead.unwrap_or(0),
             notes,
             names,
-            roster: Roster::new(examined, known),
+            roster: Roster::new(examined, known).with_strangers(strangers),
         }
     }
 }
@@ -316,12 +319,36 @@ fn distinct(members: &mut [Profile]) {
     }
 }
 
-/// The swarm that most of them are in; those of another are named.
+/// Ranks a swarm as the one that the user means: one that still has a manager, then the one with the most examined hosts, then
+/// the one whose members know the most nodes.
+fn rank_swarm(id: &str, members: &[&Profile], all: &[Profile]) -> (bool, usize, usize) {
+    let outsiders: BTreeSet<IpAddr> = all
+        .iter()
+        .filter_map(|profile| profile.identity.as_ref())
+        .filter(|host| host.is_outside(Some(id)))
+        .filter_map(|host| host.present)
+        .collect();
+
+    let mut has_manager = false;
+    let mut known_nodes = 0;
+    for member in members {
+        has_manager |= member.identity.as_ref().is_some_and(|own| own.is_manager);
+        for manager in member.known.iter().filter(|node| node.is_manager) {
+            has_manager |= manager.joined.is_none_or(|addr| !outsiders.contains(&addr));
+        }
+
+        let ids: BTreeSet<_> = member.known.iter().map(|node| &node.id).collect();
+        known_nodes = known_nodes.max(ids.len());
+    }
+    (has_manager, members.len(), known_nodes)
+}
+
+/// Chooses the swarm to judge, and notes the hosts of any other.
 fn of_one_swarm(members: &[Profile], notes: &mut Vec<String>) -> Option<String> {
     let swarms = by_value(members, |it| &it.cluster);
     let most = swarms
         .iter()
-        .max_by_key(|(_, names)| names.len())
+        .max_by_key(|(id, of_swarm)| rank_swarm(id, of_swarm, members))
         .map(|(id, _)| *id);
     for (id, names) in swarms.iter().filter(|(id, _)| Some(**id) != most) {
         let (are, be) = if names.len() == 1 {

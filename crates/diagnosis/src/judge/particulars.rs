@@ -19,12 +19,7 @@ pub(super) fn node_id(host: &Host) -> Option<String> {
 }
 
 pub(super) fn cluster_id(host: &Host) -> Option<String> {
-    if let Ok(info) = host.info.get()
-        && let Some(id) = &info.swarm.cluster_id
-    {
-        return non_empty(id);
-    }
-    non_empty(&host.certificate.get().ok()?.value.as_ref()?.organisation)
+    host.swarm_id().map(str::to_owned)
 }
 
 pub(super) fn advertise_addr(host: &Host) -> Option<IpAddr> {

@@ -88,8 +88,10 @@ pub(super) async fn ensure_all_lost(
                 "the manager at {name} is running: {sign}; a new cluster would be a second swarm beside it"
             )));
         }
-        if matches!(sign, SignOfLife::HostAnswers) && context.departed.contains(&addr.ip()) {
-            notes.push(format!("The manager at {name} has left: its engine is in no swarm, and its manager port is closed."));
+        if matches!(sign, SignOfLife::HostAnswers | SignOfLife::OtherSwarm)
+            && context.departed.contains(&addr.ip())
+        {
+            notes.push(format!("The manager at {name} has left: its engine is not in this swarm, and its manager port does not answer for it."));
             continue;
         }
         if !context.lost.contains(&name) {

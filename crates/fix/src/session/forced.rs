@@ -4,6 +4,7 @@ use super::Swarm;
 use crate::error::{FixError, Result};
 use std::net::IpAddr;
 use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
 use swarm_facts::engine::Info;
 use swarm_model::remedies::new_cluster::on_request;
 use swarm_model::{CheckContext, Confidence, Step};
@@ -26,11 +27,7 @@ impl Swarm {
             return Err(refused("the swarm has a leader"));
         }
 
-        let host = self
-            .snapshot
-            .hosts
-            .iter()
-            .find(|host| Some(&host.name) == self.here());
+        let host = self.own_host();
         let remedy = host
             .and_then(on_request)
             .ok_or_else(|| refused("this node is not a manager"))?;
@@ -66,12 +63,18 @@ impl Swarm {
         Ok(())
     }
 
-    /// The addresses of the examined hosts whose own engine says that it is in no swarm.
+    fn own_host(&self) -> Option<&Host> {
+        let here = self.here()?;
+        self.snapshot.hosts.iter().find(|host| host.name == *here)
+    }
+
+    /// The addresses of the examined hosts whose own engine says that it is not in this swarm.
     pub(super) fn departed(&self) -> Vec<IpAddr> {
+        let swarm = self.own_host().and_then(Host::swarm_id);
         let roster = CheckContext::new(&self.snapshot).roster();
         let present = roster.nodes().iter().filter_map(|node| node.present);
         present
-            .filter(|addr| roster.outsider_at(*addr).is_some())
+            .filter(|addr| roster.outsider_at(*addr, swarm).is_some())
             .collect()
     }
 }

@@ -15,6 +15,8 @@ use swarm_facts::{Host, NodeId, NodeName, Snapshot};
 pub struct Identity {
     pub name: NodeName,
     pub id: Option<NodeId>,
+    /// The ID of its swarm, on an examined host.
+    pub swarm: Option<String>,
     /// The address that it joined with, which the others dial.
     pub joined: Option<IpAddr>,
     /// The address at which it was found, if it was.
@@ -61,6 +63,7 @@ impl Identity {
         Self {
             name: host.name.clone(),
             id,
+            swarm: host.swarm_id().map(str::to_owned),
             joined,
             present: uplink.as_ref().map(|uplink| uplink.address.addr),
             uplink,
@@ -69,6 +72,14 @@ impl Identity {
                 .flatten()
                 .any(|certificate| certificate.unit == "swarm-manager"),
             membership,
+        }
+    }
+
+    /// Whether this host was examined, and is in no swarm or in another one than `swarm`.
+    pub fn is_outside(&self, swarm: Option<&str>) -> bool {
+        match (&self.swarm, swarm) {
+            (Some(own), Some(swarm)) => own != swarm,
+            _ => self.membership == Membership::Outside,
         }
     }
 
@@ -127,6 +138,7 @@ pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
         known.push(Identity {
             name,
             id: Some(id.clone()),
+            swarm: None,
             joined,
             present,
             uplink: None,
@@ -169,9 +181,14 @@ pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
     known
 }
 
-/// All nodes, the managers first.
+/// The nodes of one swarm.
 #[derive(Clone, Debug, Default)]
-pub struct Roster(Vec<Identity>);
+pub struct Roster {
+    /// The managers come first.
+    nodes: Vec<Identity>,
+    /// Examined members of other swarms. They are kept apart, because they may have the same addresses.
+    strangers: Vec<Identity>,
+}
 
 impl Roster {
     /// What examined hosts say about themselves, and what they know of the rest. A host knows itself best.
@@ -184,7 +201,15 @@ impl Roster {
         nodes.sort_by(|one, other| {
             (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name))
         });
-        Self(nodes)
+        Self {
+            nodes,
+            strangers: Vec::new(),
+        }
+    }
+
+    /// Adds the examined members of other swarms.
+    pub fn with_strangers(self, strangers: Vec<Identity>) -> Self {
+        Self { strangers, ..self }
     }
 
     pub fn of_snapshot(snapshot: &Snapshot) -> Self {
@@ -195,13 +220,13 @@ impl Roster {
     }
 
     pub fn nodes(&self) -> &[Identity] {
-        &self.0
+        &self.nodes
     }
 
     /// The nodes that have the address of a manager or of a moved node, or whose own address such a node has.
     pub fn swapped(&self) -> Vec<&Identity> {
         let moved: Vec<&Identity> = self
-            .0
+            .nodes
             .iter()
             .filter(|node| node.moved().is_some())
             .collect();
@@ -215,30 +240,31 @@ impl Roster {
             moved
                 .iter()
                 .any(|other| took(node, other) || took(other, node))
-                || self.0.iter().any(displaced)
+                || self.nodes.iter().any(displaced)
         };
         moved.iter().copied().filter(is_involved).collect()
     }
 
-    /// The host at this address, if it was examined and is in no swarm.
-    pub fn outsider_at(&self, addr: IpAddr) -> Option<&Identity> {
-        // The node that joined with this address may live on at another one.
-        if self
-            .0
-            .iter()
-            .any(|node| node.joined == Some(addr) && node.present.is_some())
-        {
-            return None;
+    /// The host at this address, if it was examined and is no member of `swarm`.
+    pub fn outsider_at(&self, addr: IpAddr, swarm: Option<&str>) -> Option<&Identity> {
+        let mut outsider = None;
+        for node in self.nodes.iter().chain(&self.strangers) {
+            if node.is_outside(swarm) {
+                if node.present == Some(addr) {
+                    outsider.get_or_insert(node);
+                }
+            } else if node.joined == Some(addr) && node.present.is_some() {
+                // The node that joined with this address is still a member, here or at another address.
+                return None;
+            }
         }
-        self.0
-            .iter()
-            .find(|node| node.membership == Membership::Outside && node.present == Some(addr))
+        outsider
     }
 
     /// Of several examined hosts with this ID, one that lacks the address of the node while another has it.
     pub fn clone_of(&self, id: &str) -> Option<&Identity> {
         let mut twins = self
-            .0
+            .nodes
             .iter()
             .filter(|node| node.id.as_ref().is_some_and(|own| own.as_str() == id));
         twins
@@ -251,14 +277,14 @@ impl Roster {
     pub fn lost_network(&self) -> Option<Address> {
         /// Swarm does not record the prefix length, so these are tried, the most common first.
         const PREFIXES: [u8; 5] = [24, 23, 22, 20, 16];
-        let joined: Vec<IpAddr> = self.0.iter().filter_map(|node| node.joined).collect();
+        let joined: Vec<IpAddr> = self.nodes.iter().filter_map(|node| node.joined).collect();
         let [addr @ IpAddr::V4(_), _, ..] = joined[..] else {
             return None;
         };
         let mut networks = PREFIXES.into_iter().map(|prefix| Address { addr, prefix });
         let network = networks.find(|network| joined.iter().all(|addr| network.covers(*addr)))?;
         let uplinks: Vec<&Uplink> = self
-            .0
+            .nodes
             .iter()
             .filter_map(|node| node.uplink.as_ref())
             .collect();
@@ -285,6 +311,7 @@ mod tests {
         Identity {
             name: name.into(),
             id: Some(id.into()),
+            swarm: Some("ours".into()),
             joined: joined.parse().ok(),
             present: Some(address.addr),
             uplink: Some(Uplink {
@@ -316,20 +343,21 @@ mod tests {
     fn a_stranger_at_the_address_of_a_moved_manager_is_not_that_manager() {
         let stranger = Identity {
             id: None,
+            swarm: None,
             membership: Membership::Outside,
             ..manager("new", "", "", "10.0.0.1")
         };
         let addr = stranger.present.unwrap();
         assert!(
             Roster::new(vec![stranger.clone()], Vec::new())
-                .outsider_at(addr)
+                .outsider_at(addr, Some("ours"))
                 .is_some()
         );
         let roster = Roster::new(
             vec![stranger, manager("old", "a", "10.0.0.1", "10.0.0.9")],
             Vec::new(),
         );
-        assert_eq!(roster.outsider_at(addr), None);
+        assert_eq!(roster.outsider_at(addr, Some("ours")), None);
     }
 
     #[test]

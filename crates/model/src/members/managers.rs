@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::engine::EngineAction;
 use swarm_facts::host::Protocol;
-use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Gap, Host, NodeId};
 
@@ -39,6 +39,8 @@ pub enum Standing {
     Answers,
     /// Its ports accept connections, as the kernel does for a hanging program, and gossip has lost it.
     Hangs,
+    /// Its manager port shows the certificate of another swarm, as after `docker swarm leave --force` and `init`.
+    OtherSwarm,
     /// Only its manager port accepts no connection.
     PortShut,
     /// The host answers, and nothing listens on its swarm ports.
@@ -55,6 +57,7 @@ impl Standing {
             Self::Hangs => {
                 "its ports accept connections and dockerd does not answer: dockerd is stopped or hangs"
             }
+            Self::OtherSwarm => "its manager port answers for another swarm",
             Self::PortShut => "dockerd runs there and its manager port accepts no connection",
             Self::EngineOff => "the host answers and nothing listens on its swarm ports",
             Self::Silent => "neither the host nor its swarm ports answer",
@@ -76,6 +79,11 @@ impl Standing {
                     "kill -CONT $(pidof dockerd)".into(),
                     EngineAction::Restart.into(),
                 ],
+            ),
+            Self::OtherSwarm => (
+                Effect::Varies,
+                "run swarm-doctor there, and check whether this host has left the swarm or has taken the address of the manager",
+                Vec::new(),
             ),
             Self::PortShut => (
                 Effect::Configures,
@@ -129,6 +137,7 @@ impl Managers {
                 .iter()
                 .any(|p| matches!(p.outcome, Outcome::Open | Outcome::Refused { .. }));
             let standing = match &probe.outcome {
+                Outcome::Open if is_of_other_swarm(probe, host) => Standing::OtherSwarm,
                 Outcome::Open if gossips && lost_from_gossip(host, probe.peer.addr) => {
                     Standing::Hangs
                 }
@@ -214,6 +223,13 @@ impl Managers {
         } else {
             self.others.iter().map(one).collect::<Vec<_>>().join("; ")
         }
+    }
+}
+
+fn is_of_other_swarm(probe: &Probe, host: &Host) -> bool {
+    match (&probe.answered_for, host.swarm_id()) {
+        (Some(shown), Some(own)) => !shown.is_empty() && shown != own,
+        _ => false,
     }
 }
 
