@@ -1,5 +1,7 @@
 mod other_services;
+mod removal;
 
+use removal::remove_pin;
 use std::net::IpAddr;
 use swarm_facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
 use swarm_facts::service::Service;
@@ -8,7 +10,6 @@ use swarm_model::apps::app_member::visible_members;
 use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::phrase::joined;
 use swarm_model::remedies::app_naming::own_name;
-use swarm_model::remedies::host_entry::remove_entry;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
     Step, Subject, Target,
@@ -30,6 +31,7 @@ check! {
     ///
     /// ## When it is wrong
     /// With one replica this is a known way to make an application bind to its own address. The severity is then info.
+    /// An entry for a node or an outside host may be deliberate, so `--fix --yes` removes only one for an unused overlay address.
     /// A worker learns of a service only once its tasks run. Until then, an entry for that service leaves the check incomplete.
     ///
     /// Source: moby#30963.
@@ -136,7 +138,7 @@ fn own_names(
         finding.remedy(if is_hostname {
             unique_hostname(&container.service_name, service, deliberate, ctx)
         } else {
-            remove_entry(&container.service_name, name, line.addr, ctx)
+            remove_pin(&container.service_name, name, line.addr, ctx)
         });
     }
     Ok(())

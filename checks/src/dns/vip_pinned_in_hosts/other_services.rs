@@ -1,13 +1,12 @@
 //! Entries that pin the name of another service. They come from `extra_hosts` or from a mounted file.
 
+use super::removal::{is_unused_on_overlay, remove_pin};
 use super::{disagreement, dns_answer, is_from_hostname};
 use std::net::IpAddr;
 use swarm_facts::container::{Container, HostsFile, HostsLine};
-use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 use swarm_facts::{Gap, Host, NetworkId, Sourced, TaskState};
-use swarm_model::remedies::host_entry::remove_entry;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
 
 /// One name in the hosts file of a container.
 struct Entry<'a> {
@@ -28,14 +27,6 @@ struct HiddenService<'a> {
     service: &'a Service,
     /// The addresses that DNS would return. A dnsrr service without tasks has none.
     addresses: Vec<IpAddr>,
-}
-
-impl HiddenService<'_> {
-    fn remedy(&self, client: &str, name: &str, pinned: IpAddr, ctx: &CheckContext<'_>) -> Remedy {
-        // The entry may lead to the server that has replaced a stopped service.
-        let is_stopped = self.service.replicas == Some(0);
-        remove_entry(client, name, pinned, ctx).not_automatic(is_stopped)
-    }
 }
 
 /// Compares each name in a container's hosts file with the service that it would mean without the entry.
@@ -109,12 +100,9 @@ pub(super) fn check_extra_hosts(ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
                 client.name, hidden.service.name
             );
             let evidence = Evidence::value(services, format!("extra_hosts: {name}:{pinned}"));
-            out.report(client, summary, evidence).remedy(hidden.remedy(
-                &client.name,
-                name,
-                pinned,
-                ctx,
-            ));
+            out.report(client, summary, evidence)
+                .of_object(name)
+                .remedy(remove_pin(&client.name, name, pinned, ctx));
         }
     }
 }
@@ -177,7 +165,8 @@ fn compare_with_services(
         disagreement(container, name, line, &hidden.addresses)
     };
     out.report(container, summary, entry.evidence())
-        .remedy(hidden.remedy(&container.service_name, name, line.addr, ctx));
+        .of_object(name)
+        .remedy(remove_pin(&container.service_name, name, line.addr, ctx));
     Ok(())
 }
 
@@ -265,7 +254,8 @@ fn compare_with_dns(
         entry.evidence(),
     )
     .with_all(answer.map(|answer| Evidence::value(netns, dns_answer(answer))))
-    .remedy(remove_entry(&container.service_name, name, line.addr, ctx));
+    .of_object(name)
+    .remedy(remove_pin(&container.service_name, name, line.addr, ctx));
     Ok(())
 }
 
@@ -293,15 +283,4 @@ fn ensure_address_is_in_use(entry: &Entry<'_>, host: &Host) -> CheckResult {
         }
     }
     Ok(())
-}
-
-fn is_unused_on_overlay(address: IpAddr, network: &Network) -> bool {
-    let is_vip = network.servers.iter().any(|server| server.vip == address);
-    let is_endpoint = network
-        .records
-        .iter()
-        .flatten()
-        .any(|record| record.addr == address);
-
-    network.driver == "overlay" && network.subnet_of(address).is_some() && !is_vip && !is_endpoint
 }

@@ -290,11 +290,17 @@ impl<'a, 't> Trace<'a, 't> {
 
     /// Whether each probe was accepted.
     pub fn is_open(&self) -> bool {
-        self.resolved().is_some()
-            && self.connects().next().is_some()
-            && self
-                .connects()
-                .all(|connect| connect.outcome == Outcome::Open)
+        let Some(resolved) = self.resolved() else {
+            return false;
+        };
+
+        // With an entry in its hosts file, the client never gets to the tasks that DNS lists.
+        let is_pinned = self.probe().is_some_and(|probe| probe.from_hosts_file);
+        let mut used = self
+            .connects()
+            .filter(|connect| !is_pinned || resolved.contains(&connect.addr))
+            .peekable();
+        used.peek().is_some() && used.all(|connect| connect.outcome == Outcome::Open)
     }
 
     /// Whether the program was seen to fail in the way that the fault explains, or is known to try.

@@ -1,0 +1,61 @@
+//! Decides whether an entry may be removed without asking a person.
+
+use std::net::IpAddr;
+use swarm_facts::TaskState;
+use swarm_facts::network::Network;
+use swarm_model::remedies::host_entry::remove_entry;
+use swarm_model::{CheckContext, Remedy};
+
+/// An entry that leads to a node, to an outside host or to another service may be deliberate, and its client may work only because
+/// of it. So the removal is automatic only if the entry is seen to lead nowhere.
+pub(super) fn remove_pin(
+    client: &str,
+    name: &str,
+    pinned: IpAddr,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    let remedy = remove_entry(client, name, pinned, ctx);
+    if leads_nowhere(pinned, ctx) {
+        return remedy;
+    }
+
+    let mut remedy = remedy.not_automatic(true);
+    remedy.warn(&format!(
+        "Keep the entry if {client} is meant to use {pinned}."
+    ));
+    remedy
+}
+
+fn leads_nowhere(address: IpAddr, ctx: &CheckContext<'_>) -> bool {
+    let mut networks = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.networks.items());
+    if !networks.any(|network| is_unused_on_overlay(address, network)) {
+        return false;
+    }
+
+    // A manager has no records of an overlay on which it runs no task.
+    let mut vips = ctx
+        .known_services()
+        .iter()
+        .flat_map(|service| &service.vips);
+    let is_vip = vips.any(|(_, vip)| *vip == address);
+    let mut tasks = ctx.snapshot.tasks.items().iter();
+    let is_of_task =
+        tasks.any(|task| task.state == TaskState::Running && task.addresses.contains(&address));
+
+    !is_vip && !is_of_task
+}
+
+pub(super) fn is_unused_on_overlay(address: IpAddr, network: &Network) -> bool {
+    let is_vip = network.servers.iter().any(|server| server.vip == address);
+    let is_endpoint = network
+        .records
+        .iter()
+        .flatten()
+        .any(|record| record.addr == address);
+
+    network.driver == "overlay" && network.subnet_of(address).is_some() && !is_vip && !is_endpoint
+}
