@@ -85,7 +85,18 @@ fn cluster(
         // A manager without a leader lists only the networks on itself.
         return Err(gap.clone());
     }
-    let finding = out.report(Subject::Cluster, "the swarm has no ingress network", first);
+
+    let is_name_taken = host
+        .networks
+        .listed()?
+        .iter()
+        .any(|network| network.name == "ingress");
+    let summary = if is_name_taken {
+        "the swarm has no ingress network, because the network named ingress was created without --ingress"
+    } else {
+        "the swarm has no ingress network"
+    };
+    let finding = out.report(Subject::Cluster, summary, first);
     let publishing: Vec<_> = services
         .iter()
         .flat_map(|services| services.iter())
@@ -107,11 +118,13 @@ fn cluster(
             finding.with(Evidence::value(services, shown));
         }
     }
-    finding.remedy(
-        remedy!("network/create-ingress", host).then([Step::CreateIngress {
+
+    let removal = is_name_taken.then(|| step!("network/remove-plain-ingress", host));
+    finding.remedy(remedy!("network/create-ingress", host).then(removal).then([
+        Step::CreateIngress {
             node: host.name.clone().into(),
-        }]),
-    );
+        },
+    ]));
     Ok(())
 }
 
