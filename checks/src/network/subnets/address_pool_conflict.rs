@@ -71,7 +71,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let proof = Evidence::log(log, last);
-    if has_started_since(last, host) || starts_tasks_again(host, last, ctx) {
+    if has_started_since(last, host)
+        || has_run_and_exited_since(last, host, ctx)
+        || starts_tasks_again(host, last, ctx)
+    {
         return Ok(());
     }
     // Any of these could have shown that the error is over.
@@ -116,6 +119,18 @@ fn has_started_since(error: &Line, host: &Host) -> bool {
         all.iter()
             .any(|it| it.service.as_str() == service && it.created > error.at && it.pid != 0)
     })
+}
+
+/// Whether a later task of the service got as far as writing output, which it can only do once it has its networks.
+fn has_run_and_exited_since(error: &Line, host: &Host, ctx: &CheckContext<'_>) -> bool {
+    let (Some(service), Some(apps)) = (error.fields.get("service.id"), host.apps.peek()) else {
+        return false;
+    };
+    apps.exited
+        .iter()
+        .filter(|exited| exited.service.as_str() == service && !exited.lines.is_empty())
+        .filter_map(|exited| ctx.task(&exited.task))
+        .any(|task| task.created > error.at)
 }
 
 /// The engine has no free pool for docker_gwbridge.

@@ -143,6 +143,15 @@ impl<'a> Slot<'a> {
         }
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
         let in_a_row = self.ended().take_while(|task| never_started(task)).count();
+
+        // A node on which the last task has run is no longer one that rejects them.
+        if in_a_row == 0
+            && let Some(last) = ran.first()
+            && refused.iter().all(|task| task.node == last.node)
+        {
+            return Vec::new();
+        }
+
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
         let lasting = refused
             .first()
