@@ -23,7 +23,11 @@ pub fn own_name(
         .filter_map(|entry| entry.split_once(' '));
     let mut pinned = entries.filter(|(_, name)| host_settings.iter().any(|it| it.host == *name));
     if let Some((addr, name)) = pinned.find_map(|(addr, name)| Some((addr.parse().ok()?, name))) {
-        return remove_entry(member.service, name, addr, ctx);
+        // Without the entry, any other name would not resolve at all.
+        let is_own_name = member.hostname() == Some(name) || member.goes_by(name);
+        if is_own_name || !member.is_nifi() {
+            return remove_entry(member.service, name, addr, ctx);
+        }
     }
     if member.is_nifi() {
         return super::nifi::working_identity(member, host_settings, ctx);
