@@ -209,3 +209,96 @@ fn a_remedy_uses_the_package_manager_of_its_node() {
         );
     }
 }
+
+#[test]
+fn the_quorum_is_restored_before_a_manager_of_another_swarm_rejoins() {
+    let path = fixtures().join("troubles/manager-founded-swarm.tar.zst");
+    let (_, diagnosis) = swarm_diagnosis::offline(&[path], &Policy::default()).unwrap();
+
+    let first = &diagnosis.findings[0].finding;
+    assert_eq!(first.check, "swarm/lost-quorum");
+    assert!(commands(first).contains("--force-new-cluster"));
+    assert_eq!(diagnosis.header.host.as_str(), "node1");
+
+    let strays = diagnosis
+        .all_findings()
+        .filter(|finding| finding.check == "swarm/different-swarms");
+    let strays: Vec<String> = strays.map(|finding| finding.subject.to_string()).collect();
+    assert_eq!(strays, ["node2"]);
+}
+
+#[test]
+fn a_manager_of_another_swarm_sends_no_healthy_worker_away() {
+    let path = fixtures().join("troubles/recovered-beside-other-swarm.tar.zst");
+    let (_, diagnosis) = swarm_diagnosis::offline(&[path], &Policy::default()).unwrap();
+
+    let checks: Vec<&str> = diagnosis
+        .all_findings()
+        .map(|finding| &*finding.check)
+        .collect();
+    assert!(checks.contains(&"swarm/different-swarms"), "{checks:?}");
+    assert!(!checks.contains(&"swarm/foreign-gossip"), "{checks:?}");
+}
+
+fn findings_of_check(name: &str, check: &str) -> Vec<Finding> {
+    let mut all = findings(name);
+    all.retain(|finding| finding.check == check);
+    all
+}
+
+#[test]
+fn a_pin_that_works_is_neither_an_outage_nor_removed_unattended() {
+    assert!(findings_of_check("working-pin", "service/dependency-unreachable").is_empty());
+
+    let pins = findings_of_check("working-pin", "dns/vip-pinned-in-hosts");
+    let removal = &pins[0].remedy.as_ref().unwrap().steps[0];
+    assert!(removal.is_manual());
+    assert_eq!(removal.repairs().len(), 1);
+}
+
+#[test]
+fn each_stale_pin_is_a_problem_of_its_own() {
+    let pins = findings_of_check("two-stale-pins", "dns/vip-pinned-in-hosts");
+
+    assert_ne!(pins[0].object, pins[1].object);
+    for pin in pins {
+        assert!(!pin.remedy.unwrap().steps[0].is_manual());
+    }
+}
+
+#[test]
+fn a_manager_that_has_left_is_not_waited_for() {
+    for name in ["one-manager-off-one-left", "departed-manager-is-joining"] {
+        let path = fixtures().join(format!("troubles/{name}.tar.zst"));
+        let (_, diagnosis) = swarm_diagnosis::offline(&[path], &Policy::default()).unwrap();
+
+        let first = &diagnosis.findings[0].finding;
+        assert!(first.summary.contains("node2 left"), "{}", first.summary);
+        assert!(commands(first).contains("--force-new-cluster"), "{name}");
+    }
+}
+
+#[test]
+fn rejections_are_over_once_a_task_has_run_on_that_node() {
+    let mut errors = findings("nifi-after-passed-overlap");
+    errors.retain(|finding| finding.severity == Severity::Error);
+
+    assert_eq!(errors[0].check, "apps/binds-foreign-address");
+    for error in errors {
+        assert!(!error.summary.contains("overlap"), "{}", error.summary);
+    }
+}
+
+#[test]
+fn nifi_gets_its_own_name_in_place_of_a_pinned_public_one() {
+    let commands = commands(&findings("nifi-binds-pinned-name")[0]);
+
+    assert!(commands.contains("NIFI_WEB_HTTPS_HOST=etl-1"), "{commands}");
+}
+
+#[test]
+fn a_plain_network_gives_up_the_name_ingress_first() {
+    let missing = findings_of_check("ingress-name-taken", "network/ingress-missing");
+
+    assert!(commands(&missing[0]).starts_with("docker network rm ingress\n"));
+}

@@ -7,6 +7,7 @@ use swarm_facts::swarm::MANAGER_PORT;
 use swarm_facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
 use swarm_model::engine::copied_log::is_copy;
 use swarm_model::freshness;
+use swarm_model::members::identity::{Identity, Membership};
 use swarm_model::members::managers::{Managers, Standing};
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::init_flags::init_flags;
@@ -57,67 +58,73 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Names the managers that have left, if the rest can never be a majority again. Two facts show each: its manager port does
-/// not answer for this swarm, and its own engine says that it is no member.
-fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> Option<()> {
-    let managers = Managers::seen_from(host, 1).ok()?;
+/// Names the managers that have left, and offers a new cluster if too few others can come back.
+fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) {
+    let Ok(mut managers) = Managers::seen_from(host, 1) else {
+        return;
+    };
     if host.certified_manager() != Ok(true) {
-        return None;
+        return;
     }
+
+    // Two facts show that a manager has left: its port does not answer for this swarm, and its own engine is no member.
     let roster = ctx.roster();
     let mut departed = Vec::new();
-    for manager in managers.silent().filter(|manager| {
-        matches!(
+    let mut removals = Vec::new();
+    for manager in &mut managers.others {
+        let may_have_left = matches!(
             manager.standing,
             Standing::EngineOff | Standing::PortShut | Standing::OtherSwarm
-        )
-    }) {
-        departed.extend(
-            roster
-                .outsider_at(manager.addr, host.swarm_id())
-                .map(|outsider| (outsider, manager)),
         );
+        if may_have_left && let Some(outsider) = roster.outsider_at(manager.addr, host.swarm_id()) {
+            let name = &outsider.name;
+            manager.standing = Standing::Left;
+            manager.label = name.to_string();
+            departed.push(name.to_string());
+            finding.with(evidence_of_departure(outsider));
+            if let Some(id) = &manager.id {
+                removals.push(step!("swarm/remove-departed-manager", host, name, id));
+            }
+        }
     }
-    // With another survivor, a person has to choose the one with the newest state.
-    if departed.is_empty() || departed.len() < managers.others.len() {
-        return None;
+    if departed.is_empty() || managers.present() >= managers.needed() {
+        return;
     }
-    let lost: Vec<String> = departed
-        .iter()
-        .map(|(outsider, _)| outsider.name.to_string())
-        .collect();
-    finding.summary = format!(
-        "the swarm has no leader because {} left it without being demoted",
-        join_names(&lost)
-    );
-    let mut steps = vec![Step::ForceNewCluster {
+
+    let names = join_names(&departed);
+    if departed.len() < managers.others.len() {
+        finding.summary = format!(
+            "the swarm has no leader because {names} left it without being demoted, and only {} of {} managers answer",
+            managers.present(),
+            managers.known()
+        );
+        finding.remedy(restore(&managers, Some(host)));
+        return;
+    }
+
+    let force = Step::ForceNewCluster {
         node: host.into(),
-        lost,
+        lost: departed,
         flags: init_flags(host),
-    }];
-    for (outsider, manager) in departed {
-        let name = &outsider.name;
-        let shown = match &outsider.swarm {
-            Some(other) => format!("a member of the swarm {other}"),
-            None => "Swarm.LocalNodeState: inactive".to_owned(),
-        };
-        let source = Source {
-            need: FactGroup::Info,
-            artifact: Info::PATH.into(),
-            origin: format!("GET /info of {name}"),
-        };
-        finding.with(Evidence::Value { source, shown });
-        steps.extend(
-            manager
-                .id
-                .iter()
-                .map(|id| step!("swarm/remove-departed-manager", host, name, id)),
-        );
-    }
+    };
+    finding.summary =
+        format!("the swarm has no leader because {names} left it without being demoted");
     finding
         .confidence(Confidence::High)
-        .remedy(forced_cluster(&host.name).then(steps));
-    Some(())
+        .remedy(forced_cluster(&host.name).then([force]).then(removals));
+}
+
+fn evidence_of_departure(outsider: &Identity) -> Evidence {
+    let source = Source {
+        need: FactGroup::Info,
+        artifact: Info::PATH.into(),
+        origin: format!("GET /info of {}", outsider.name),
+    };
+    let shown = match &outsider.swarm {
+        Some(other) => format!("a member of the swarm {other}"),
+        None => "a member of no swarm, without a node certificate".to_owned(),
+    };
+    Evidence::Value { source, shown }
 }
 
 fn find_leaderless(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -264,7 +271,10 @@ fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
 /// enough are up, a new cluster would split the swarm.
 fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     let mut steps = Vec::new();
-    for manager in managers.silent() {
+    for manager in managers
+        .silent()
+        .filter(|manager| manager.standing != Standing::Left)
+    {
         steps.push(
             manager
                 .standing
@@ -325,6 +335,17 @@ fn reaches_nobody(host: &Host) -> bool {
 }
 
 fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
+    if Identity::of_host(host).membership == Membership::Outside {
+        let summary = format!("the swarm that {} tries to join has no leader", host.name);
+        return out
+            .report(Subject::Cluster, summary, first)
+            .confidence(Confidence::Medium)
+            .remedy(remedy!(
+                "swarm/restore-other-managers",
+                Target::OtherManager
+            ));
+    }
+
     let managers = Managers::seen_from(host, 1);
     let enough = managers
         .as_ref()

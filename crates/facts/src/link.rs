@@ -54,12 +54,22 @@ pub struct Probe {
     /// and in bundles of older versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<Burst>,
-    /// The node id in the certificate at a manager port. It is asked for only while this node has no working swarm.
+    /// The node id in the certificate at a manager port. It is asked for only if this node has no working swarm, or gossip lacks the manager.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_by: Option<NodeId>,
     /// The swarm ID in that certificate. Older bundles lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered_for: Option<String>,
+}
+
+impl Probe {
+    /// Whether the certificate at the probed port is for another swarm than `own`.
+    pub fn shows_other_swarm(&self, own: Option<&str>) -> bool {
+        match (&self.answered_for, own) {
+            (Some(shown), Some(own)) => !shown.is_empty() && shown != own,
+            _ => false,
+        }
+    }
 }
 
 /// The result of several small echoes to one peer within a second.

@@ -177,6 +177,11 @@ impl Session<'_> {
             }
             .into());
         }
+
+        // The report must not recommend the new cluster that has just been refused.
+        if self.forces_cluster && !tally.refused.is_empty() {
+            swarm = self.examine().await?;
+        }
         Ok(self.ended(swarm, &out_of_sight, tally))
     }
 
@@ -272,7 +277,8 @@ impl Session<'_> {
             self.run.fleet.via,
         ) = (false, true, Via::Ssh);
         let why = match self.examine().await {
-            Ok(all) if all.uses_ssh() => return *swarm = all,
+            // A host that has gone to another swarm takes no fix, but it shows that it has left.
+            Ok(all) if all.uses_ssh() || all.snapshot.hosts.len() > 1 => return *swarm = all,
             Ok(_) => "`swarm-doctor run --all-nodes` says why".to_owned(),
             Err(error) => error.to_string(),
         };

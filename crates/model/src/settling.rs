@@ -184,14 +184,7 @@ impl Settling {
             && shows
                 .iter()
                 .all(|condition| MENDS_ITSELF.contains(condition));
-        let probed = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .filter_map(|host| host.probes.peek());
-        let all_answer = probed
-            .flat_map(|probes| by_peer(probes))
-            .all(|reach| answers(&reach));
+        let all_answer = ctx.snapshot.hosts.iter().all(all_peers_answer);
         (is_symptom && all_answer).then(|| back.gap())
     }
 
@@ -262,7 +255,7 @@ fn unlogged_return(host: &Host) -> Option<Return> {
         .find(|network| network.ingress)?;
     let answering = by_peer(host.probes.peek()?)
         .into_iter()
-        .filter(answers)
+        .filter(|reach| answers(reach, host))
         .count();
 
     // The peers of a network include this node.
@@ -304,7 +297,7 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     let may_rejoin = |since: Timestamp| ctx.snapshot.taken.duration_since(since) < REJOIN_LIMIT;
     let gossip = gossip_since_start(log);
     let mut peers = by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
-    peers.retain(answers);
+    peers.retain(|reach| answers(reach, host));
 
     let mut returns = Vec::new();
     if let Some(start) = engine_starts(log).pop().filter(|start| start.as_member) {
@@ -422,8 +415,9 @@ fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
         None => session_just_ended && !reach.engine_answers(),
     };
     // The kernel accepts connections for a hung engine too, so only a handshake counts.
-    let can_vote =
-        |reach: &&Reach<'_>| answers(reach) && reach.has_shaken_hands() && !has_just_gone(reach);
+    let can_vote = |reach: &&Reach<'_>| {
+        answers(reach, host) && reach.has_shaken_hands() && !has_just_gone(reach)
+    };
     let answering = 1 + others.iter().filter(can_vote).count();
     if answering * 2 <= 1 + others.len() + old_entries(host).len()
         || host.certificate.peek()?.as_ref()?.unit != "swarm-manager"
@@ -436,8 +430,18 @@ fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     )))
 }
 
-/// Whether the engine of a peer answers. A manager opens its own port first, and that of gossip once it has a session.
-fn answers(reach: &Reach<'_>) -> bool {
+fn all_peers_answer(host: &Host) -> bool {
+    by_peer(host.probes.items())
+        .iter()
+        .all(|reach| answers(reach, host))
+}
+
+/// Whether the engine of a peer answers for this swarm. A manager opens its own port first, and that of gossip once it has a session.
+fn answers(reach: &Reach<'_>, host: &Host) -> bool {
+    if reach.is_in_other_swarm(host.swarm_id()) {
+        return false;
+    }
+
     matches!(
         (reach.manager(), reach.gossip()),
         (None, Some(Outcome::Open))

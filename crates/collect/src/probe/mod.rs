@@ -44,15 +44,21 @@ pub(super) async fn probes(session: &Session) -> Vec<Artifact> {
     }
     let peers = session.peers().await.to_vec();
     let deadline = session.options.probe_deadline;
-    let (mut probes, is_working) = tokio::join!(
+    let (mut probes, is_working, in_gossip) = tokio::join!(
         probe(peers, deadline, lossless(session)),
-        is_working(session)
+        is_working(session),
+        gossip_members(session)
     );
-    if !is_working {
-        stream::iter(&mut probes)
-            .for_each_concurrent(AT_ONCE, |probe| identify(probe, deadline))
-            .await;
-    }
+
+    // A handshake costs time, so it is tried only where the swarm gives reason to doubt who answers.
+    let has_left_gossip = |addr| !in_gossip.is_empty() && !in_gossip.contains(&addr);
+    let doubtful = probes
+        .iter_mut()
+        .filter(|probe| !is_working || has_left_gossip(probe.peer.addr));
+    stream::iter(doubtful)
+        .for_each_concurrent(AT_ONCE, |probe| identify(probe, deadline))
+        .await;
+
     vec![place.collected_as_json(&probes)]
 }
 
@@ -64,6 +70,26 @@ async fn is_working(session: &Session) -> bool {
     )
     .await;
     matches!(info, Ok(Fact::Seen(info)) if info.swarm.state == LocalState::Active && info.swarm.error.is_empty())
+}
+
+/// The nodes on the ingress network, if the run reads the networks anyway and the engine lists them in time.
+async fn gossip_members(session: &Session) -> BTreeSet<IpAddr> {
+    if !session.options.needs.contains(&FactGroup::Networks) {
+        return BTreeSet::new();
+    }
+    let networks = tokio::time::timeout(
+        session.options.probe_deadline,
+        session.fact::<artifact::Networks>(),
+    );
+    let Ok(Fact::Seen(networks)) = networks.await else {
+        return BTreeSet::new();
+    };
+
+    let mut members = BTreeSet::new();
+    for network in networks.iter().filter(|network| network.ingress) {
+        members.extend(network.peers.iter().flatten().map(|peer| peer.addr));
+    }
+    members
 }
 
 /// Notes which node answers at an open manager port.

@@ -147,8 +147,9 @@ impl Profile {
     }
 
     /// How complete its view of the swarm is; the greatest wins.
-    fn authority(&self) -> (bool, bool, Timestamp) {
-        (self.leads, self.lists_nodes, self.taken)
+    fn authority(&self) -> (bool, bool, bool, Timestamp) {
+        let is_manager = self.identity.as_ref().is_some_and(|own| own.is_manager);
+        (self.leads, self.lists_nodes, is_manager, self.taken)
     }
 }
 

@@ -213,6 +213,11 @@ impl<'a, 'p> Judging<'a, 'p> {
                 }
                 let began = Instant::now();
                 let mut judged = run_check(*check, &ctx, &found);
+                if self.gathered.roster.is_stranger(&manifest.host) {
+                    judged
+                        .found
+                        .retain(|finding| !is_about_other_nodes(finding, &manifest.host));
+                }
                 locate_on(&mut judged, ctx.snapshot.hosts.first());
                 *out = Some((judged, began.elapsed()));
             }
@@ -414,6 +419,15 @@ impl<'a> Whole<'a> {
         whole.found = found.map(|((_, finding), _)| finding).collect();
         whole.unknown = self.unknown;
         (whole, self.took)
+    }
+}
+
+/// To a host of another swarm, the nodes of this one look like intruders. What it says about them does not count.
+fn is_about_other_nodes(finding: &Finding, host: &NodeName) -> bool {
+    match &finding.subject {
+        Subject::Node(name) => name != host,
+        Subject::Cluster | Subject::Link { .. } => true,
+        _ => false,
     }
 }
 

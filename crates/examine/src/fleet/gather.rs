@@ -17,7 +17,7 @@ use std::time::Duration;
 use swarm_bundle::Writer;
 use swarm_diagnosis::judge::Member;
 use swarm_facts::bundle::Bundle;
-use swarm_facts::{GapReason, NodeName, Snapshot};
+use swarm_facts::{GapReason, Host, NodeName, Snapshot};
 use swarm_options::{Fleet, Source, SshArguments, Via};
 use swarm_terminal::error::{ExpectedError, notice};
 
@@ -176,7 +176,9 @@ pub async fn gather(
             };
             gathered.reach.push((member.manifest.host.clone(), reach));
         }
-        if let Ok(nodes) = member.snapshot.nodes.get() {
+        if let Ok(nodes) = member.snapshot.nodes.get()
+            && (fleet.hosts.is_some() || !are_different_swarms(&known, &member.snapshot))
+        {
             listed = true;
             let found = plan.add_nodes(nodes);
             progress.expect(found.len());
@@ -304,4 +306,10 @@ fn another_node(target: &Target, member: &Member) -> Option<GapReason> {
         )
     };
     (!id.as_str().is_empty() && id != wanted).then(|| GapReason::Undecidable { what: what() })
+}
+
+/// A former manager may lead another swarm by now, whose nodes nobody has asked for.
+fn are_different_swarms(one: &Snapshot, other: &Snapshot) -> bool {
+    let ids = [one, other].map(|snapshot| snapshot.hosts.first().and_then(Host::swarm_id));
+    matches!(ids, [Some(one), Some(other)] if one != other)
 }

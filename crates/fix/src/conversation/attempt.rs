@@ -38,7 +38,11 @@ impl Conversation<'_> {
             return Ok(());
         };
         goal.resolved = tally.resolved();
-        goal.give_up(plan.lost_managers().unwrap_or_default());
+        goal.give_up(
+            &self
+                .swarm
+                .with_hostnames(plan.lost_managers().unwrap_or_default()),
+        );
 
         let applied = self.apply(&mut proposal, &plan, &clearance).await;
         if proposal.cycles_engine() {

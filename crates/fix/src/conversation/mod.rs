@@ -229,7 +229,7 @@ impl Conversation<'_> {
                     .console
                     .say(MessageKind::Bad, &format!("Not yet: {why}")),
                 verification => {
-                    let caveat = "You made that change yourself, so check that it outlasts a reboot and the next deploy.";
+                    let caveat = "The doctor changed nothing for it. If you did, check that your change outlasts a reboot and the next deploy.";
                     tally.note(Applied {
                         plan,
                         goal,

@@ -63,6 +63,20 @@ impl Swarm {
         Ok(())
     }
 
+    /// A manager without a leader knows the others only by their addresses. This adds the names of those that were examined.
+    pub(crate) fn with_hostnames(&self, managers: &[String]) -> Vec<String> {
+        let mut names = managers.to_vec();
+        for node in CheckContext::new(&self.snapshot).roster().nodes() {
+            if node
+                .present
+                .is_some_and(|addr| managers.contains(&addr.to_string()))
+            {
+                names.push(node.name.to_string());
+            }
+        }
+        names
+    }
+
     fn own_host(&self) -> Option<&Host> {
         let here = self.here()?;
         self.snapshot.hosts.iter().find(|host| host.name == *here)

@@ -98,9 +98,14 @@ impl<'a> Reach<'a> {
         matches!(self.gossip(), Some(Outcome::Refused { .. })) && !self.engine_answers()
     }
 
-    /// Whether its manager completed a TLS handshake. That is tried only while this node has no working swarm.
+    /// Whether its manager completed a TLS handshake. A healthy swarm is spared that attempt.
     pub fn has_shaken_hands(&self) -> bool {
         self.probes.iter().any(|probe| probe.answered_by.is_some())
+    }
+
+    /// Whether the peer's manager port answers for another swarm than `own`.
+    pub fn is_in_other_swarm(&self, own: Option<&str>) -> bool {
+        self.probes.iter().any(|probe| probe.shows_other_swarm(own))
     }
 
     /// The outcome of every probe.

@@ -39,7 +39,7 @@ pub struct Uplink {
 pub enum Membership {
     /// It was examined, and has the state of a member.
     Member,
-    /// It was examined: its engine runs, is in no swarm, and has no node certificate.
+    /// It was examined: its engine runs, is in no swarm or still tries to join one, and has no node certificate.
     Outside,
     /// Others list it, or its own state could not be read.
     Unconfirmed,
@@ -56,7 +56,9 @@ impl Identity {
         let joined = swarm.and_then(|swarm| swarm.node_addr).or(saved_addr);
         let (id, uplink) = (host.own_id(), uplink(host, joined));
         let membership = match swarm.map(|swarm| &swarm.state) {
-            Some(LocalState::Inactive) if certificate == Some(&None) => Membership::Outside,
+            Some(LocalState::Inactive | LocalState::Pending) if certificate == Some(&None) => {
+                Membership::Outside
+            }
             _ if id.is_some() => Membership::Member,
             _ => Membership::Unconfirmed,
         };
@@ -210,6 +212,11 @@ impl Roster {
     /// Adds the examined members of other swarms.
     pub fn with_strangers(self, strangers: Vec<Identity>) -> Self {
         Self { strangers, ..self }
+    }
+
+    /// Whether this examined host is a member of another swarm.
+    pub fn is_stranger(&self, name: &NodeName) -> bool {
+        self.strangers.iter().any(|host| host.name == *name)
     }
 
     pub fn of_snapshot(snapshot: &Snapshot) -> Self {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::engine::EngineAction;
 use swarm_facts::host::Protocol;
-use swarm_facts::link::{Attempt, Outcome, Probe};
+use swarm_facts::link::{Attempt, Outcome};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Gap, Host, NodeId};
 
@@ -45,6 +45,8 @@ pub enum Standing {
     PortShut,
     /// The host answers, and nothing listens on its swarm ports.
     EngineOff,
+    /// Its host was examined, and is no longer a member.
+    Left,
     /// Nothing answers.
     Silent,
 }
@@ -60,6 +62,7 @@ impl Standing {
             Self::OtherSwarm => "its manager port answers for another swarm",
             Self::PortShut => "dockerd runs there and its manager port accepts no connection",
             Self::EngineOff => "the host answers and nothing listens on its swarm ports",
+            Self::Left => "it has left the swarm",
             Self::Silent => "neither the host nor its swarm ports answer",
         }
     }
@@ -94,6 +97,11 @@ impl Standing {
                 Effect::StartsTasks,
                 "run swarm-doctor there; start dockerd",
                 vec![EngineAction::Start.into()],
+            ),
+            Self::Left => (
+                Effect::Varies,
+                "it has left the swarm, and can join again only once the swarm has a leader",
+                Vec::new(),
             ),
             Self::Silent => (
                 Effect::Varies,
@@ -137,7 +145,7 @@ impl Managers {
                 .iter()
                 .any(|p| matches!(p.outcome, Outcome::Open | Outcome::Refused { .. }));
             let standing = match &probe.outcome {
-                Outcome::Open if is_of_other_swarm(probe, host) => Standing::OtherSwarm,
+                Outcome::Open if probe.shows_other_swarm(host.swarm_id()) => Standing::OtherSwarm,
                 Outcome::Open if gossips && lost_from_gossip(host, probe.peer.addr) => {
                     Standing::Hangs
                 }
@@ -187,10 +195,10 @@ impl Managers {
             .filter(|other| other.standing != Standing::Answers)
     }
 
-    /// The number of unreachable managers whose host is up.
+    /// The number of unreachable managers whose host is up and may still be a member.
     pub fn recoverable(&self) -> usize {
         self.silent()
-            .filter(|other| other.standing != Standing::Silent)
+            .filter(|other| !matches!(other.standing, Standing::Silent | Standing::Left))
             .count()
     }
 
@@ -223,13 +231,6 @@ impl Managers {
         } else {
             self.others.iter().map(one).collect::<Vec<_>>().join("; ")
         }
-    }
-}
-
-fn is_of_other_swarm(probe: &Probe, host: &Host) -> bool {
-    match (&probe.answered_for, host.swarm_id()) {
-        (Some(shown), Some(own)) => !shown.is_empty() && shown != own,
-        _ => false,
     }
 }
 
