@@ -8,7 +8,6 @@ use swarm_model::CheckContext;
 
 /// One effect of an operation. It is data, so that the node which plans can send it to the node which decides.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "each variant explains its fields")]
 pub enum Impact {
     /// A change of the host that stops nothing and changes no filter, such as loading a module.
     Configure,

@@ -1,6 +1,8 @@
 //! Bundles on disk: a tar of the artifacts with a manifest, compressed with zstd. A bundle of one machine has its
 //! manifest and its artifacts beside each other; one of several has a folder for each.
 
+#![warn(missing_docs)]
+
 mod anonymize;
 mod fit;
 mod folder;

@@ -1,6 +1,5 @@
 //! What checks know about particular programs. `programs.toml` describes each list.
 
-#![expect(missing_docs, reason = "programs.toml describes each key")]
 
 use crate::engine_version::EngineVersion;
 use serde::Deserialize;

@@ -4,7 +4,6 @@
 
 /// What one docker command asks of the swarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each variant explains its fields")]
 pub enum SwarmChange {
     /// `docker service update` or `scale`, with each option and its value.
     UpdateService {

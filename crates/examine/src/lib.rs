@@ -1,5 +1,7 @@
 //! The pipeline: collect, parse, judge.
 
+#![warn(missing_docs)]
+
 pub mod fleet;
 mod question;
 pub mod request;

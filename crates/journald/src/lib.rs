@@ -17,6 +17,8 @@
 //! The crate `sdjournal` reads journals too. It took 17 times as long for an hour of a busy engine, and reads nothing of
 //! a file that was cut off.
 
+#![warn(missing_docs)]
+
 mod file;
 mod hash;
 mod payload;

@@ -3,10 +3,6 @@
 //! [`vitals`] says what works, and [`conditions`] what is a root cause. The modules named after parts of a swarm work out from the facts what several
 //! checks need to know. No check is here.
 
-#![expect(
-    missing_docs,
-    reason = "the crate is internal, and a field that its name explains has no comment"
-)]
 
 #[macro_use]
 pub mod remedies;

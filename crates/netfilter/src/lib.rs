@@ -3,6 +3,8 @@
 //! nftables (written by nft, firewalld, ufw or `iptables-nft`) and legacy iptables use one model. Values are kept as in the
 //! kernel: as bytes, little-endian where the kernel uses host byte order.
 
+#![warn(missing_docs)]
+
 mod bits;
 mod bpf;
 mod bytes;

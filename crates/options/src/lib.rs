@@ -2,6 +2,8 @@
 //!
 //! `Default` gives what an empty command line gives, without reading the environment.
 
+#![warn(missing_docs)]
+
 mod backup;
 mod change;
 mod coverage;

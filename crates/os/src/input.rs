@@ -1,6 +1,5 @@
 //! Files that the user names. Each kind has a limit, which docs/limits.md states.
 
-#![expect(missing_docs, reason = "docs/limits.md describes each limit")]
 
 use std::fs::File;
 use std::io::{self, Read};

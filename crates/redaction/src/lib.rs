@@ -7,6 +7,8 @@
 //!
 //! [`Secrets`] and [`Withheld`] take what those two removed out of other texts, because programs repeat their settings.
 
+#![warn(missing_docs)]
+
 mod harmless;
 mod literals;
 mod logins;

@@ -1,5 +1,7 @@
 //! Reports: a diagnosis as a person or a program reads it.
 
+#![warn(missing_docs)]
+
 mod difference;
 mod evidence;
 mod explain;

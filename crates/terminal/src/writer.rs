@@ -1,7 +1,6 @@
 //! Writes lines for a terminal. Every text goes through it, so that none reaches the terminal with its control
 //! characters and none is wider than the page.
 
-#![expect(missing_docs, reason = "the names of colours and symbols explain them")]
 
 use super::Terminal;
 use super::text::{clean, columns, is_wider, split_at_column};

@@ -16,7 +16,6 @@ use thiserror::Error;
 
 /// Why a stack file is left alone.
 #[derive(Debug, Error, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum Obstacle {
     #[error("its YAML cannot be read in line {0}")]
     Malformed(usize),

@@ -12,7 +12,6 @@ macro_rules! conditions {
     ($($layer:ident { $($name:ident $text:literal [$($need:ident),*] $($survives:ident)?;)* })*) => {
         /// The parts of a swarm, each built on those before it.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[expect(missing_docs, reason = "the conditions of a layer describe it")]
         pub enum Layer { $($layer),* }
 
         /// One kind of thing that has to hold, for a node, a pair of nodes, a network or a service.
