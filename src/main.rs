@@ -1,88 +1,95 @@
 //! Parses the arguments, runs the command, and turns the outcome into an exit code.
 
-use clap::Parser;
-use std::io::Write as _;
-use std::process;
+use std::io::{self, Write as _};
+use std::process::ExitCode;
 use std::time::Instant;
-use swarm_doctor::cli::{Cli, Format, Invocation, OVERVIEW, RUN_OVERVIEW, invocation, suggestion};
+use swarm_doctor::cli::{self, Cli, Command, Format, Invocation};
 use swarm_doctor::commands::execute;
 use swarm_doctor::error::notice;
+use swarm_doctor::request::names_default_engine;
 use swarm_doctor::terminal::Printable;
+use swarm_doctor::{debug_log, watchdog};
 
-fn main() -> process::ExitCode {
-    let began = Instant::now();
+const USAGE_ERROR: u8 = 2;
+
+fn main() -> ExitCode {
+    let started = Instant::now();
     swarm_os::name_service::load_no_modules();
-    let words = match invocation(std::env::args_os()) {
-        Ok(Invocation::Arguments(words)) => words,
-        Ok(Invocation::Metadata(text)) => {
-            // Docker takes a plugin without an answer for a broken one.
-            let written = writeln!(std::io::stdout(), "{text}");
-            return process::ExitCode::from(u8::from(written.is_err()));
-        }
+
+    let arguments = match cli::invocation(std::env::args_os()) {
+        Ok(Invocation::Arguments(arguments)) => arguments,
+        Ok(Invocation::Metadata(metadata)) => return print_docker_plugin_metadata(&metadata),
         Err(error) => {
             notice(&error);
-            return process::ExitCode::from(2);
+            return ExitCode::from(USAGE_ERROR);
         }
     };
-    let overview = match &words[..] {
-        [_, option, ..] if option == "--help" || option == "-h" => Some(OVERVIEW),
-        [_, command, options @ ..]
-            if (command == "run" || command == "check") && options.contains(&"-h".into()) =>
-        {
-            Some(RUN_OVERVIEW)
-        }
-        _ => None,
-    };
-    if let Some(overview) = overview {
-        drop(write!(std::io::stdout(), "{overview}"));
-        return process::ExitCode::SUCCESS;
+
+    match cli::parse_arguments(&arguments) {
+        Ok(cli) => run(cli, started),
+        Err(error) => print_help_or_usage_error(&error),
     }
-    let Cli { command, debug } = match Cli::try_parse_from(words) {
-        Ok(cli) => cli,
-        Err(error) if !error.use_stderr() => {
-            // Help that cannot be written, such as to a closed pipe, is not an error.
-            drop(error.print());
-            return process::ExitCode::SUCCESS;
-        }
-        Err(error) => {
-            match suggestion(&error) {
-                Some(text) => notice(&text),
-                // If standard error is closed as well, the error cannot be reported.
-                None => drop(write!(
-                    std::io::stderr(),
-                    "{}",
-                    Printable::new(&error.render().to_string())
-                )),
-            }
-            return process::ExitCode::from(2);
-        }
-    };
+}
+
+fn run(Cli { command, debug }: Cli, started: Instant) -> ExitCode {
     if debug {
-        swarm_doctor::debug_log::start();
+        debug_log::start();
     }
-    let plugin = command
+
+    // Nagios gives other meanings to the exit codes, also when a signal ends the run.
+    let is_nagios_plugin = command
         .output()
         .is_some_and(|output| output.format == Format::Nagios);
-    if plugin {
-        swarm_doctor::watchdog::exit_as_plugin();
+    if is_nagios_plugin {
+        watchdog::exit_as_plugin();
     }
-    // A report says so itself.
-    let lacks_root = command.output().is_none()
-        && command.is_about_this_host()
-        && command
-            .live_source()
-            .is_none_or(swarm_doctor::request::names_default_engine)
-        && !rustix::process::geteuid().is_root();
-    let code = execute(command, began).unwrap_or_else(|error| {
-        notice(&error.to_string());
-        error.exit()
-    });
-    if lacks_root {
+
+    let suggests_sudo = needs_sudo_hint(&command);
+    let code = match execute(command, started) {
+        Ok(code) => code,
+        Err(error) => {
+            notice(&error.to_string());
+            error.exit()
+        }
+    };
+    if suggests_sudo {
         notice("without root, most of the node cannot be read; run this command with sudo");
     }
-    process::ExitCode::from(if plugin {
-        code.of_plugin()
+
+    if is_nagios_plugin {
+        ExitCode::from(code.of_plugin())
     } else {
-        code.number()
-    })
+        ExitCode::from(code.number())
+    }
+}
+
+/// A report says by itself what it could not read. Other commands that read this node need the hint.
+fn needs_sudo_hint(command: &Command) -> bool {
+    if command.output().is_some() || rustix::process::geteuid().is_root() {
+        return false;
+    }
+    command.is_about_this_host() && command.live_source().is_none_or(names_default_engine)
+}
+
+fn print_docker_plugin_metadata(metadata: &str) -> ExitCode {
+    match writeln!(io::stdout(), "{metadata}") {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(_) => ExitCode::FAILURE,
+    }
+}
+
+/// clap returns `--help` and `--version` as errors too. A failed write is ignored, because there is nowhere left to report it.
+fn print_help_or_usage_error(error: &clap::Error) -> ExitCode {
+    if !error.use_stderr() {
+        let _ = error.print();
+        return ExitCode::SUCCESS;
+    }
+
+    if let Some(suggestion) = cli::suggestion(error) {
+        notice(&suggestion);
+    } else {
+        let message = error.render().to_string();
+        let _ = write!(io::stderr(), "{}", Printable::new(&message));
+    }
+    ExitCode::from(USAGE_ERROR)
 }

@@ -1,6 +1,7 @@
 //! The first page of help, and suggestions for what people guess.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use std::ffi::OsString;
 use swarm_terminal::spelling::nearest;
 
 /// What `--help` prints.
@@ -52,6 +53,20 @@ A CHECK is a topic such as ports, an id, or a file such as ./daemon.json.
 Exits with 0 if all is well, 1 for an error, and 3 if a check is incomplete.
 `run --help` has all options.
 ";
+
+/// Makes `--help` and `run -h` print one screen. clap's override would also replace the full pages of `help` and `run --help`,
+/// so it is set only if the arguments may ask for a short page.
+pub(super) fn with_overviews(mut parser: clap::Command, arguments: &[OsString]) -> clap::Command {
+    let contains = |wanted: &str| arguments.iter().any(|argument| argument == wanted);
+
+    if contains("-h") || contains("--help") {
+        parser = parser.override_help(OVERVIEW);
+    }
+    if contains("-h") {
+        parser = parser.mut_subcommand("run", |run| run.override_help(RUN_OVERVIEW));
+    }
+    parser
+}
 
 /// Words from other tools, each with what does that here.
 const GUESSES: [(&[&str], &str); 10] = [

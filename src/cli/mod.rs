@@ -4,7 +4,8 @@ mod help;
 mod order;
 mod plugin;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 pub use help::{OVERVIEW, RUN_OVERVIEW, suggestion};
@@ -32,6 +33,13 @@ pub struct Cli {
     /// Log collectors, probes and ranking to standard error
     #[arg(long, global = true, hide_short_help = true, display_order = 900)]
     pub debug: bool,
+}
+
+/// Parses a command line, whose first word is the name of the program.
+pub fn parse_arguments(arguments: &[OsString]) -> Result<Cli, clap::Error> {
+    let mut parser = help::with_overviews(Cli::command(), arguments);
+    let matches = parser.try_get_matches_from_mut(arguments)?;
+    Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut parser))
 }
 
 macro_rules! exit_codes {
@@ -370,7 +378,6 @@ pub enum Document {
 
 /// The names of the commands that `--help` lists.
 pub fn command_names() -> Vec<String> {
-    use clap::CommandFactory as _;
     let cli = Cli::command();
     let listed = cli
         .get_subcommands()
@@ -382,7 +389,6 @@ pub fn command_names() -> Vec<String> {
 
 /// Every page of help, as `--help` prints it on a terminal of 100 columns.
 pub fn help_pages() -> String {
-    use clap::CommandFactory as _;
     let mut cli = Cli::command().term_width(100);
     cli.build();
     let names: Vec<String> = cli

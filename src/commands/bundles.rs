@@ -1,6 +1,6 @@
 //! Commands on facts: matrix, collect, diff.
 
-use super::{interruptible, print};
+use super::{block_on_interruptibly, print};
 use crate::cli::{Collect, Diff, Layout, Matrix};
 use crate::cli::{CollectCommand, Coverage};
 use crate::report::{self, Progress};
@@ -17,7 +17,7 @@ use swarm_terminal::exit::ExitCode;
 
 pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
     let output = &matrix.output;
-    interruptible(async {
+    block_on_interruptibly(async {
         // Of several nodes each one has its progress.
         let one = output.format == Layout::Table && !matrix.fleet.all_nodes;
         let progress = Progress::start(one, "testing the paths to other nodes");
@@ -37,7 +37,7 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
 pub(super) fn collect(command: &CollectCommand) -> Result<ExitCode, ExpectedError> {
     let collect = &command.collect;
     if command.stored_objects {
-        return interruptible(async {
+        return block_on_interruptibly(async {
             let listed = fleet::stored_objects_as_json(&collect.source).await?;
             print(|out| out.write_all(listed.as_bytes()))
         });
@@ -51,7 +51,7 @@ pub(super) fn collect(command: &CollectCommand) -> Result<ExitCode, ExpectedErro
         clocks: collect.clocks || collect.fleet.all_nodes,
         ..ExtraFacts::default()
     };
-    interruptible(async {
+    block_on_interruptibly(async {
         if collect.fleet.all_nodes {
             return collect_all(collect, asked).await;
         }

@@ -1,7 +1,8 @@
 //! `demo`: the real checks and fixes, on recordings of lab swarms that were really broken.
 
-use super::report::{console, report_fix, show as show_report};
-use super::{print, to_the_end};
+use super::fix::print_closing_report;
+use super::output::{console_beside_report, print_report};
+use super::{block_on, print};
 use crate::cli::{Demonstrated, Format, Output, Run};
 use crate::report;
 use clap::ValueEnum as _;
@@ -52,7 +53,7 @@ pub(super) fn demonstrate(
     demo: Option<Demonstrated>,
     question: Option<&str>,
     output: &Output,
-    began: Instant,
+    started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(output.color);
     match (demo, question) {
@@ -75,14 +76,14 @@ pub(super) fn demonstrate(
         (_, Some(question)) => Err(ExpectedError::usage(format!(
             "only `demo why` and `demo show` take a name such as {question:?}"
         ))),
-        (Some(trouble), None) => report_on(trouble, output, began),
+        (Some(trouble), None) => report_on(trouble, output, started),
         (None, None) => {
-            let code = show_report(
+            let code = print_report(
                 &demo::diagnosis()?,
                 &Policy::default(),
                 output,
                 false,
-                began,
+                started,
             )?;
             remark(
                 output,
@@ -99,11 +100,17 @@ pub(super) fn demonstrate(
 fn report_on(
     trouble: Demonstrated,
     output: &Output,
-    began: Instant,
+    started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let files = files_of(trouble);
     let bundle = embedded(files.as_ref().map_or(HEALTHY, |files| files.before))?;
-    let code = show_report(&diagnose(&bundle), &Policy::default(), output, false, began)?;
+    let code = print_report(
+        &diagnose(&bundle),
+        &Policy::default(),
+        output,
+        false,
+        started,
+    )?;
 
     let mut text = "This is a recording.".to_owned();
     if files.is_some() {
@@ -121,12 +128,12 @@ pub(super) fn repair(
     demo: Option<Demonstrated>,
     yes: bool,
     output: &Output,
-    began: Instant,
+    started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let demo = demo.unwrap_or(Demonstrated::Ports);
     let Some(files) = files_of(demo) else {
         if demo == Demonstrated::Healthy {
-            return report_on(demo, output, began);
+            return report_on(demo, output, started);
         }
         return Err(ExpectedError::usage(format!(
             "`demo {}` has no repair; try `demo ports --fix`",
@@ -141,7 +148,7 @@ pub(super) fn repair(
         })?,
     };
 
-    let console = console(output);
+    let console = console_beside_report(output);
     console.say(
         MessageKind::Plain,
         &format!(
@@ -152,12 +159,12 @@ pub(super) fn repair(
 
     // Nothing is at stake, so a pipe need not keep the story from being shown.
     let agrees = yes || !io::stdin().is_terminal();
-    let ended = to_the_end(swarm_fix::replay(recording, agrees, &console))?;
+    let ended = block_on(swarm_fix::replay(recording, agrees, &console))?;
     let run = Run {
         output: output.clone(),
         ..Run::default()
     };
-    report_fix(ended, &run, &Policy::default(), began)
+    print_closing_report(ended, &run, &Policy::default(), started)
 }
 
 /// Standard output has only the report, and a report for programs gets no remark at all.

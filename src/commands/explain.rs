@@ -75,7 +75,7 @@ fn explain_file(path: &str, errors: KnownErrors) -> Result<ExitCode, ExpectedErr
         }
     }
 
-    let diagnosis = super::to_the_end(files::examine(path, content, &Policy::default()))?;
+    let diagnosis = super::block_on(files::examine(path, content, &Policy::default()))?;
     let page = Page {
         terminal: Terminal::stdout(When::Auto),
         ..Page::PLAIN

@@ -54,10 +54,10 @@ impl NamedFiles {
         }
     }
 
-    pub(super) fn run(&self, chosen: &Chosen, began: Instant) -> Result<ExitCode, ExpectedError> {
+    pub(super) fn run(&self, chosen: &Chosen, started: Instant) -> Result<ExitCode, ExpectedError> {
         let policy =
             Policy::of(&chosen.run.gate, &self.exclusions)?.for_question(Default::default());
-        super::interruptible(async {
+        super::block_on_interruptibly(async {
             let mut diagnoses = Vec::new();
             for path in &self.paths {
                 diagnoses.push(examine(path, read(path)?, &policy).await?);
@@ -67,7 +67,7 @@ impl NamedFiles {
                 .into_iter()
                 .reduce(files::combine)
                 .ok_or_else(|| ExpectedError::usage("name a file"))?;
-            super::report::show(&all, &policy, &chosen.run.output, false, began)
+            super::output::print_report(&all, &policy, &chosen.run.output, false, started)
         })
     }
 }

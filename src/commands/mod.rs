@@ -5,10 +5,17 @@ mod complete;
 mod demo;
 mod explain;
 mod files;
+mod fix;
 mod info;
+mod merge;
 pub mod output;
-mod report;
+mod preflight;
+mod receipts;
+mod repeat;
 mod rules;
+mod run;
+mod runtime;
+mod serve;
 mod show;
 mod timeline;
 mod version;
@@ -16,24 +23,24 @@ mod why;
 
 pub use rules::trial::test as test_rules;
 
-use crate::cli::{Command, Document, When};
+use crate::cli::{Command, Document};
 use crate::report::MATRIX_SCHEMA;
-use std::io::{self, Write};
+use output::{print, stdout_console};
+use runtime::{block_on, block_on_interruptibly};
+use std::io;
 use std::time::Instant;
 use swarm_examine::fleet;
 use swarm_os::container;
-use swarm_os::watchdog;
 use swarm_rules::{answer_schema, facts_schema};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
-use swarm_terminal::{Console, Stream, Terminal};
 
-/// Runs a command and returns its exit code. `began` is when the process started.
-pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedError> {
+/// Runs a command and returns its exit code. `started` is when the process started.
+pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedError> {
     if let Command::Run(chosen) = &command
         && let Some(files) = files::NamedFiles::find(chosen)?
     {
-        return files.run(chosen, began);
+        return files.run(chosen, started);
     }
 
     if command.is_about_this_host() {
@@ -41,44 +48,46 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         reserve_descriptors();
     }
     if let Some(source) = command.live_source() {
-        to_the_end(swarm_examine::sudo::ensure_same_engine(source))?;
+        block_on(swarm_examine::sudo::ensure_same_engine(source))?;
     }
 
     match command {
-        Command::Run(chosen) => report::run(&chosen, began),
+        Command::Run(chosen) => run::execute(&chosen, started),
         Command::Why(question) => why::why(&question),
         Command::Show(asked) => show::show(&asked),
-        Command::Mcp(scope) => interruptible(swarm_mcp::serve(&scope)),
+        Command::Mcp(scope) => block_on_interruptibly(swarm_mcp::serve(&scope)),
         Command::Timeline(asked) => timeline::timeline(&asked),
-        Command::Fix(fix) => report::fix(fix, began),
+        Command::Fix(fix) => fix::execute(fix, started),
         Command::Undo {
             receipt,
             source,
             receipts,
             confirmation,
-        } => report::undo(receipt.as_deref(), &source, &receipts, &confirmation),
-        Command::Backup(backup) => to_the_end(swarm_fix::backup::save(&backup, &console())),
-        Command::Restore(restore) => to_the_end(swarm_fix::backup::restore(&restore, &console())),
-        Command::History(receipts) => report::history(&receipts),
-        Command::Preflight(preflight) => report::preflight(&preflight, began),
+        } => receipts::undo(receipt.as_deref(), &source, &receipts, &confirmation),
+        Command::Backup(backup) => block_on(swarm_fix::backup::save(&backup, &stdout_console())),
+        Command::Restore(restore) => {
+            block_on(swarm_fix::backup::restore(&restore, &stdout_console()))
+        }
+        Command::History(receipts) => receipts::print_history(&receipts),
+        Command::Preflight(preflight) => preflight::execute(&preflight, started),
         Command::Demo {
             command,
             fix: true,
             yes,
             output,
             ..
-        } => demo::repair(command, yes, &output, began),
+        } => demo::repair(command, yes, &output, started),
         Command::Demo {
             command,
             name,
             output,
             ..
-        } => demo::demonstrate(command, name.as_deref(), &output, began),
-        Command::Merge(merge) => interruptible(async { report::merge(&merge, began) }),
-        Command::Serve(serve) => report::serve(&serve),
+        } => demo::demonstrate(command, name.as_deref(), &output, started),
+        Command::Merge(merge) => block_on_interruptibly(async { merge::execute(&merge, started) }),
+        Command::Serve(serve) => serve::execute(&serve),
         Command::Matrix(matrix) => bundles::matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
-        Command::Diff(diff) => interruptible(async { bundles::diff(&diff) }),
+        Command::Diff(diff) => block_on_interruptibly(async { bundles::diff(&diff) }),
         Command::List {
             category,
             verbose,
@@ -106,16 +115,12 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Completions { shell } => complete::script(shell),
         Command::Man { of } => info::man(of.as_deref()),
         Command::Version => version::version(),
-        Command::Relay(relay) => to_the_end(fleet::relay(&relay)),
+        Command::Relay(relay) => block_on(fleet::relay(&relay)),
         Command::CollectHost(collect) => {
             container::enter_host()?;
-            interruptible(fleet::collect_as_lines(&collect))
+            block_on_interruptibly(fleet::collect_as_lines(&collect))
         }
     }
-}
-
-fn console() -> Console {
-    Console::new(Terminal::stdout(When::Auto), Stream::Output)
 }
 
 /// Grows the table of file descriptors before threads share it: afterwards the kernel waits for an RCU grace period each time that it
@@ -123,52 +128,4 @@ fn console() -> Console {
 fn reserve_descriptors() {
     // With a lower limit the table grows when it has to.
     drop(rustix::io::fcntl_dupfd_cloexec(io::stderr(), 1023));
-}
-
-/// Waits for the end of some work, or for the user to interrupt it. One thread is enough: the time goes into waiting.
-fn interruptible(
-    work: impl Future<Output = Result<ExitCode, ExpectedError>>,
-) -> Result<ExitCode, ExpectedError> {
-    interruptible_with(ExitCode::Terminated, work)
-}
-
-/// The same, with another exit code where SIGTERM finds the work busy.
-fn interruptible_with(
-    busy: ExitCode,
-    work: impl Future<Output = Result<ExitCode, ExpectedError>>,
-) -> Result<ExitCode, ExpectedError> {
-    let failed = |error| ExpectedError::usage(format!("cannot handle signals: {error}"));
-    watchdog::start(busy).map_err(failed)?;
-    to_the_end(async {
-        let signalled = watchdog::signalled().map_err(failed)?;
-        // Where the work is dropped, it removes what it has created.
-        tokio::select! {
-            biased;
-            outcome = work => outcome,
-            code = signalled => Ok(code),
-        }
-    })
-}
-
-/// Waits for the end of some work that handles signals itself.
-fn to_the_end<T>(work: impl Future<Output = Result<T, ExpectedError>>) -> Result<T, ExpectedError> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| ExpectedError::usage(format!("cannot start: {error}")))?;
-    let outcome = runtime.block_on(fleet::sharing_connections(work));
-    // A read that hangs in a dead file system must not keep the process alive.
-    runtime.shutdown_background();
-    outcome
-}
-
-/// Writes to standard output. A reader that closes it early, such as `head`, is not an error.
-fn print(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<ExitCode, ExpectedError> {
-    let mut out = io::BufWriter::new(io::stdout().lock());
-    match write(&mut out).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(ExpectedError::usage(
-            format!("cannot write to standard output: {error}"),
-        )),
-        _ => Ok(ExitCode::Healthy),
-    }
 }

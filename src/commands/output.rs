@@ -11,9 +11,9 @@ use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_fix::Plan;
 use swarm_os::atomic_file;
-use swarm_terminal::Terminal;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, Stream, Terminal, When};
 
 /// Whether a fix begins where the remedy does. One that has only the last resort of a remedy must not be offered first.
 fn begins_here(plan: &Plan, diagnosis: &Diagnosis) -> bool {
@@ -36,7 +36,7 @@ pub fn write(
     diagnosis: &Diagnosis,
     policy: &Policy,
     live: bool,
-    began: Instant,
+    started: Instant,
     out: &mut dyn Write,
 ) -> Result<(), ExpectedError> {
     let host = &diagnosis.header.host;
@@ -47,7 +47,7 @@ pub fn write(
     };
     let page = Page {
         here: live.then(|| Here { fixable: fixable() }),
-        ..page(output, began)
+        ..page(output, started)
     };
     let shown = writer(output.format, page, policy)
         .render(diagnosis, out)
@@ -115,8 +115,8 @@ pub(super) fn exit_code(output: &Output, diagnosis: &Diagnosis, policy: &Policy)
     diagnosis.exit_code(fail_on, policy.allow_unknown)
 }
 
-fn page(output: &Output, began: Instant) -> Page {
-    let elapsed_ms = u64::try_from(began.elapsed().as_millis()).ok();
+fn page(output: &Output, started: Instant) -> Page {
+    let elapsed_ms = u64::try_from(started.elapsed().as_millis()).ok();
     Page {
         verbose: output.verbose,
         quiet: output.quiet,
@@ -145,5 +145,59 @@ pub fn writer(format: cli::Format, page: Page, policy: &Policy) -> Box<dyn Forma
         cli::Format::Github => Box::new(Github),
         cli::Format::Markdown => Box::new(Markdown),
         cli::Format::Html => Box::new(Html::default()),
+    }
+}
+
+/// Prints the report to standard output, and returns the exit code of the run.
+pub(super) fn print_report(
+    diagnosis: &Diagnosis,
+    policy: &Policy,
+    output: &Output,
+    is_about_this_node: bool,
+    started: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let mut stdout = io::BufWriter::new(io::stdout().lock());
+    write(
+        output,
+        diagnosis,
+        policy,
+        is_about_this_node,
+        started,
+        &mut stdout,
+    )?;
+    Ok(exit_code(output, diagnosis, policy))
+}
+
+pub(super) fn print_stats(diagnosis: &Diagnosis, output: &Output) {
+    crate::report::stats(diagnosis, &stderr_console(output));
+}
+
+/// Writes to standard output. A reader that closes it early, such as `head`, is not an error.
+pub(super) fn print(
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<ExitCode, ExpectedError> {
+    let mut out = io::BufWriter::new(io::stdout().lock());
+    match write(&mut out).and_then(|()| out.flush()) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(ExpectedError::usage(
+            format!("cannot write to standard output: {error}"),
+        )),
+        _ => Ok(ExitCode::Healthy),
+    }
+}
+
+pub(super) fn stdout_console() -> Console {
+    Console::new(Terminal::stdout(When::Auto), Stream::Output)
+}
+
+pub(super) fn stderr_console(output: &Output) -> Console {
+    Console::new(Terminal::stdout(output.color), Stream::Error)
+}
+
+/// The console for messages around a report. They go to standard error if a program reads the report.
+pub(super) fn console_beside_report(output: &Output) -> Console {
+    if output.format.is_prose() {
+        Console::new(Terminal::stdout(output.color), Stream::Output)
+    } else {
+        stderr_console(output)
     }
 }

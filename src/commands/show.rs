@@ -1,6 +1,6 @@
 //! The command `show`.
 
-use super::{interruptible, print};
+use super::{block_on_interruptibly, print};
 use crate::cli::{SheetFormat, Show};
 use crate::report;
 use swarm_diagnosis::why::Question;
@@ -10,7 +10,7 @@ use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 
 pub(super) fn show(show: &Show) -> Result<ExitCode, ExpectedError> {
-    interruptible(async {
+    block_on_interruptibly(async {
         let scope = show.name.clone().map_or_else(
             || show.scope.clone(),
             |name| asking(&show.scope, Question::Name(name)),

@@ -1,6 +1,6 @@
 //! The command `timeline`.
 
-use super::{interruptible, print};
+use super::{block_on_interruptibly, print};
 use crate::cli::{self, Layout, Source};
 use crate::report;
 use jiff::tz::{Offset, TimeZone};
@@ -19,7 +19,7 @@ use swarm_terminal::exit::ExitCode;
 const LOG_LEAD_TIME: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) fn timeline(asked: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
-    interruptible(async {
+    block_on_interruptibly(async {
         let (members, missing) = examined(asked).await?;
         let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
         let now = timeline::end_of(&snapshots)

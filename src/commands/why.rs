@@ -1,6 +1,6 @@
 //! The command `why`.
 
-use super::{interruptible, output, print};
+use super::{block_on_interruptibly, output, print};
 use crate::cli::{Layout, Receipts, WhyArgs, WhyCommand};
 use crate::report::{self, Format as _, Human, Json, Page};
 use swarm_diagnosis::judge::Diagnosis;
@@ -25,7 +25,7 @@ pub(super) fn why(
         ..Gate::default()
     };
     let policy = Policy::of(&gate, &[])?.covering(*coverage);
-    interruptible(async {
+    block_on_interruptibly(async {
         let (answer, diagnosis) = match (&question.subject, question.wait) {
             (Some(stack), Some(limit)) => {
                 crate::why::deployed(

@@ -1,0 +1,95 @@
+//! `fix CHECK` and `run --fix`: applies remedies, and reports what is left.
+
+use super::output::{self, console_beside_report, print, print_report};
+use super::runtime::block_on;
+use crate::cli::{Fix, Format, Output, Run};
+use std::time::Instant;
+use swarm_diagnosis::policy::Policy;
+use swarm_fix::{Ended, Level, Scope};
+use swarm_rules::check_id;
+use swarm_terminal::MessageKind;
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::ExitCode;
+
+pub(super) fn execute(fix: Fix, started: Instant) -> Result<ExitCode, ExpectedError> {
+    // Orders and previews come from a doctor on another node, which calls this one over ssh.
+    if let Some(order) = &fix.order {
+        return block_on(async { reply_to_caller(&swarm_fix::serve_order(order, &fix).await?) });
+    }
+
+    let check_name = fix.check.clone();
+    let is_preview = fix.preview;
+    let run = Run::from(fix);
+    let policy = Policy::of(&run.gate, &[])?.for_one().with_sites(run.sites);
+
+    let check = check_id::find(&check_name, &policy.catalogue).map_err(ExpectedError::usage)?;
+    if let Some(text) = check.notice() {
+        notice(&text);
+    }
+
+    if is_preview {
+        return block_on(async {
+            reply_to_caller(&swarm_fix::serve_preview(&run, check.id()).await?)
+        });
+    }
+    let scope = Scope::Check(check.id());
+    block_on(fix_and_report(
+        &run,
+        run.fix.flatten(),
+        scope,
+        &policy,
+        started,
+    ))
+}
+
+fn reply_to_caller(reply: &str) -> Result<ExitCode, ExpectedError> {
+    print(|out| out.write_all(reply.as_bytes()))
+}
+
+pub(super) async fn fix_and_report(
+    run: &Run,
+    level: Option<Level>,
+    scope: Scope<'_>,
+    policy: &Policy,
+    started: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let console = console_beside_report(&run.output);
+    let ended = swarm_fix::fix(run, &run.fixing, level, scope, policy, &console).await?;
+    print_closing_report(ended, run, policy, started)
+}
+
+/// Prints the findings that are left, and then the verdict on each fix.
+pub(super) fn print_closing_report(
+    ended: Ended,
+    run: &Run,
+    policy: &Policy,
+    started: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let Some(diagnosis) = &ended.diagnosis else {
+        return Ok(ExitCode::Refused);
+    };
+
+    // A dry run has already printed its plans, which take the place of the report.
+    if run.fixing.dry_run && run.output.format.is_prose() {
+        output::save(&run.output, diagnosis, policy).map_err(ExpectedError::usage)?;
+        return Ok(output::exit_code(&run.output, diagnosis, policy));
+    }
+
+    // Each cause was shown in full when its fix was offered, so the report does not repeat the details.
+    let has_shown_causes =
+        ended.has_verdict || !diagnosis.findings.is_empty() || !diagnosis.open_steps.is_empty();
+    let is_brief = has_shown_causes && run.output.format == Format::Human && !run.output.verbose;
+    let output = Output {
+        quiet: run.output.quiet || is_brief,
+        ..run.output.clone()
+    };
+    let report_code = print_report(diagnosis, policy, &output, false, started)?;
+
+    let console = console_beside_report(&run.output);
+    for line in ended.summary.lines() {
+        console.say(MessageKind::Plain, line);
+    }
+
+    // A failed fix has its own exit code, so that scripts can tell it from a finding that was left alone.
+    Ok(ended.exit.unwrap_or(report_code))
+}

@@ -1,0 +1,208 @@
+//! `run`: examines this node, all nodes or saved bundles, and prints the report. With `--fix` it hands over to [`super::fix`].
+
+use super::fix::fix_and_report;
+use super::output::{console_beside_report, print_report, print_stats};
+use super::repeat::{examine_until_passed, watch_changes};
+use super::runtime::{block_on, block_on_interruptibly};
+use crate::cli::{Chosen, Run, Via};
+use crate::report::Progress;
+use clap::ValueEnum as _;
+use std::io::{self, IsTerminal as _};
+use std::time::Instant;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::ExtraFacts;
+use swarm_facts::Vantage;
+use swarm_fix::{Level, Plan, Scope};
+use swarm_notify::Notifier;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
+
+/// What a run does with its findings.
+enum Mode {
+    /// Print them. If `--fix` cannot reach the other nodes, also print the command to run on each.
+    Report,
+    /// Apply their remedies, or show the plans of a dry run.
+    Fix,
+}
+
+pub(super) fn execute(chosen: &Chosen, started: Instant) -> Result<ExitCode, ExpectedError> {
+    let run = &chosen.run;
+    reject_detached_fix_level(chosen)?;
+    let policy = load_policy(chosen)?;
+
+    let wants_notifications = run.notify.notify_test || !run.notify.urls.is_empty();
+    if wants_notifications && run.watch.is_none() {
+        return Err(ExpectedError::usage(
+            "--notify needs --watch, such as --watch 30s",
+        ));
+    }
+
+    let level = run.fix.flatten();
+    match choose_mode(run)? {
+        Mode::Report => block_on_interruptibly(examine_and_report(run, &policy, started)),
+        Mode::Fix if chosen.force_new_cluster => {
+            // The option itself names a destructive fix. That fix still asks for its confirmation.
+            let level = level.or(Some(Level::Destructive));
+            block_on(fix_and_report(
+                run,
+                level,
+                Scope::NewCluster,
+                &policy,
+                started,
+            ))
+        }
+        Mode::Fix => block_on(fix_and_report(
+            run,
+            level,
+            Scope::Everything,
+            &policy,
+            started,
+        )),
+    }
+}
+
+/// Whether the user typed `--fix` without a level.
+fn has_bare_fix(run: &Run) -> bool {
+    run.fix == Some(None)
+}
+
+/// In `--fix safe`, clap takes the level for the name of a check.
+fn reject_detached_fix_level(chosen: &Chosen) -> Result<(), ExpectedError> {
+    if has_bare_fix(&chosen.run)
+        && let [level] = chosen.checks.as_slice()
+        && Level::from_str(level, false).is_ok()
+    {
+        return Err(ExpectedError::usage(format!(
+            "a level follows --fix with an equals sign: --fix={level}"
+        )));
+    }
+    Ok(())
+}
+
+fn load_policy(chosen: &Chosen) -> Result<Policy, ExpectedError> {
+    let run = &chosen.run;
+    let error = match Policy::of(&run.gate, &chosen.checks) {
+        Ok(policy) => return Ok(policy.with_sites(run.sites).covering(chosen.coverage)),
+        Err(error) => error,
+    };
+
+    // If only one plain word is wrong, the user has probably named a service instead of a check.
+    if let [name] = chosen.checks.as_slice()
+        && !name.contains(['/', '!'])
+        && Policy::of(&run.gate, &[]).is_ok()
+    {
+        return Err(ExpectedError::usage(format!(
+            "{error}; to ask about a service, stack or node: swarm-doctor why {}",
+            swarm_model::shell_quote(name)
+        )));
+    }
+    Err(error)
+}
+
+fn choose_mode(run: &Run) -> Result<Mode, ExpectedError> {
+    let only_plans = run.fixing.dry_run || run.fixing.emit_script.is_some();
+    if !run.fleet.all_nodes {
+        let wants_fix = run.fix.is_some() || only_plans;
+        return Ok(if wants_fix { Mode::Fix } else { Mode::Report });
+    }
+
+    if run.fix.is_some() && !only_plans && can_fix_other_nodes(run) {
+        return Ok(Mode::Fix);
+    }
+    if only_plans || run.fixing.yes {
+        return Err(ExpectedError::usage(
+            "with --all-nodes, fixes need --fix and ssh; --dry-run and --emit-script work only on one node",
+        ));
+    }
+    Ok(Mode::Report)
+}
+
+/// Fixes on other nodes need ssh and consent. A script that gives no consent gets a command for each node instead.
+fn can_fix_other_nodes(run: &Run) -> bool {
+    let can_get_consent = run.fixing.yes || io::stdin().is_terminal();
+    match run.fleet.via {
+        Via::Ssh => can_get_consent || !has_bare_fix(run),
+        Via::Auto => can_get_consent && run.fleet.image.is_none(),
+        Via::Swarm => false,
+    }
+}
+
+async fn examine_and_report(
+    run: &Run,
+    policy: &Policy,
+    started: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let state_dir = &run.fixing.receipts.state_dir;
+    let notifier = match run.watch {
+        Some(_) => Some(Notifier::start(&run.notify, policy.fail_on, state_dir)?),
+        None => None,
+    };
+    let examine = async || examine_once(run, policy, notifier.as_ref()).await;
+
+    let diagnosis = examine_until_passed(&examine, policy, run.wait, &run.output).await?;
+
+    let is_about_this_node =
+        swarm_examine::is_live(run) && diagnosis.header.vantage == Vantage::Node;
+    let code = print_report(&diagnosis, policy, &run.output, is_about_this_node, started)?;
+    if run.fix.is_some() {
+        print_fix_command_for_each_node(&diagnosis, &console_beside_report(&run.output));
+    }
+    if run.stats {
+        print_stats(&diagnosis, &run.output);
+    }
+
+    match run.watch {
+        Some(interval) => watch_changes(examine, diagnosis, interval, policy, &run.output).await,
+        None => Ok(code),
+    }
+}
+
+async fn examine_once(
+    run: &Run,
+    policy: &Policy,
+    notifier: Option<&Notifier>,
+) -> Result<Diagnosis, ExpectedError> {
+    // `--all-nodes` draws its own progress, with a line for each node.
+    let shows_progress = run.output.wants_progress() && !run.fleet.all_nodes;
+    let progress = Progress::start(shows_progress, "examining the swarm");
+    let (snapshot, mut diagnosis) =
+        swarm_examine::examine(run, policy, ExtraFacts::default()).await?;
+    drop(progress);
+
+    let state_dir = &run.fixing.receipts.state_dir;
+    let may_have_receipts = run.bundle.is_empty() && diagnosis.header.vantage != Vantage::Api;
+    if may_have_receipts
+        && let Some(findings) =
+            swarm_fix::interrupted_fixes_on(&snapshot.hosts, &run.source, state_dir)
+    {
+        diagnosis.add_first(findings, policy);
+    }
+
+    if let Some(notifier) = notifier {
+        notifier.observe(&diagnosis);
+    }
+
+    // Freeing the facts of thousands of nodes takes a while, and the report need not wait for it.
+    let _ = std::thread::Builder::new().spawn(move || drop(snapshot));
+    Ok(diagnosis)
+}
+
+fn print_fix_command_for_each_node(diagnosis: &Diagnosis, console: &Console) {
+    let header = &diagnosis.header;
+    let nodes = if header.members.is_empty() {
+        std::slice::from_ref(&header.host)
+    } else {
+        &header.members
+    };
+
+    for node in nodes {
+        for plan in Plan::all(diagnosis, node) {
+            if !plan.here.is_empty() {
+                let text = format!("On {node}: sudo swarm-doctor fix {}", plan.finding.check);
+                console.say(MessageKind::Plain, &text);
+            }
+        }
+    }
+}
