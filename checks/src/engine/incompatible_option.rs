@@ -6,7 +6,7 @@ use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::{Evidence, Remedy, Step};
 
 /// The line of daemon.json that sets an option to this value.
-pub(super) fn quote(
+pub(super) fn quote_option(
     seen: &Sourced<Option<DaemonJson>>,
     file: &DaemonJson,
     key: &str,
@@ -19,7 +19,7 @@ pub(super) fn quote(
 }
 
 /// Whether the host is in a swarm, by its files where its engine does not answer.
-pub(super) fn member(host: &Host) -> Result<bool, Gap> {
+pub(super) fn is_swarm_member(host: &Host) -> Result<bool, Gap> {
     if let Ok(info) = host.info.get() {
         return Ok(info.swarm.state != LocalState::Inactive);
     }
@@ -28,7 +28,7 @@ pub(super) fn member(host: &Host) -> Result<bool, Gap> {
 }
 
 /// Removes the flag of an option, or sets its key to a value in JSON.
-pub(super) fn change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step {
+pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step {
     if by_flag {
         let shell_flag = format!(
             "--{key}{}",
@@ -51,7 +51,7 @@ pub(super) fn change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step 
 }
 
 /// Adds the change and the step that loads it. The impact of the table is that of a start or a restart.
-pub(super) fn loaded(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
+pub(super) fn with_change_and_load(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
     if matches!(load, None | Some(Step::ReloadEngine { .. })) {
         remedy.impact = "Running tasks are not affected.".into();
     }

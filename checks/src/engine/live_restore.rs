@@ -1,5 +1,7 @@
 use super::exit_reason::is_outdated;
-use super::incompatible_option::{change, loaded, member, quote};
+use super::incompatible_option::{
+    is_swarm_member, option_change, quote_option, with_change_and_load,
+};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Vantage;
 use swarm_facts::log::{Line, Log};
@@ -10,17 +12,17 @@ check! {
     /// Live restore is on, and this engine is in a swarm.
     ///
     /// ## Why it matters
-    /// dockerd exits at startup with both: "--live-restore daemon configuration is incompatible with swarm mode". A reload
-    /// accepts the option without an error, so the node works until the engine is restarted and then stays down. Outside a
-    /// swarm the option makes `docker swarm init` and `join` fail.
+    /// Swarm mode does not work with live restore. dockerd exits at startup with "--live-restore daemon configuration is
+    /// incompatible with swarm mode". A reload accepts the option without an error, so the node works until dockerd is restarted,
+    /// and then stays down. Outside a swarm, the option makes `docker swarm init` and `docker swarm join` fail.
     ///
     /// ## How to fix it
-    /// Set `"live-restore": false` in daemon.json and reload the engine. Removing the key is not enough while the engine
-    /// runs: a reload without the key keeps the old value. Remove the flag from the unit if it is set there. Do not reload
-    /// 29.0.0 to 29.2.1 with `dns` or `host-gateway-ips`: a reload erases their addresses (moby#52060).
+    /// Set `"live-restore": false` in daemon.json and reload dockerd. Removing the key is not enough, because a reload then keeps
+    /// the old value. If the systemd unit passes the flag, remove it there. Do not reload versions 29.0.0 to 29.2.1 if `dns` or
+    /// `host-gateway-ips` is set, because the reload erases those addresses (moby#52060).
     ///
     /// ## When it is wrong
-    /// On an engine that is not meant to join a swarm; there it is only a warning.
+    /// The engine may not be meant to join a swarm. Outside a swarm, this finding is only a warning.
     ///
     /// Source: moby `daemon/config/config_linux.go` (`IsSwarmCompatible`), docker/docs#16059.
     "engine/live-restore": Error, "live restore is on, which swarm mode does not allow";
@@ -31,143 +33,279 @@ check! {
     for each Host: run
 }
 
+const OPTION: &str = "live-restore";
+
+/// Where live restore is turned on.
+#[derive(Clone, Copy, PartialEq)]
+enum Origin {
+    DaemonJson,
+    Flag,
+    /// Only the running engine has it, so the next start will turn it off.
+    RunningEngine,
+}
+
+struct Setting {
+    origin: Origin,
+    evidence: Vec<Evidence>,
+}
+
+/// What live restore does to the host.
+#[derive(Clone, Copy)]
+enum Consequence {
+    CannotJoin,
+    CannotStart,
+    FailsAtNextStart,
+    EndsWithNextStart,
+}
+
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let info = host.info.get();
-    let file = in_file(host);
-    // The settings that turn it on.
-    let mut set: Vec<Evidence> = file.iter().flatten().cloned().collect();
-    let mut by_flag = false;
-    let process = host.engine.get();
-    if let Ok(engine) = &process
-        && let Some(process) = &engine.process
-        && process.switched_on("live-restore") == Some(true)
-    {
-        let shown = format!(
-            "dockerd (pid {}) was started with --live-restore",
-            process.pid
-        );
-        set.push(Evidence::value(engine, shown));
-        by_flag = true;
-    }
-    // Only a file and flags that were read show that the next start will be without it.
-    let is_unread = file.is_err() || process.is_err();
-    let persistent = !set.is_empty() || is_unread;
-    if let Ok(info) = &info
-        && info.live_restore
-    {
-        set.push(Evidence::value(info, "LiveRestoreEnabled: true"));
-    }
-    let running = process
-        .as_ref()
-        .is_ok_and(|engine| engine.running().is_some());
-    let is_file = host.vantage() == Vantage::File;
-    if set.is_empty() && !running && info.is_err() && !(is_file && file.is_ok()) {
-        // The flags of an engine that does not run are unknown; its log has the error.
-        let log = host
-            .log
-            .get()
-            .map_err(|gap| file.clone().err().unwrap_or(gap))?;
-        set.extend(
-            refused_start(log)
-                .filter(|line| !is_outdated(line, host))
-                .map(|line| Evidence::log(log, line)),
-        );
-        // A log alone does not say where the option is set, and daemon.json is the usual place.
-        by_flag = !is_file;
-    }
-    if set.is_empty() {
-        // File, flags and the running configuration all count, so without one of them the state is unknown. An engine that
-        // does not run has no running configuration.
-        file?;
-        let memory = if running { info.as_ref().err() } else { None };
-        let gap = process
-            .as_ref()
-            .err()
-            .or(memory)
-            .filter(|gap| gap.why.is_inconclusive());
-        return gap.map_or(Ok(()), |gap| Err(gap.clone()));
-    }
-    // Only root reads the state of the swarm, and only a member fails to start with this error.
-    let refused = host.log.get().ok().and_then(|log| refused_start(log));
-    let is_refused =
-        !running && refused.is_some_and(|line| line.message.contains("cluster component"));
-    let member = member(host).or_else(|gap| if is_refused { Ok(true) } else { Err(gap) })?;
-    let running = info.is_ok() || running;
-    let summary = match (member, running) {
-        _ if is_file => "live restore is on, so dockerd cannot start on a swarm node",
-        (true, true) if !persistent => {
-            "live restore is on in the running engine, although neither daemon.json nor a flag turns it on"
-        }
-        (true, true) => {
-            "live restore is on and the node is in a swarm: the engine will fail at its next start"
-        }
-        (true, false) => "live restore is on and the node is in a swarm: the engine cannot start",
-        (false, _) => "live restore is on: docker swarm init and join will fail",
+    let setting = match find_in_configuration(host) {
+        Some(setting) => Some(setting),
+        None => find_in_log(host)?,
     };
-    let Some(finding) = out.report_all(host, summary, set) else {
-        return Ok(());
+    let Some(Setting { origin, evidence }) = setting else {
+        return ensure_configuration_was_read(host);
     };
-    if (!member && host.join.get().is_err()) || (member && running && !persistent) {
-        finding.severity(Severity::Warning);
+
+    let consequence = find_consequence(host, origin)?;
+    let summary = summarize(consequence, host);
+    if let Some(finding) = out.report_all(host, summary, evidence) {
+        finding
+            .severity(severity_of(consequence, host))
+            .remedy(turn_off(host, origin));
     }
-    finding.remedy(remedy(host, by_flag, running));
     Ok(())
 }
 
-/// The line with which the last start of dockerd failed because of live restore.
-fn refused_start(log: &Log) -> Option<&Line> {
-    let last = log.lines.iter().rev().find(|line| {
-        line.message.contains("incompatible with swarm mode") || line.is_engine_ready()
-    });
-    last.filter(|line| line.message.contains("live-restore"))
+/// Looks for the option in daemon.json, in dockerd's flags and in the running engine.
+fn find_in_configuration(host: &Host) -> Option<Setting> {
+    let in_file = find_in_daemon_json(host);
+    let in_flags = find_in_flags(host);
+
+    let mut evidence = Vec::new();
+    evidence.extend(in_file.clone().unwrap_or_default());
+    evidence.extend(in_flags.clone().unwrap_or_default());
+    if let Ok(info) = host.info.get()
+        && info.live_restore
+    {
+        evidence.push(Evidence::value(info, "LiveRestoreEnabled: true"));
+    }
+
+    if evidence.is_empty() {
+        return None;
+    }
+
+    let origin = match (in_file, in_flags) {
+        (_, Ok(Some(_))) => Origin::Flag,
+        (Ok(None), Ok(None)) => Origin::RunningEngine,
+        // daemon.json is also the best guess if the file or the flags cannot be read.
+        _ => Origin::DaemonJson,
+    };
+    Some(Setting { origin, evidence })
 }
 
-/// The line of daemon.json that turns on live restore.
-fn in_file(host: &Host) -> Result<Option<Evidence>, Gap> {
-    let seen = host.daemon_json.get()?;
-    let Some((file, config)) = seen.value.as_ref().zip(host.daemon_options()?) else {
+fn find_in_daemon_json(host: &Host) -> Result<Option<Evidence>, Gap> {
+    let daemon_json = host.daemon_json.get()?;
+    let (Some(file), Some(options)) = (&daemon_json.value, host.daemon_options()?) else {
         return Ok(None);
     };
-    let on = config
-        .get("live-restore")
-        .is_some_and(|value| value.as_bool() == Some(true));
-    Ok(on.then(|| quote(seen, file, "live-restore", "true")))
+
+    if options.get(OPTION).and_then(|value| value.as_bool()) != Some(true) {
+        return Ok(None);
+    }
+    Ok(Some(quote_option(daemon_json, file, OPTION, "true")))
 }
 
-/// Whether a reload gives new containers `invalid IP` in place of the addresses that the engine is configured with.
-fn reload_erases_addresses(host: &Host) -> bool {
-    let affected = EngineVersion(29, 0, 0)..EngineVersion(29, 3, 0);
-    let is_set = |option: &&str| match (host.daemon_json.get(), host.engine.get()) {
-        (Ok(file), Ok(engine)) => {
-            file.value
-                .as_ref()
-                .is_some_and(|file| file.key(option).is_some())
-                || engine
-                    .running()
-                    .is_some_and(|process| process.flag(option).is_some())
-        }
-        _ => true,
+fn find_in_flags(host: &Host) -> Result<Option<Evidence>, Gap> {
+    let engine = host.engine.get()?;
+    let Some(process) = &engine.process else {
+        return Ok(None);
     };
-    EngineVersion::of_host(host).is_some_and(|version| affected.contains(&version))
-        && ["dns", "host-gateway-ip", "host-gateway-ips"]
-            .iter()
-            .any(is_set)
+    if process.switched_on(OPTION) != Some(true) {
+        return Ok(None);
+    }
+
+    let text = format!(
+        "dockerd (pid {}) was started with --live-restore",
+        process.pid
+    );
+    Ok(Some(Evidence::value(engine, text)))
 }
 
-fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
-    let node = host.name.clone();
-    let is_on_in_engine = !host.info.get().is_ok_and(|info| !info.live_restore);
-    let load = match (running, by_flag) {
-        (_, true) => Some(Step::restart_engine(node)),
-        (false, false) => Some(Step::start_engine(node)),
-        (true, false) if reload_erases_addresses(host) => {
-            is_on_in_engine.then(|| Step::restart_engine(node))
-        }
-        (true, false) => Some(Step::reload_engine(node)),
+/// A dockerd that has exited has no flags to read, but its log says why it did not start.
+fn find_in_log(host: &Host) -> Result<Option<Setting>, Gap> {
+    if is_engine_running(host) {
+        return Ok(None);
+    }
+
+    // `swarm-doctor run FILE` on a readable daemon.json asks only about that file.
+    let examines_file = host.vantage() == Vantage::File;
+    let daemon_json = find_in_daemon_json(host);
+    if examines_file && daemon_json.is_ok() {
+        return Ok(None);
+    }
+
+    // If neither can be read, the reason for daemon.json is the one to show.
+    let log = match (host.log.get(), daemon_json) {
+        (Ok(log), _) => log,
+        (Err(_), Err(gap)) | (Err(gap), Ok(_)) => return Err(gap),
     };
-    loaded(
+    let Some(line) = find_refused_start(log) else {
+        return Ok(None);
+    };
+    if is_outdated(line, host) {
+        return Ok(None);
+    }
+
+    // On a node, daemon.json did not have the option, so it must be a flag. For a log file alone, daemon.json is the best guess.
+    let origin = if examines_file {
+        Origin::DaemonJson
+    } else {
+        Origin::Flag
+    };
+    Ok(Some(Setting {
+        origin,
+        evidence: vec![Evidence::log(log, line)],
+    }))
+}
+
+/// Finds the error of dockerd's last start, if live restore made that start fail.
+fn find_refused_start(log: &Log) -> Option<&Line> {
+    let last_start = log.lines.iter().rfind(|line| {
+        line.message.contains("incompatible with swarm mode") || line.is_engine_ready()
+    })?;
+    last_start.message.contains(OPTION).then_some(last_start)
+}
+
+/// The check passes only if every place that can turn the option on was read.
+fn ensure_configuration_was_read(host: &Host) -> CheckResult {
+    find_in_daemon_json(host)?;
+    host.engine.if_collected()?;
+    if has_dockerd_process(host) {
+        host.info.if_collected()?;
+    }
+    Ok(())
+}
+
+fn find_consequence(host: &Host, origin: Origin) -> Result<Consequence, Gap> {
+    let is_member = match is_swarm_member(host) {
+        Ok(is_member) => is_member,
+        // Only root can read the swarm state, but the log may show that the host is a member.
+        Err(_) if failed_to_start_as_member(host) => true,
+        Err(gap) => return Err(gap),
+    };
+
+    if !is_member {
+        Ok(Consequence::CannotJoin)
+    } else if !is_engine_running(host) {
+        Ok(Consequence::CannotStart)
+    } else if origin == Origin::RunningEngine {
+        Ok(Consequence::EndsWithNextStart)
+    } else {
+        Ok(Consequence::FailsAtNextStart)
+    }
+}
+
+fn summarize(consequence: Consequence, host: &Host) -> &'static str {
+    if host.vantage() == Vantage::File {
+        return "live restore is on, so dockerd cannot start on a swarm node";
+    }
+
+    match consequence {
+        Consequence::CannotJoin => "live restore is on: docker swarm init and join will fail",
+        Consequence::CannotStart => {
+            "live restore is on and the node is in a swarm: the engine cannot start"
+        }
+        Consequence::FailsAtNextStart => {
+            "live restore is on and the node is in a swarm: the engine will fail at its next start"
+        }
+        Consequence::EndsWithNextStart => {
+            "live restore is on in the running engine, although neither daemon.json nor a flag turns it on"
+        }
+    }
+}
+
+fn severity_of(consequence: Consequence, host: &Host) -> Severity {
+    match consequence {
+        Consequence::CannotStart | Consequence::FailsAtNextStart => Severity::Error,
+        // `preflight --join` shows that the host is meant to join a swarm.
+        Consequence::CannotJoin if host.join.get().is_ok() => Severity::Error,
+        Consequence::CannotJoin | Consequence::EndsWithNextStart => Severity::Warning,
+    }
+}
+
+/// Only the engine of a swarm member starts the "cluster component".
+fn failed_to_start_as_member(host: &Host) -> bool {
+    let Ok(log) = host.log.get() else {
+        return false;
+    };
+    !has_dockerd_process(host)
+        && find_refused_start(log).is_some_and(|line| line.message.contains("cluster component"))
+}
+
+fn has_dockerd_process(host: &Host) -> bool {
+    host.engine
+        .get()
+        .is_ok_and(|engine| engine.running().is_some())
+}
+
+fn is_engine_running(host: &Host) -> bool {
+    host.info.get().is_ok() || has_dockerd_process(host)
+}
+
+fn turn_off(host: &Host, origin: Origin) -> Remedy {
+    with_change_and_load(
         remedy!("engine/turn-off-live-restore", host),
-        change(host, by_flag, "live-restore", "false"),
-        load,
+        option_change(host, origin == Origin::Flag, OPTION, "false"),
+        step_to_load_change(host, origin),
     )
+}
+
+/// Chooses the gentlest step that makes dockerd use the changed option.
+fn step_to_load_change(host: &Host, origin: Origin) -> Option<Step> {
+    let node = host.name.clone();
+    if origin == Origin::Flag {
+        return Some(Step::restart_engine(node));
+    }
+    if !is_engine_running(host) {
+        return Some(Step::start_engine(node));
+    }
+    if !reload_erases_addresses(host) {
+        return Some(Step::reload_engine(node));
+    }
+
+    let is_already_off = host.info.get().is_ok_and(|info| !info.live_restore);
+    if is_already_off {
+        None
+    } else {
+        Some(Step::restart_engine(node))
+    }
+}
+
+/// After a reload, some engines give new containers `invalid IP` in place of the configured addresses (moby#52060).
+fn reload_erases_addresses(host: &Host) -> bool {
+    const ADDRESS_OPTIONS: [&str; 3] = ["dns", "host-gateway-ip", "host-gateway-ips"];
+
+    let affected = EngineVersion(29, 0, 0)..EngineVersion(29, 3, 0);
+    let is_affected =
+        EngineVersion::of_host(host).is_some_and(|version| affected.contains(&version));
+    is_affected
+        && ADDRESS_OPTIONS
+            .iter()
+            .any(|option| may_have_option(host, option))
+}
+
+fn may_have_option(host: &Host, option: &str) -> bool {
+    let (Ok(daemon_json), Ok(engine)) = (host.daemon_json.get(), host.engine.get()) else {
+        return true;
+    };
+
+    let is_in_file = daemon_json
+        .value
+        .as_ref()
+        .is_some_and(|file| file.key(option).is_some());
+    let is_flag = engine
+        .running()
+        .is_some_and(|process| process.flag(option).is_some());
+    is_in_file || is_flag
 }

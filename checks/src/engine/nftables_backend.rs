@@ -1,5 +1,7 @@
 use super::exit_reason::exit_message;
-use super::incompatible_option::{change, loaded, member, quote};
+use super::incompatible_option::{
+    is_swarm_member, option_change, quote_option, with_change_and_load,
+};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::engine::Process;
 use swarm_facts::swarm::LocalState;
@@ -79,7 +81,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let driver = driver.filter(|driver| driver.starts_with("nftables"));
     let in_use = driver.is_some();
     // A later engine may lift the ban (moby#53125). A member that runs with nftables shows that.
-    if in_use && is_newer_than_tested(&host.name, ctx.snapshot) && member(host)? {
+    if in_use && is_newer_than_tested(&host.name, ctx.snapshot) && is_swarm_member(host)? {
         return Ok(());
     }
     // A member that runs with it has started without a conflict, so the driver alone says nothing against it.
@@ -94,7 +96,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if evidence.is_empty() {
         return exempt.map(drop);
     }
-    let member = member(host)?;
+    let member = is_swarm_member(host)?;
     let summary = match (member, running) {
         _ if host.vantage() == swarm_facts::Vantage::File => {
             "the firewall backend is nftables, so dockerd cannot start on a swarm node"
@@ -143,7 +145,7 @@ fn in_file(host: &Host) -> Option<Evidence> {
     let seen = host.daemon_json.get().ok()?;
     let file = seen.value.as_ref()?;
     (*file.key("firewall-backend")? == "nftables")
-        .then(|| quote(seen, file, "firewall-backend", "nftables"))
+        .then(|| quote_option(seen, file, "firewall-backend", "nftables"))
 }
 
 /// `latent`: the running engine still uses iptables, so it need not be restarted.
@@ -154,8 +156,8 @@ fn remedy(host: &Host, by_flag: bool, running: bool, latent: bool) -> Remedy {
     } else {
         Step::start_engine(node)
     };
-    let change = change(host, by_flag, "firewall-backend", "\"iptables\"");
-    loaded(
+    let change = option_change(host, by_flag, "firewall-backend", "\"iptables\"");
+    with_change_and_load(
         remedy!("engine/iptables-backend", host),
         change,
         (by_flag || !latent).then_some(load),

@@ -1,6 +1,5 @@
 //! What checks know about particular programs. `programs.toml` describes each list.
 
-
 use crate::engine_version::EngineVersion;
 use serde::Deserialize;
 use std::collections::BTreeMap;

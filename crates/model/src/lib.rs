@@ -3,7 +3,6 @@
 //! [`vitals`] says what works, and [`conditions`] what is a root cause. The modules named after parts of a swarm work out from the facts what several
 //! checks need to know. No check is here.
 
-
 #[macro_use]
 pub mod remedies;
 pub mod requests;

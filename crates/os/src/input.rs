@@ -1,6 +1,5 @@
 //! Files that the user names. Each kind has a limit, which docs/limits.md states.
 
-
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;

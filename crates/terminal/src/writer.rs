@@ -1,7 +1,6 @@
 //! Writes lines for a terminal. Every text goes through it, so that none reaches the terminal with its control
 //! characters and none is wider than the page.
 
-
 use super::Terminal;
 use super::text::{clean, columns, is_wider, split_at_column};
 use std::borrow::Cow;

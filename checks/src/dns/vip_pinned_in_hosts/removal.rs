@@ -36,7 +36,7 @@ fn leads_nowhere(address: IpAddr, ctx: &CheckContext<'_>) -> bool {
         return false;
     }
 
-    // A manager has no records of an overlay on which it runs no task.
+    // A manager has no records of an overlay on which it runs no task, so its lists of services and tasks count too.
     let mut vips = ctx
         .known_services()
         .iter()
