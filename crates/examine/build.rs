@@ -9,10 +9,12 @@ const SOURCES: [&str; 5] = ["Cargo.lock", "Cargo.toml", "checks", "crates", "src
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
+
     // A development build would compile again after each commit.
     if env::var("PROFILE").as_deref() != Ok("release") {
         return Ok(());
     }
+
     env::set_current_dir("../..")?;
     let history = git(&["rev-parse", "--git-path", "logs/HEAD"]);
     for path in SOURCES.into_iter().chain(history.as_deref()) {
@@ -21,18 +23,11 @@ fn main() -> io::Result<()> {
             std::path::absolute(path)?.display()
         );
     }
-    let is_changed = git(&[
-        &["--no-optional-locks", "status", "--porcelain", "--"][..],
-        &SOURCES,
-    ]
-    .concat())
-    .is_some();
-    let build = match git(&["rev-parse", "--short=12", "HEAD"]) {
-        Some(commit) if is_changed => format!("{commit} with changes (sources {:016x})", digest()?),
-        Some(commit) => commit,
-        None => format!("none (sources {:016x})", digest()?),
-    };
-    println!("cargo::rustc-env=SWARM_DOCTOR_COMMIT={build}");
+
+    println!(
+        "cargo::rustc-env=SWARM_DOCTOR_COMMIT={}",
+        describe_sources()?
+    );
 
     println!("cargo::rerun-if-env-changed=SOURCE_DATE_EPOCH");
     let date = env::var("SOURCE_DATE_EPOCH")
@@ -42,6 +37,22 @@ fn main() -> io::Result<()> {
         println!("cargo::rustc-env=SWARM_DOCTOR_DATE={date}");
     }
     Ok(())
+}
+
+fn describe_sources() -> io::Result<String> {
+    let Some(commit) = git(&["rev-parse", "--short=12", "HEAD"]) else {
+        return Ok(format!("none (sources {:016x})", hash_sources()?));
+    };
+
+    let mut status = vec!["--no-optional-locks", "status", "--porcelain", "--"];
+    status.extend(SOURCES);
+    match git(&status) {
+        Some(_) => Ok(format!(
+            "{commit} with changes (sources {:016x})",
+            hash_sources()?
+        )),
+        None => Ok(commit),
+    }
 }
 
 /// The output of git, if there is any. An unpacked archive may lie inside another repository, which does not count.
@@ -59,22 +70,25 @@ fn git(arguments: &[&str]) -> Option<String> {
     (output.status.success() && !text.is_empty()).then_some(text)
 }
 
-fn digest() -> io::Result<u64> {
+fn hash_sources() -> io::Result<u64> {
     let mut hasher = DefaultHasher::new();
-    SOURCES
-        .iter()
-        .try_for_each(|path| add(Path::new(path), &mut hasher))?;
+    for path in SOURCES {
+        hash_tree(Path::new(path), &mut hasher)?;
+    }
     Ok(hasher.finish())
 }
 
-fn add(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
+fn hash_tree(path: &Path, hasher: &mut DefaultHasher) -> io::Result<()> {
     if !path.is_dir() {
         (path, fs::read(path).ok()).hash(hasher);
         return Ok(());
     }
+
     let mut entries = fs::read_dir(path)?
         .map(|entry| Ok(entry?.path()))
         .collect::<io::Result<Vec<_>>>()?;
     entries.sort();
-    entries.iter().try_for_each(|entry| add(entry, hasher))
+    entries
+        .iter()
+        .try_for_each(|entry| hash_tree(entry, hasher))
 }

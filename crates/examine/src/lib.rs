@@ -1,8 +1,19 @@
-//! The pipeline: collect, parse, judge.
+//! Collects the facts of a swarm, and hands them to the checks.
+//!
+//! Begin with [`examine`]. It takes the options of `swarm-doctor run`, and returns the parsed facts (a `Snapshot`) and what the
+//! checks make of them (a `Diagnosis`). The facts come from one of three places:
+//!
+//! - this host, or one behind an `ssh://` address: [`this_host`];
+//! - every node of the swarm: [`gather`] and [`all_nodes`], which build on [`fleet`];
+//! - saved bundles: [`offline`].
+//!
+//! [`examination`] does the same for `why` and `show`. [`request`] turns the command line into the options of the collectors.
+//! The crate `swarm-doctor` has an example.
 
 #![warn(missing_docs)]
 
 pub mod fleet;
+mod matrix;
 mod question;
 pub mod request;
 pub mod sudo;
@@ -12,10 +23,8 @@ pub mod version;
 use crate::fleet::Login;
 use std::path::Path;
 use std::sync::LazyLock;
-use std::time::Duration;
 use swarm_catalogue::ErrorSource;
-use swarm_diagnosis::judge::{Diagnosis, Member, Profile};
-use swarm_diagnosis::matrix::Matrix;
+use swarm_diagnosis::judge::{Diagnosis, Member};
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_model::Check;
@@ -25,6 +34,7 @@ use swarm_terminal::error::ExpectedError;
 
 pub use crate::fleet::collect;
 pub use crate::request::ExtraFacts;
+pub use matrix::matrix;
 pub use question::{asking, examination, examination_by};
 pub use swarm_diagnosis::{diagnose, diagnose_by, members, offline, together};
 pub use urls::{masking_listed, request_listed, requesting};
@@ -33,12 +43,14 @@ pub use urls::{masking_listed, request_listed, requesting};
 #[doc(hidden)]
 pub use self::ExtraFacts as Asked;
 
-/// How long the matrix captures packets, unless --listen is given.
-const MATRIX_LISTENS: Duration = Duration::from_secs(30);
-/// How many reasons are named where no node was examined.
+/// How many reasons an error lists if no node could be examined.
 const MAX_LISTED: usize = 5;
 
-/// Examines the bundles or the host that the options name.
+/// Collects and judges the facts that the options name: saved bundles, all nodes, or one host.
+///
+/// # Errors
+/// If the options cannot be used, or no facts can be had at all. A fact that cannot be read is no error: the checks that need it
+/// are reported as incomplete.
 pub async fn examine(
     run: &Run,
     policy: &Policy,
@@ -47,6 +59,7 @@ pub async fn examine(
     if !run.bundle.is_empty() {
         return offline(&run.bundle, policy);
     }
+
     if run.fleet.all_nodes {
         let run = Run {
             source: requesting(&run.source, policy),
@@ -54,6 +67,7 @@ pub async fn examine(
         };
         return all_nodes(gather(&run).await?, policy);
     }
+
     this_host(run, policy, asked, None).await
 }
 
@@ -64,13 +78,8 @@ pub async fn this_host(
     asked: ExtraFacts,
     further: Option<&dyn Check>,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let member = live(
-        &requesting(&run.source, policy),
-        run.save.as_deref(),
-        policy,
-        asked,
-    )
-    .await?;
+    let source = requesting(&run.source, policy);
+    let member = live(&source, run.save.as_deref(), policy, asked).await?;
     Ok(swarm_diagnosis::alone(member, further, policy))
 }
 
@@ -80,7 +89,7 @@ pub fn is_live(run: &Run) -> bool {
     is_one_host && run.source.root == Path::new("/") && matches!(Login::of(&run.source), Ok(None))
 }
 
-/// The facts of all nodes.
+/// Collects the facts of all nodes.
 pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
     let progress = run.output.wants_progress();
     let wanted = fleet::Wanted {
@@ -88,19 +97,10 @@ pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
         progress,
         ..fleet::Wanted::default()
     };
-    fleet::gather(
-        &run.source,
-        &run.fleet,
-        ExtraFacts {
-            clocks: true,
-            ..ExtraFacts::default()
-        },
-        wanted,
-    )
-    .await
+    fleet::gather(&run.source, &run.fleet, ExtraFacts::with_clocks(), wanted).await
 }
 
-/// The facts of this host. They are saved where a path is given.
+/// Collects the facts of one host. With `save`, it also writes them as a bundle.
 pub async fn live(
     source: &Source,
     save: Option<&Path>,
@@ -108,7 +108,8 @@ pub async fn live(
     asked: ExtraFacts,
 ) -> Result<Member, ExpectedError> {
     // If no thread can be started, the first check that needs a table parses it.
-    drop(std::thread::Builder::new().spawn(parse_tables));
+    let _ = std::thread::Builder::new().spawn(parse_tables);
+
     let bundle = collect(source, policy, asked).await?;
     if let Some(path) = save {
         swarm_bundle::write(&bundle, path)?;
@@ -123,7 +124,7 @@ fn parse_tables() {
     LazyLock::force(&REGRESSIONS);
 }
 
-/// Judges the nodes that were examined; those that were not are an incomplete check.
+/// Judges the gathered nodes as one swarm. Nodes that could not be examined make the diagnosis incomplete.
 pub fn all_nodes(
     gathered: fleet::Gathered,
     policy: &Policy,
@@ -132,62 +133,16 @@ pub fn all_nodes(
         members, missing, ..
     } = gathered;
     let (snapshot, mut diagnosis) =
-        together(members, policy).ok_or_else(|| none_examined(&missing))?;
+        together(members, policy).ok_or_else(|| no_node_examined_error(&missing))?;
     fleet::report(&mut diagnosis, &missing);
     Ok((snapshot, diagnosis))
 }
 
-fn none_examined(missing: &[fleet::Missing]) -> ExpectedError {
+fn no_node_examined_error(missing: &[fleet::Missing]) -> ExpectedError {
     let reasons: Vec<String> = missing
         .iter()
         .take(MAX_LISTED)
         .map(ToString::to_string)
         .collect();
     ExpectedError::usage(format!("no node could be examined: {}", reasons.join("; ")))
-}
-
-/// The paths between the nodes that the options name.
-pub async fn matrix(matrix: &swarm_options::Matrix) -> Result<Vec<Matrix>, ExpectedError> {
-    if !matrix.bundle.is_empty() {
-        return Ok(matrices(members(&matrix.bundle)?));
-    }
-    let listen = matrix.source.listen.or(Some(MATRIX_LISTENS));
-    let asked = ExtraFacts {
-        clocks: true,
-        ..ExtraFacts::default()
-    };
-    let source = swarm_options::Source {
-        listen,
-        ..matrix.source.clone()
-    };
-    if matrix.fleet.all_nodes {
-        let progress = matrix.output.format == swarm_options::Layout::Table;
-        let wanted = fleet::Wanted {
-            progress,
-            ..fleet::Wanted::default()
-        };
-        let fleet::Gathered {
-            members, missing, ..
-        } = fleet::gather(&source, &matrix.fleet, asked, wanted).await?;
-        let mut all = matrices(members);
-        all.extend(missing.iter().map(fleet::Missing::matrix));
-        return Ok(all);
-    }
-    let bundle = collect(&source, &Policy::default(), asked).await?;
-    Ok(vec![Matrix::of(
-        &swarm_facts::Snapshot::from_bundle(&bundle),
-        bundle.manifest.took_ms,
-    )])
-}
-
-/// The paths between these nodes.
-fn matrices(mut members: Vec<Member>) -> Vec<Matrix> {
-    if members.len() < 2 {
-        let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms);
-        return members.iter().map(one).collect();
-    }
-    let names = swarm_diagnosis::judge::names(&members.iter().map(Profile::of).collect::<Vec<_>>());
-    members.sort_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
-    let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms).named(&names);
-    members.iter().map(one).collect()
 }

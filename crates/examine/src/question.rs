@@ -18,7 +18,7 @@ pub fn examination<'a>(
     Box::pin(async move { examination_by(scope, save, &Policy::default()).await })
 }
 
-/// The same under the user's configuration.
+/// Like [`examination`], under the user's configuration.
 pub fn examination_by<'a>(
     scope: &'a Scope,
     save: Option<&'a Path>,
@@ -35,17 +35,19 @@ async fn examine(
     if !scope.bundle.is_empty() {
         return Examination::with_policy(crate::members(&scope.bundle)?, policy);
     }
+
     let mut source = crate::requesting(&scope.source, policy);
     if !scope.fleet.all_nodes {
-        return Examination::with_policy(
-            vec![crate::live(&source, save, policy, ExtraFacts::default()).await?],
-            policy,
-        );
+        let member = crate::live(&source, save, policy, ExtraFacts::default()).await?;
+        return Examination::with_policy(vec![member], policy);
     }
+
+    // The node at which a request enters the swarm is chosen here, so that all nodes agree on it.
     if let Ok(options) = request::options(&source, ExtraFacts::default()) {
-        source.request_at =
-            swarm_collect::entrance(&swarm_collect::Session::open(options).await).await;
+        let session = swarm_collect::Session::open(options).await;
+        source.request_at = swarm_collect::entrance(&session).await;
     }
+
     let wanted = fleet::Wanted {
         save,
         ..fleet::Wanted::default()
@@ -53,13 +55,14 @@ async fn examine(
     let fleet::Gathered {
         members, missing, ..
     } = fleet::gather(&source, &scope.fleet, ExtraFacts::default(), wanted).await?;
-    let mut examination =
-        Examination::with_policy(members, policy).map_err(|_| crate::none_examined(&missing))?;
+
+    let mut examination = Examination::with_policy(members, policy)
+        .map_err(|_| crate::no_node_examined_error(&missing))?;
     fleet::report(&mut examination.diagnosis, &missing);
     Ok(examination)
 }
 
-/// The scope with the probe, the request or the details that a question needs.
+/// Adds to a scope the probe, the request or the details that a question needs.
 pub fn asking(scope: &Scope, question: Question) -> Scope {
     let mut scope = scope.clone();
     match question {

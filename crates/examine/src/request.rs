@@ -1,4 +1,4 @@
-//! What a command asks to be collected.
+//! Turns the options of a command into those of the collectors.
 
 use std::time::Duration;
 use swarm_collect::{Endpoint, EndpointError, Options, Session, StackFile, Target};
@@ -15,7 +15,7 @@ pub use self::ExtraFacts as Asked;
 
 /// Timeout of one probe of another node.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
-/// How much longer than its requests one kind of artifact may take.
+/// A collector may take this much longer than one of its requests.
 const COLLECTOR_MARGIN: Duration = Duration::from_secs(4);
 
 /// What is examined beyond what every run examines.
@@ -25,20 +25,30 @@ pub struct ExtraFacts {
     pub join: Option<Target>,
     /// The stack to deploy.
     pub stack: Option<StackFile>,
-    /// The clocks of the other nodes: for the matrix, and where all nodes are examined.
+    /// Whether to compare the clocks of the other nodes, as `matrix` and `--all-nodes` do.
     pub clocks: bool,
 }
 
 impl ExtraFacts {
+    pub(crate) fn with_clocks() -> Self {
+        Self {
+            clocks: true,
+            ..Self::default()
+        }
+    }
+
     /// Whether only the files of a stack are examined.
     pub fn is_offline(&self) -> bool {
         self.stack.as_ref().is_some_and(|stack| stack.offline)
     }
 
-    /// Whether a kind of artifact is collected.
-    fn wants(&self, need: FactGroup) -> bool {
+    fn wants(&self, need: FactGroup, source: &Source) -> bool {
+        if self.is_offline() {
+            return need == FactGroup::Stack;
+        }
+
         match need {
-            _ if self.is_offline() => need == FactGroup::Stack,
+            FactGroup::GossipCapture => source.listen.is_some(),
             FactGroup::Join => self.join.is_some(),
             FactGroup::Stack => self.stack.is_some(),
             FactGroup::Clocks => self.clocks,
@@ -55,6 +65,7 @@ pub async fn collect(
 ) -> Result<Bundle, ExpectedError> {
     let mut options = options(source, asked)?;
     options.api_only = policy.selection.coverage().api_only;
+
     let programs = policy
         .catalogue
         .programs()
@@ -64,10 +75,11 @@ pub async fn collect(
         FactGroup::Programs => !options.programs.is_empty(),
         need => policy.selection.needs(*need),
     });
+
     Ok(Session::open(options).await.bundle().await)
 }
 
-fn environment(name: &str) -> Option<String> {
+fn read_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
@@ -76,7 +88,7 @@ pub fn endpoint(source: &Source) -> Result<Endpoint, EndpointError> {
     Endpoint::resolve(
         source.host.as_deref(),
         source.context.as_deref(),
-        &environment,
+        &read_variable,
     )
 }
 
@@ -85,7 +97,21 @@ pub fn names_default_engine(source: &Source) -> bool {
     endpoint(source).is_ok_and(|endpoint| endpoint.is_default_socket())
 }
 
-/// The options of collecting, from those of the command line.
+/// Whether the user has chosen an engine, with an option or a variable.
+fn is_engine_named(source: &Source) -> bool {
+    let has_context = source
+        .context
+        .as_ref()
+        .is_some_and(|name| name != "default");
+    let has_variable = ["DOCKER_HOST", "DOCKER_CONTEXT"]
+        .into_iter()
+        .filter_map(read_variable)
+        .any(|value| !value.is_empty());
+
+    source.host.is_some() || has_context || has_variable
+}
+
+/// Builds the options of the collectors.
 pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedError> {
     // An offline run connects to no engine, so a broken docker context must not stop it.
     let endpoint = if asked.is_offline() {
@@ -99,18 +125,10 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
             source.root.display()
         )));
     }
-    let variables = ["DOCKER_HOST", "DOCKER_CONTEXT"];
-    let engine_named = source.host.is_some()
-        || source
-            .context
-            .as_ref()
-            .is_some_and(|name| name != "default")
-        || variables
-            .iter()
-            .any(|name| environment(name).is_some_and(|value| !value.is_empty()));
+
     Ok(Options {
         endpoint,
-        engine_named,
+        engine_named: is_engine_named(source),
         root: source.root.clone(),
         daemon_json: None,
         api_only: false,
@@ -124,9 +142,7 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
             .unwrap_or(source.timeout.saturating_add(COLLECTOR_MARGIN)),
         needs: FactGroup::ALL
             .into_iter()
-            .filter(|need| {
-                asked.wants(*need) && (*need != FactGroup::GossipCapture || source.listen.is_some())
-            })
+            .filter(|need| asked.wants(*need, source))
             .collect(),
         join: asked.join,
         apps: source

@@ -8,8 +8,8 @@ use swarm_facts::Vantage;
 use swarm_options::Source;
 use swarm_terminal::error::ExpectedError;
 
-/// How many processes, such as `env` or `timeout`, may stand between sudo and this one.
-const MAX_WRAPPERS: usize = 4;
+/// How many parents are searched for sudo. Wrappers such as `env` or `timeout` may stand in between.
+const MAX_ANCESTORS: usize = 5;
 
 /// Refuses to go on if the shell that called sudo talks to the engine of another host.
 pub async fn ensure_same_engine(source: &Source) -> Result<(), ExpectedError> {
@@ -68,24 +68,22 @@ fn names_this_host(address: &str) -> bool {
         return !addr.is_loopback() && UdpSocket::bind((addr, 0)).is_ok();
     }
 
-    let own = nix::unistd::gethostname().unwrap_or_default();
-    own == host || host.split_once('.').is_some_and(|(first, _)| own == first)
+    let hostname = nix::unistd::gethostname().unwrap_or_default();
+    hostname == host
+        || host
+            .split_once('.')
+            .is_some_and(|(first, _)| hostname == first)
 }
 
 /// The environment with which sudo was started. Only root can read it.
 fn variables_before_sudo() -> Option<BTreeMap<String, String>> {
-    // Whoever has opened a shell with `sudo -i` works on this host.
-    let command = std::env::var("SUDO_COMMAND").ok()?;
-    if !command.contains(' ')
-        && command
-            .rsplit('/')
-            .next()
-            .is_some_and(|name| ["sh", "bash", "zsh", "su"].contains(&name))
-    {
+    // A user who has opened a shell with `sudo -i` means to work on this host.
+    if is_plain_shell(&std::env::var("SUDO_COMMAND").ok()?) {
         return None;
     }
 
-    let environment = std::fs::read(format!("/proc/{}/environ", pid_of_sudo()?)).ok()?;
+    let sudo = find_sudo_ancestor(MAX_ANCESTORS)?;
+    let environment = std::fs::read(format!("/proc/{sudo}/environ")).ok()?;
     let mut variables = BTreeMap::new();
     for entry in String::from_utf8_lossy(&environment).split('\0') {
         if let Some((name, value)) = entry.split_once('=') {
@@ -95,20 +93,27 @@ fn variables_before_sudo() -> Option<BTreeMap<String, String>> {
     Some(variables)
 }
 
-fn pid_of_sudo() -> Option<u32> {
+fn is_plain_shell(command: &str) -> bool {
+    let program = command.rsplit('/').next().unwrap_or_default();
+    !command.contains(' ') && ["sh", "bash", "zsh", "su"].contains(&program)
+}
+
+/// Finds the pid of the sudo that has started this process.
+pub(crate) fn find_sudo_ancestor(max_ancestors: usize) -> Option<u32> {
     let mut pid = std::os::unix::process::parent_id();
-    for _ in 0..=MAX_WRAPPERS {
+    for _ in 0..max_ancestors {
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        let field = |name: &str| {
-            status
-                .lines()
-                .find_map(|line| line.strip_prefix(name))
-                .map(str::trim)
-        };
-        if field("Name:")?.starts_with("sudo") {
+        if status_field(&status, "Name:")?.starts_with("sudo") {
             return Some(pid);
         }
-        pid = field("PPid:")?.parse().ok()?;
+        pid = status_field(&status, "PPid:")?.parse().ok()?;
     }
     None
+}
+
+fn status_field<'a>(status: &'a str, name: &str) -> Option<&'a str> {
+    status
+        .lines()
+        .find_map(|line| line.strip_prefix(name))
+        .map(str::trim)
 }

@@ -7,7 +7,7 @@ use swarm_diagnosis::why::explain;
 use swarm_options::{Fleet, Scope, Source};
 use swarm_terminal::error::ExpectedError;
 
-/// The source, set to take the secret parts of these URLs out of logs. An earlier run has left them there.
+/// Sets a source to mask the secret parts of the configured URLs. An earlier run's requests may have left them in logs.
 pub fn masking_listed(source: &Source, policy: &Policy) -> Source {
     Source {
         masked_urls: [&source.masked_urls[..], &policy.urls].concat(),
@@ -15,7 +15,7 @@ pub fn masking_listed(source: &Source, policy: &Policy) -> Source {
     }
 }
 
-/// The source, set to send the requests that the policy asks for.
+/// Sets a source to send the requests that the policy asks for.
 pub fn requesting(source: &Source, policy: &Policy) -> Source {
     Source {
         listed_urls: policy.urls.clone(),
@@ -35,27 +35,37 @@ pub async fn request_listed(
     if policy.urls.is_empty() || !diagnosis.requested.is_empty() {
         return Ok(());
     }
+
     let scope = Scope {
         source: source.clone(),
         fleet: fleet.clone(),
         bundle: Vec::new(),
     };
-    let seen = examination_by(&scope, None, policy).await?;
+    let examination = examination_by(&scope, None, policy).await?;
+
     let mut answers = Vec::new();
     for url in &policy.urls {
-        answers.push((
-            url,
-            explain(&url.to_string(), None, &seen.snapshot, &seen.diagnosis)?,
-        ));
+        let answer = explain(
+            &url.to_string(),
+            None,
+            &examination.snapshot,
+            &examination.diagnosis,
+        )?;
+        answers.push((url, answer));
     }
     diagnosis.add_requests(answers);
-    diagnosis.requested = seen.diagnosis.requested;
+    diagnosis.requested = examination.diagnosis.requested;
+
     let is_of_requests = |verdict: &Verdict| verdict.check == "service/request-failed";
     diagnosis
         .verdicts
         .retain(|verdict| !is_of_requests(verdict));
-    diagnosis
-        .verdicts
-        .extend(seen.diagnosis.verdicts.into_iter().filter(is_of_requests));
+    diagnosis.verdicts.extend(
+        examination
+            .diagnosis
+            .verdicts
+            .into_iter()
+            .filter(is_of_requests),
+    );
     Ok(())
 }

@@ -5,7 +5,7 @@ const COMMIT: Option<&str> = option_env!("SWARM_DOCTOR_COMMIT");
 /// The date of the commit, or `SOURCE_DATE_EPOCH`, so that the same commit gives the same binary.
 pub const DATE: Option<&str> = option_env!("SWARM_DOCTOR_DATE");
 
-/// What makes two programs the same: the version and the commit, in one line.
+/// The version and the commit in one line. A node's installed swarm-doctor is used only if it has the same identity.
 pub fn identity() -> String {
     format!(
         "swarm-doctor {} commit: {} ",

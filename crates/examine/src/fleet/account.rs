@@ -11,24 +11,29 @@ const MAX_ANCESTORS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Account {
-    /// That of this process.
+    /// The user of this process.
     Own,
     /// The user who ran sudo. ssh gives up root, because that user's configuration can start programs.
     Invoking { uid: u32, gid: u32 },
 }
 
 impl Account {
-    /// Those to try, the more promising first.
+    /// The accounts to try, the more promising one first.
     pub(super) fn candidates() -> Vec<Self> {
-        let id = |name| std::env::var(name).ok()?.parse::<u32>().ok();
-        let ids = id("SUDO_UID")
-            .zip(id("SUDO_GID"))
-            .filter(|(uid, _)| *uid != 0 && geteuid().is_root());
-        match ids {
+        match Self::caller_of_sudo() {
             None => vec![Self::Own],
-            Some((uid, gid)) if has_root_login() => vec![Self::Own, Self::Invoking { uid, gid }],
-            Some((uid, gid)) => vec![Self::Invoking { uid, gid }, Self::Own],
+            Some(caller) if has_root_login() => vec![Self::Own, caller],
+            Some(caller) => vec![caller, Self::Own],
         }
+    }
+
+    fn caller_of_sudo() -> Option<Self> {
+        let uid = std::env::var("SUDO_UID").ok()?.parse().ok()?;
+        let gid = std::env::var("SUDO_GID").ok()?.parse().ok()?;
+        if uid == 0 || !geteuid().is_root() {
+            return None;
+        }
+        Some(Self::Invoking { uid, gid })
     }
 
     pub(super) fn name(self) -> String {
@@ -45,6 +50,7 @@ impl Account {
             return;
         };
         command.uid(uid).gid(gid);
+
         // ssh finds its files without these, but a ProxyCommand may not.
         if let Some(user) = user_by_id(uid) {
             command
@@ -52,6 +58,7 @@ impl Account {
                 .env("USER", &user.name)
                 .env("LOGNAME", &user.name);
         }
+
         if let Some(socket) = std::env::var_os("SSH_AUTH_SOCK").or_else(agent_before_sudo) {
             command.env("SSH_AUTH_SOCK", socket);
         }
@@ -71,18 +78,7 @@ fn has_root_login() -> bool {
 
 /// The socket of the invoking user's agent. sudo does not pass the variable on, but has it in its own environment.
 fn agent_before_sudo() -> Option<OsString> {
-    let parent = |pid: &u32| {
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        status
-            .lines()
-            .find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
-    };
-    let is_sudo = |pid: &u32| {
-        std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name.starts_with(b"sudo"))
-    };
-    let sudo = std::iter::successors(Some(std::os::unix::process::parent_id()), parent)
-        .take(MAX_ANCESTORS)
-        .find(is_sudo)?;
+    let sudo = crate::sudo::find_sudo_ancestor(MAX_ANCESTORS)?;
     let environment = std::fs::read(format!("/proc/{sudo}/environ")).ok()?;
     let socket = environment
         .split(|byte| *byte == 0)

@@ -12,25 +12,28 @@ use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::OnceCell;
 use tracing::{Instrument as _, Span, debug, debug_span};
 
-/// What runs on the other side for the whole connection, and for each command.
+/// The script that runs on the node for the whole connection.
 const SESSION: &str = include_str!("session.sh");
+/// The script that runs on the node for each command.
 const SCRIPT: &str = include_str!("remote.sh");
-/// The lines of the script that carry the exchange.
+
+// The lines with which that script makes a `Request`.
 const DIGEST: &[u8] = b"swarm-doctor: digest\n";
 const READY: &[u8] = b"swarm-doctor: ready\n";
 const SEND: &[u8] = b"swarm-doctor: send\n";
+
 /// The most that a login shell may print before the exchange begins, in bytes.
 const MAX_GREETING_BYTES: u64 = 64 << 10;
-/// The most that a node may send: more than the largest bundle that is read has when packed.
+/// The most that a node may send. Any bundle that can be read is smaller when packed.
 const MAX_BUNDLE_BYTES: u64 = 128 << 20;
 /// How much of the error output is read, in bytes. The rest is discarded.
 const MAX_ERRORS_BYTES: usize = 8 << 10;
 /// How long the error output is read after a command has failed. It stays open as long as the connection.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
-/// The program that is sent.
+/// The program that is copied to a node which has no matching swarm-doctor.
 pub(super) const PROGRAM: &str = "/proc/self/exe";
 
-/// Its digest, computed where a node has no installed one.
+/// The digest of [`PROGRAM`]. It is computed when the first node asks for it.
 static PROGRAM_DIGEST: OnceCell<String> = OnceCell::const_new();
 
 /// ssh is killed when this is dropped, and ends by itself when this process is killed.
@@ -51,7 +54,7 @@ struct Session {
 }
 
 /// How a command ended.
-pub(super) struct Ended {
+pub(super) struct CommandOutcome {
     /// Whether the script on the other side began the exchange.
     pub(super) answered: bool,
     pub(super) bytes: Vec<u8>,
@@ -67,13 +70,14 @@ impl Connection {
     pub(super) fn open(arguments: &[String], account: Account) -> Result<Self, GapReason> {
         let span = debug_span!("ssh", to = arguments.last());
         debug!(parent: &span, "start ssh {}", arguments.join(" "));
+
         let mark = format!("end-{:016x}", RandomState::new().hash_one(arguments));
         #[expect(
             clippy::disallowed_methods,
             reason = "--all-nodes names ssh as the way to the other nodes"
         )]
         let mut command = Command::new("ssh");
-        command.args(arguments).arg(quoted([
+        command.args(arguments).arg(join_for_shell([
             "exec",
             "sh",
             "-c",
@@ -83,6 +87,7 @@ impl Connection {
             &mark,
         ])?);
         account.apply(&mut command);
+
         let mut ssh = ProcessGroup::start(command).map_err(|error| GapReason::Unreachable {
             what: format!("cannot start ssh: {error}"),
         })?;
@@ -91,6 +96,7 @@ impl Connection {
                 what: "ssh was started without pipes".into(),
             });
         };
+
         Ok(Self {
             account,
             session: Session {
@@ -110,13 +116,14 @@ impl Connection {
         arguments: &[String],
         input: &str,
         stage: &Stage,
-    ) -> Result<Ended, GapReason> {
-        let line = quoted(arguments.iter().map(String::as_str))?;
+    ) -> Result<CommandOutcome, GapReason> {
+        let line = join_for_shell(arguments.iter().map(String::as_str))?;
         if line.contains('\n') || input.contains('\n') {
             return Err(GapReason::Undecidable {
                 what: "an argument has a line break".into(),
             });
         }
+
         let span = &self.span;
         debug!(parent: span, "run {}", without_urls(arguments));
         let began = Instant::now();
@@ -126,10 +133,13 @@ impl Connection {
                 .exchange(&line, input, stage)
                 .instrument(span.clone())
         );
+
+        // The error output is read meanwhile, so that ssh never blocks on a full pipe.
         let ended = tokio::select! {
             ended = &mut exchange => ended,
             () = read_errors(&mut self.stderr, &mut errors) => exchange.await,
         };
+
         let ended = ended.map_err(|error| GapReason::Undecidable {
             what: format!("the exchange with ssh failed: {error}"),
         })?;
@@ -138,7 +148,7 @@ impl Connection {
             let _ = tokio::time::timeout(DRAIN_TIMEOUT, read_errors(&mut self.stderr, &mut errors))
                 .await;
         }
-        Ok(Ended {
+        Ok(CommandOutcome {
             errors: String::from_utf8_lossy(&errors).into_owned(),
             ..ended
         })
@@ -153,38 +163,53 @@ impl Connection {
 }
 
 impl Session {
-    async fn exchange(&mut self, line: &str, input: &str, stage: &Stage) -> io::Result<Ended> {
-        // Where the other side ends early and a write fails, its exit code tells why.
+    async fn exchange(
+        &mut self,
+        line: &str,
+        input: &str,
+        stage: &Stage,
+    ) -> io::Result<CommandOutcome> {
+        // Failed writes are ignored. If the node has ended early, its exit code gives the better reason.
         let _ = self
             .stdin
             .write_all(format!("{} {line}\n{input}\n", self.mark).as_bytes())
             .await;
-        let mut answer = greeting(&mut self.stdout).await;
-        if answer == Some(Answer::Digest) {
-            let digest = PROGRAM_DIGEST.get_or_try_init(digest).await?;
+        let mut request = read_request(&mut self.stdout).await;
+
+        if request == Some(Request::Digest) {
+            let digest = PROGRAM_DIGEST
+                .get_or_try_init(compute_program_digest)
+                .await?;
             let _ = self.stdin.write_all(format!("{digest}\n").as_bytes()).await;
-            answer = greeting(&mut self.stdout).await;
+            request = read_request(&mut self.stdout).await;
         }
-        if answer == Some(Answer::Send) {
+        if request == Some(Request::Send) {
             debug!("copying the program");
             stage.set("copying swarm-doctor");
             let mut program =
                 BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
             let _ = tokio::io::copy_buf(&mut program, &mut self.stdin).await;
         }
-        let answered = answer.is_some();
+
+        let answered = request.is_some();
         if answered {
             debug!("waiting for the result");
             stage.set("collecting");
         }
+        self.read_output(answered).await
+    }
+
+    /// Reads up to the end mark and the exit code behind it, or until ssh exits.
+    async fn read_output(&mut self, answered: bool) -> io::Result<CommandOutcome> {
         let mut bytes = Vec::new();
         while self.stdout.read_buf(&mut bytes).await? > 0 {
             if let [output @ .., digit @ b'0'..=b'9'] = &bytes[..]
                 && let Some(output) = output.strip_suffix(self.mark.as_bytes())
             {
-                let (code, length) = (Some(i32::from(digit - b'0')), output.len());
+                let code = Some(i32::from(digit - b'0'));
+                let length = output.len();
                 bytes.truncate(length);
-                return Ok(Ended {
+                return Ok(CommandOutcome {
                     answered,
                     bytes,
                     code,
@@ -199,8 +224,9 @@ impl Session {
                 )));
             }
         }
+
         let code = self.ssh.wait().await?.code();
-        Ok(Ended {
+        Ok(CommandOutcome {
             answered,
             bytes,
             code,
@@ -218,30 +244,33 @@ fn without_urls(arguments: &[String]) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-fn quoted<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, GapReason> {
+fn join_for_shell<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, GapReason> {
     shlex::try_join(words).map_err(|error| GapReason::Undecidable {
         what: error.to_string(),
     })
 }
 
-/// What the other side asks for.
+/// What the script on the node asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+enum Request {
+    /// The digest of this program.
     Digest,
+    /// Nothing, because the node has the program.
     Ready,
+    /// A copy of this program.
     Send,
 }
 
-/// Reads until the other side asks for something; `None` where it does not.
-async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
+/// Skips output up to the next request. Returns `None` if none comes.
+async fn read_request(out: &mut BufReader<ChildStdout>) -> Option<Request> {
     let mut out = out.take(MAX_GREETING_BYTES);
     let mut line = Vec::new();
     loop {
         line.clear();
         match out.read_until(b'\n', &mut line).await {
-            Ok(1..) if line == DIGEST => return Some(Answer::Digest),
-            Ok(1..) if line == READY => return Some(Answer::Ready),
-            Ok(1..) if line == SEND => return Some(Answer::Send),
+            Ok(1..) if line == DIGEST => return Some(Request::Digest),
+            Ok(1..) if line == READY => return Some(Request::Ready),
+            Ok(1..) if line == SEND => return Some(Request::Send),
             // A login shell may print something of its own.
             Ok(1..) => {}
             Ok(0) | Err(_) => return None,
@@ -249,22 +278,23 @@ async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
     }
 }
 
-/// The digest of this program.
-async fn digest() -> io::Result<String> {
-    let read = || {
-        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, swarm_os::sha256::start());
-        let mut piece = vec![0; 1 << 20];
-        loop {
-            match file.read(&mut piece)? {
-                0 => break,
-                length => digest.update(piece.get(..length).unwrap_or_default()),
-            }
-        }
-        Ok(swarm_os::sha256::hex(digest.finish()))
-    };
-    tokio::task::spawn_blocking(read)
+async fn compute_program_digest() -> io::Result<String> {
+    tokio::task::spawn_blocking(hash_program)
         .await
         .map_err(io::Error::other)?
+}
+
+fn hash_program() -> io::Result<String> {
+    let mut file = std::fs::File::open(PROGRAM)?;
+    let mut digest = swarm_os::sha256::start();
+    let mut buffer = vec![0; 1 << 20];
+
+    loop {
+        match file.read(&mut buffer)? {
+            0 => return Ok(swarm_os::sha256::hex(digest.finish())),
+            length => digest.update(&buffer[..length]),
+        }
+    }
 }
 
 /// Reads the error output to its end, and keeps the beginning.

@@ -9,8 +9,8 @@ use swarm_facts::{FactGroup, Snapshot};
 use swarm_options::Source;
 use swarm_terminal::error::ExpectedError;
 
-/// What the other nodes are known from.
-const KNOWN_FROM: [FactGroup; 6] = [
+/// The facts that name the other nodes.
+const MEMBERSHIP_FACTS: [FactGroup; 6] = [
     FactGroup::Info,
     FactGroup::Nodes,
     FactGroup::Networks,
@@ -20,14 +20,14 @@ const KNOWN_FROM: [FactGroup; 6] = [
 ];
 
 /// The host of the engine that the options name.
-pub(super) enum First {
-    /// Its engine is asked from here.
+pub(super) enum FirstHost {
+    /// This process talks to the host's engine.
     Direct(Box<Session>),
-    /// It was examined over ssh.
+    /// The host was examined over ssh.
     Ssh(Login, Box<Bundle>),
 }
 
-impl First {
+impl FirstHost {
     pub(super) async fn new(
         source: &Source,
         asked: ExtraFacts,
@@ -35,23 +35,25 @@ impl First {
         keep: bool,
     ) -> Result<Self, ExpectedError> {
         let Some(login) = Login::of(source)? else {
-            return Ok(Self::Direct(Box::new(
-                Session::open(options(source, asked)?).await,
-            )));
+            let session = Session::open(options(source, asked)?).await;
+            return Ok(Self::Direct(Box::new(session)));
         };
+
         let bundle = login.bundle(source, arguments.to_vec(), keep).await?;
         Ok(Self::Ssh(login, Box::new(bundle)))
     }
 
-    /// What it knows of the nodes.
-    pub(super) async fn known(&self) -> Snapshot {
+    /// Collects just enough to find the other nodes.
+    pub(super) async fn membership_facts(&self) -> Snapshot {
         match self {
-            Self::Direct(session) => Snapshot::from_bundle(&session.partial(&KNOWN_FROM).await),
+            Self::Direct(session) => {
+                Snapshot::from_bundle(&session.partial(&MEMBERSHIP_FACTS).await)
+            }
             Self::Ssh(_, bundle) => Snapshot::from_bundle(bundle),
         }
     }
 
-    /// Whether its files and kernel are seen, and not its engine alone.
+    /// Whether the host's files and kernel can be read, and not only its engine's API.
     pub(super) fn shows_host(&self) -> bool {
         match self {
             Self::Direct(session) => session.vantage != swarm_facts::Vantage::Api,
@@ -66,12 +68,13 @@ impl First {
         }
     }
 
-    /// All its facts.
+    /// Collects all facts of the host.
     pub(super) async fn bundle(&self, log_lines: Option<usize>) -> Bundle {
         let mut bundle = match self {
             Self::Direct(session) => session.bundle().await,
             Self::Ssh(_, bundle) => return (**bundle).clone(),
         };
+
         if let Some(lines) = log_lines {
             shorten_logs(&mut bundle, lines);
         }

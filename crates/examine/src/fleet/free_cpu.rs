@@ -5,10 +5,10 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// Up to so many runnable threads for each processor, answers come in time.
-const RUNNABLE: usize = 6;
+/// With more runnable threads than this, the engine's answers come too late.
+const MAX_RUNNABLE_PER_PROCESSOR: usize = 6;
 /// The longest pause in milliseconds. It is random, so that nodes on one kernel do not go on together.
-const PAUSE_MS: u64 = 2000;
+const MAX_PAUSE_MS: u64 = 2000;
 
 /// Returns at once on a host with free CPU time, and after the limit on one that stays busy.
 pub(super) async fn wait_for_free_cpu(limit: Duration) {
@@ -16,13 +16,12 @@ pub(super) async fn wait_for_free_cpu(limit: Duration) {
     let wait = async {
         while std::fs::read_to_string("/proc/loadavg").is_ok_and(|load| is_busy(&load, processors))
         {
-            sleep(Duration::from_millis(
-                RandomState::new().hash_one(()) % PAUSE_MS,
-            ))
-            .await;
+            let pause = RandomState::new().hash_one(()) % MAX_PAUSE_MS;
+            sleep(Duration::from_millis(pause)).await;
         }
     };
-    drop(timeout(limit, wait).await);
+
+    let _ = timeout(limit, wait).await;
 }
 
 /// The fourth field of `/proc/loadavg` begins with the number of threads that are runnable now.
@@ -31,7 +30,7 @@ fn is_busy(load: &str, processors: usize) -> bool {
         .split([' ', '/'])
         .nth(3)
         .and_then(|number| number.parse::<usize>().ok());
-    runnable.is_some_and(|runnable| runnable > RUNNABLE * processors)
+    runnable.is_some_and(|runnable| runnable > MAX_RUNNABLE_PER_PROCESSOR * processors)
 }
 
 #[cfg(test)]

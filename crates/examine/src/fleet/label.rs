@@ -1,23 +1,22 @@
-//! Labels on everything that a run creates, by which the next run finds what a killed one left.
+//! Labels on the services and containers that a run creates. If the run is killed, the next one finds them by these labels.
 
 use nix::unistd::getpid;
 use std::collections::HashMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The run that created it.
+/// The ID of the run.
 pub(super) const RUN: &str = swarm_facts::own_service::RUN_LABEL;
-/// The second of the epoch from which it is stale.
+/// The Unix time after which the object is stale.
 pub(super) const UNTIL: &str = "swarm-doctor.until";
-/// The process that created it: the boot of its host, its pid and its start.
+/// The process of the run, as `BOOT PID START_TIME`.
 pub(super) const OWNER: &str = "swarm-doctor.owner";
-/// The container of the task that created it.
+/// The ID of the task's container, on the container that this task has started.
 pub(super) const PARENT: &str = "swarm-doctor.parent";
 
 /// Labels as the engine lists them.
 pub(super) type Labels = HashMap<String, String>;
 
-/// The second of the epoch so long from now.
-pub(super) fn second_after(time: Duration) -> u64 {
+pub(super) fn unix_time_after(time: Duration) -> u64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default()
@@ -25,41 +24,56 @@ pub(super) fn second_after(time: Duration) -> u64 {
         .as_secs()
 }
 
-/// Whether the run that made this is over: its process on this host has ended, or its time has.
+/// Whether the run that created an object is over, because its time is up or its process has ended.
 pub(super) fn is_stale(labels: &Labels) -> bool {
-    let over = labels.get(UNTIL).and_then(|until| until.parse().ok());
-    let over = over.is_none_or(|until: u64| until < second_after(Duration::ZERO));
-    over || labels.get(OWNER).is_some_and(|owner| has_ended(owner))
+    let until: Option<u64> = labels.get(UNTIL).and_then(|until| until.parse().ok());
+    let has_expired = until.is_none_or(|until| until < unix_time_after(Duration::ZERO));
+
+    has_expired || labels.get(OWNER).is_some_and(|owner| has_ended(owner))
 }
 
-/// This process.
-pub(super) fn owner() -> String {
+/// The value of [`OWNER`] for this process.
+pub(super) fn owner_label() -> String {
     let pid = getpid().as_raw();
-    format!("{} {pid} {}", boot(), start(pid).unwrap_or_default())
+    format!(
+        "{} {pid} {}",
+        boot_and_pid_namespace(),
+        process_start_time(pid).unwrap_or_default()
+    )
 }
 
 fn has_ended(owner: &str) -> bool {
     let mut words = owner.split(' ');
-    let (Some(of), Some(pid), Some(began)) = (words.next(), words.next(), words.next()) else {
+    let (Some(boot), Some(pid), Some(start_time)) = (words.next(), words.next(), words.next())
+    else {
         return false;
     };
-    let here = !of.is_empty() && of == boot();
-    here && pid
-        .parse()
-        .is_ok_and(|pid| start(pid).as_deref() != Some(began))
+
+    // A process on another host cannot be checked. On this host, its pid may have been reused.
+    let is_on_this_host = boot == boot_and_pid_namespace();
+    is_on_this_host
+        && pid
+            .parse()
+            .is_ok_and(|pid| process_start_time(pid).as_deref() != Some(start_time))
 }
 
-/// The boot of this host, with the pid namespace, in which a pid means something.
-fn boot() -> String {
+/// A pid is unique only within one boot and one pid namespace.
+fn boot_and_pid_namespace() -> String {
     let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let namespace = std::fs::read_link("/proc/self/ns/pid").unwrap_or_default();
     format!("{}/{}", boot.trim(), namespace.display())
 }
 
 /// The start of a process, in clock ticks since boot.
-fn start(pid: i32) -> Option<String> {
+fn process_start_time(pid: i32) -> Option<String> {
+    const START_TIME_FIELD: usize = 19;
+
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    Some(stat.rsplit_once(") ")?.1.split(' ').nth(19)?.to_owned())
+    let (_, fields_after_name) = stat.rsplit_once(") ")?;
+    fields_after_name
+        .split(' ')
+        .nth(START_TIME_FIELD)
+        .map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -76,11 +90,14 @@ mod tests {
 
     #[test]
     fn what_belongs_to_a_run_that_goes_on_is_not_stale() {
-        let later = second_after(Duration::from_secs(60));
-        assert!(!is_stale(&labels(&owner(), later)));
+        let later = unix_time_after(Duration::from_secs(60));
+        assert!(!is_stale(&labels(&owner_label(), later)));
         assert!(!is_stale(&labels("another/pid:[1] 7 100", later)));
-        assert!(is_stale(&labels(&owner(), 1)));
-        assert!(is_stale(&labels(&format!("{} 1 0", boot()), later)));
+        assert!(is_stale(&labels(&owner_label(), 1)));
+        assert!(is_stale(&labels(
+            &format!("{} 1 0", boot_and_pid_namespace()),
+            later
+        )));
         assert!(is_stale(&Labels::new()));
     }
 }

@@ -1,69 +1,80 @@
-//! A bundle as lines of text, numbered and with a digest each, so that a log carries it whole or the reader knows what is
-//! missing. The engine splits lines over 16 KiB; these have less than 12.
+//! Carries a bundle through the log of a task, as lines of text.
+//!
+//! Each line is `PREFIX NUMBER DIGEST BASE64`, and the last one is `PREFIX end COUNT DIGEST`, so the reader notices any loss.
+//! The engine splits lines over 16 KiB, and these have less than 12.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use std::fmt::Display;
 use std::io::{self, Write};
+use swarm_facts::GapReason;
+use swarm_facts::bundle::Bundle;
 use swarm_os::sha256;
 
-/// What each line begins with. Others in the same log are messages.
-const BEGIN: &str = "swarm-doctor-bundle";
-/// The bytes in one line.
-const PIECE: usize = 8 << 10;
-/// How many characters of the digest are in a line.
-const DIGEST: usize = 16;
+/// Tells the lines of the bundle from messages in the same log.
+const PREFIX: &str = "swarm-doctor-bundle";
+const BYTES_PER_LINE: usize = 8 << 10;
+const SHORT_DIGEST_LENGTH: usize = 16;
 
-fn short(piece: &[u8]) -> String {
-    sha256::of(piece).chars().take(DIGEST).collect()
+fn short_digest(piece: &[u8]) -> String {
+    sha256::of(piece)
+        .chars()
+        .take(SHORT_DIGEST_LENGTH)
+        .collect()
 }
 
-/// Writes the bytes as lines.
 pub(super) fn write(bytes: &[u8], out: &mut dyn Write) -> io::Result<()> {
     let mut count = 0;
-    for piece in bytes.chunks(PIECE) {
+    for piece in bytes.chunks(BYTES_PER_LINE) {
         writeln!(
             out,
-            "{BEGIN} {count} {} {}",
-            short(piece),
+            "{PREFIX} {count} {} {}",
+            short_digest(piece),
             STANDARD.encode(piece)
         )?;
         count += 1;
     }
-    writeln!(out, "{BEGIN} end {count} {}", sha256::of(bytes))?;
+
+    writeln!(out, "{PREFIX} end {count} {}", sha256::of(bytes))?;
     out.flush()
 }
 
-/// The bytes in a log, or what is wrong with its lines. The last message in it says more, if there is one.
+/// Reassembles the bytes from a log, or says what is wrong with its lines.
 pub(super) fn read(log: &str) -> Result<Vec<u8>, String> {
-    let (mut bytes, mut count) = (Vec::new(), 0);
+    let mut bytes = Vec::new();
+    let mut count = 0;
     for line in log
         .lines()
-        .filter_map(|line| line.strip_prefix(BEGIN)?.strip_prefix(' '))
+        .filter_map(|line| line.strip_prefix(PREFIX)?.strip_prefix(' '))
     {
         let words: Vec<&str> = line.split(' ').collect();
         let [number, sum, rest] = words.as_slice() else {
             return Err("a line of it is cut".into());
         };
+
         if *number == "end" {
-            let whole = *sum == count.to_string() && *rest == sha256::of(&bytes);
-            return if whole {
+            let is_complete = *sum == count.to_string() && *rest == sha256::of(&bytes);
+            return if is_complete {
                 Ok(bytes)
             } else {
                 Err("its digest does not match".into())
             };
         }
+
         if *number != count.to_string() {
             return Err(format!("line {count} of it is missing"));
         }
         let piece = STANDARD
             .decode(rest)
             .map_err(|error| format!("line {count} of it is damaged: {error}"))?;
-        if short(&piece) != *sum {
+        if short_digest(&piece) != *sum {
             return Err(format!("line {count} of it is damaged"));
         }
+
         bytes.extend(piece);
         count += 1;
     }
+
     Err(if count == 0 {
         "it is empty".into()
     } else {
@@ -71,12 +82,23 @@ pub(super) fn read(log: &str) -> Result<Vec<u8>, String> {
     })
 }
 
-/// The last message among the lines.
+/// The last line of a log that is not part of the bundle.
 pub(super) fn last_message(log: &str) -> Option<&str> {
     log.lines()
         .rev()
         .map(str::trim)
-        .find(|line| !line.is_empty() && !line.starts_with(BEGIN))
+        .find(|line| !line.is_empty() && !line.starts_with(PREFIX))
+}
+
+pub(super) fn unpack_bundle(packed: &[u8]) -> Result<Bundle, GapReason> {
+    swarm_bundle::read_from(packed).map_err(damaged_bundle)
+}
+
+pub(super) fn damaged_bundle(damage: impl Display) -> GapReason {
+    GapReason::Malformed {
+        line: 0,
+        what: format!("the bundle is damaged: {damage}"),
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! One host that ssh reaches: a node that was examined, or the host of `-H ssh://USER@HOST:PORT` and of a docker context with
 //! such an address.
 
-use super::arguments::{OWN_ENGINE, arguments, collecting};
+use super::arguments::{OWN_ENGINE, collect_arguments, collect_command};
 use super::plan::{Target, is_host};
 use super::progress::Stage;
 use super::ssh::{Output, Ssh};
@@ -26,10 +26,10 @@ pub struct Login {
     pub(super) target: Target,
 }
 
-/// Collects the facts of the host that the options name: over ssh where its address says so, else here.
+/// Collects the facts of the host that the options name: over ssh for an `ssh://` address, and otherwise here.
 ///
 /// # Errors
-/// Where the options cannot be used, or ssh brings no bundle.
+/// If the options cannot be used, or ssh brings no bundle.
 pub async fn collect(
     source: &Source,
     policy: &Policy,
@@ -47,7 +47,7 @@ pub async fn collect(
         return request::collect(source, policy, asked).await;
     };
 
-    let mut arguments = arguments(source, &asked, None);
+    let mut arguments = collect_arguments(source, &asked, None);
     let api_only = policy.selection.coverage().api_only;
     if api_only {
         arguments.push("--api-only".to_owned());
@@ -64,7 +64,7 @@ impl Login {
     /// The login that the options or the docker context name; `None` for an engine that is reached without ssh.
     ///
     /// # Errors
-    /// Where the address is malformed, or `--root` names a directory of this host.
+    /// If the address is malformed, or `--root` names a directory of this host.
     pub fn of(source: &Source) -> Result<Option<Self>, ExpectedError> {
         let Err(EndpointError::Ssh(url)) = request::endpoint(source) else {
             return Ok(None);
@@ -75,18 +75,27 @@ impl Login {
             );
             return Err(ExpectedError::usage(what));
         }
-        let malformed =
-            || ExpectedError::usage(format!("{url} is not of the form ssh://[USER@]HOST[:PORT]"));
-        Self::parse(&url).map(Some).ok_or_else(malformed)
+
+        match Self::parse(&url) {
+            Some(login) => Ok(Some(login)),
+            None => Err(ExpectedError::usage(format!(
+                "{url} is not of the form ssh://[USER@]HOST[:PORT]"
+            ))),
+        }
     }
 
     fn parse(url: &str) -> Option<Self> {
         let url = url::Url::parse(url).ok()?;
-        let (user, host) = (url.username(), url.host_str()?.trim_matches(['[', ']']));
-        let has_more = url.password().is_some() || url.query().is_some() || url.path().len() > 1;
-        if has_more || !is_host(host) || !(user.is_empty() || is_host(user)) {
+        let user = url.username();
+        let host = url.host_str()?.trim_matches(['[', ']']);
+
+        let has_other_parts =
+            url.password().is_some() || url.query().is_some() || url.path().len() > 1;
+        let is_user_valid = user.is_empty() || is_host(user);
+        if has_other_parts || !is_host(host) || !is_user_valid {
             return None;
         }
+
         let mut words = Vec::new();
         if let Some(port) = url.port() {
             words.extend(["-p".to_owned(), port.to_string()]);
@@ -95,6 +104,7 @@ impl Login {
             words.extend(["-l".to_owned(), user.to_owned()]);
         }
         words.push("{addr}".to_owned());
+
         let target = Target {
             name: host.into(),
             id: None,
@@ -114,12 +124,18 @@ impl Login {
         keep: bool,
     ) -> Result<Bundle, ExpectedError> {
         let timeout = TIMEOUT.saturating_add(source.listen.unwrap_or_default());
-        let ssh = Ssh::new(self.template.clone(), timeout, keep, collecting(arguments))?;
+        let ssh = Ssh::new(
+            self.template.clone(),
+            timeout,
+            keep,
+            collect_command(arguments),
+        )?;
         let mut bundle = ssh
             .bundle(&self.target, &Stage::hidden())
             .await
             .map_err(|why| {
-                let (name, command) = (&self.target.name, ssh.shown(&self.target));
+                let name = &self.target.name;
+                let command = ssh.command_line(&self.target);
                 ExpectedError::usage(format!(
                     "cannot examine {name}: {why}; `{command}` has to work without a question"
                 ))
@@ -141,7 +157,7 @@ impl Login {
         self.run_with_input(command, "", timeout, keep).await
     }
 
-    /// The same with one line of standard input, which may hold a secret.
+    /// Like [`Self::run`], with one line of standard input, which may hold a secret.
     pub async fn run_with_input(
         &self,
         command: &[&str],
@@ -156,6 +172,7 @@ impl Login {
             .collect();
         let mut ssh = Ssh::new(self.template.clone(), timeout, keep, words)?;
         ssh.input = input.to_owned();
+
         let output = ssh.output(&self.target, &Stage::hidden()).await;
         Ok(output.unwrap_or_else(|why| Output {
             bytes: Vec::new(),

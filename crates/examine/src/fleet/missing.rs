@@ -10,21 +10,41 @@ use swarm_model::Subject;
 /// A node that was not examined, or the question whether all nodes are known.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Missing {
-    /// The node; `None` where the node list is what is missing.
+    /// The node, or `None` if the node list is missing.
     pub node: Option<NodeName>,
-    /// How it was to be reached, such as `ssh admin@192.0.2.2`.
+    /// How the node was asked, such as `ssh admin@192.0.2.2`.
     pub origin: String,
-    /// Why it was not examined.
+    /// Why the node was not examined.
     pub why: GapReason,
 }
 
 impl Missing {
-    /// What it is about.
+    pub(super) fn node_list() -> Self {
+        let what = "no manager sent a node list, so there may be more nodes than those that others remember";
+        Self {
+            node: None,
+            origin: "GET /nodes".to_owned(),
+            why: GapReason::Undecidable { what: what.into() },
+        }
+    }
+
+    fn gap(&self) -> Gap {
+        let source = Source {
+            need: FactGroup::Info,
+            artifact: String::new(),
+            origin: self.origin.clone(),
+        };
+        Gap {
+            source,
+            why: self.why.clone(),
+        }
+    }
+
     fn subject(&self) -> Subject {
         self.node.clone().map_or(Subject::Cluster, Subject::Node)
     }
 
-    /// The paths from it: none, with the reason.
+    /// An empty matrix for the node, which gives the reason.
     pub fn matrix(&self) -> Matrix {
         Matrix {
             host: self.subject().to_string().as_str().into(),
@@ -46,20 +66,6 @@ impl fmt::Display for Missing {
 /// Adds the verdict on whether all nodes were examined. It comes first, and an unknown fails the run unless the policy
 /// allows it.
 pub fn report(diagnosis: &mut Diagnosis, missing: &[Missing]) {
-    let gap = |missing: &Missing| {
-        let source = Source {
-            need: FactGroup::Info,
-            artifact: String::new(),
-            origin: missing.origin.clone(),
-        };
-        (
-            missing.subject(),
-            Gap {
-                source,
-                why: missing.why.clone(),
-            },
-        )
-    };
     let verdict = Verdict {
         check: NOT_EXAMINED.into(),
         title: "a node of the swarm was not examined".into(),
@@ -69,10 +75,15 @@ pub fn report(diagnosis: &mut Diagnosis, missing: &[Missing]) {
         } else {
             Status::Unknown
         },
-        unknown: missing.iter().map(gap).collect(),
+        unknown: missing
+            .iter()
+            .map(|node| (node.subject(), node.gap()))
+            .collect(),
         took: Duration::ZERO,
     };
     diagnosis.verdicts.insert(0, verdict);
+
+    // Some remedies advise `--all-nodes`, which the user has just tried.
     let unreached: Vec<NodeName> = missing
         .iter()
         .filter_map(|missing| missing.node.clone())

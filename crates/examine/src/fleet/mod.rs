@@ -20,6 +20,7 @@ mod relay;
 mod remote_stack;
 mod ssh;
 mod swarm;
+mod transport;
 
 pub use gather::{Gathered, Reach, Wanted, gather};
 pub use login::{Login, collect};

@@ -16,7 +16,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(120);
 /// How long the connections have to end by themselves.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// By the arguments of ssh that name the host.
+/// The key is the list of ssh arguments that name the host.
 type Hosts = BTreeMap<Vec<String>, Host>;
 
 /// `None` outside [`sharing_connections`], where each connection ends with its command.
@@ -36,50 +36,46 @@ struct Failure {
     pause: Duration,
 }
 
-fn pool() -> MutexGuard<'static, Option<Hosts>> {
+fn lock_pool() -> MutexGuard<'static, Option<Hosts>> {
     POOL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Does the work of a process with one ssh connection to each node, however often it examines them.
 pub async fn sharing_connections<T>(work: impl Future<Output = T>) -> T {
-    *pool() = Some(Hosts::new());
+    *lock_pool() = Some(Hosts::new());
     let outcome = work.await;
-    let hosts = pool().take().unwrap_or_default();
-    let closed = join_all(
-        hosts
-            .into_values()
-            .filter_map(|host| host.idle)
-            .map(Connection::close),
-    );
-    // Dropping the others kills them.
-    drop(tokio::time::timeout(CLOSE_TIMEOUT, closed).await);
+
+    let hosts = lock_pool().take().unwrap_or_default();
+    let connections = hosts.into_values().filter_map(|host| host.idle);
+    let close_all = join_all(connections.map(Connection::close));
+
+    // A connection that does not close in time is dropped, which kills its ssh.
+    let _ = tokio::time::timeout(CLOSE_TIMEOUT, close_all).await;
     outcome
 }
 
 /// The open connection to a host, if there is one. During the pause after a failure, that failure is returned.
-pub(super) fn take(destination: &[String]) -> Result<Option<Connection>, GapReason> {
-    let mut pool = pool();
+pub(super) fn take_connection(destination: &[String]) -> Result<Option<Connection>, GapReason> {
+    let mut pool = lock_pool();
     let Some(host) = pool.as_mut().and_then(|hosts| hosts.get_mut(destination)) else {
         return Ok(None);
     };
-    let Some(Failure { why, pause, .. }) = host
-        .failure
-        .as_ref()
-        .filter(|failure| failure.at.elapsed() < failure.pause)
-    else {
-        return Ok(host.idle.take());
-    };
-    Err(GapReason::Unreachable {
-        what: format!(
+
+    if let Some(failure) = &host.failure
+        && failure.at.elapsed() < failure.pause
+    {
+        let what = format!(
             "{}; waiting {} s before connecting again",
-            reason(why),
-            pause.as_secs()
-        ),
-    })
+            failure_clause(&failure.why),
+            failure.pause.as_secs()
+        );
+        return Err(GapReason::Unreachable { what });
+    }
+    Ok(host.idle.take())
 }
 
-/// A failure in words, to stand inside another one.
-pub(super) fn reason(why: &GapReason) -> String {
+/// Words a failure so that it can stand inside another message.
+pub(super) fn failure_clause(why: &GapReason) -> String {
     match why {
         GapReason::Unreachable { what } | GapReason::Undecidable { what } => {
             what.trim_end_matches('.').to_owned()
@@ -89,17 +85,18 @@ pub(super) fn reason(why: &GapReason) -> String {
 }
 
 /// The users to try for a new connection.
-pub(super) fn accounts(destination: &[String]) -> Vec<Account> {
-    let proven = pool()
+pub(super) fn accounts_to_try(destination: &[String]) -> Vec<Account> {
+    let proven = lock_pool()
         .as_ref()
         .and_then(|hosts| hosts.get(destination)?.account);
     proven.map_or_else(Account::candidates, |account| vec![account])
 }
 
 /// Keeps a connection that works for the next command.
-pub(super) fn keep(destination: Vec<String>, connection: Connection) {
-    let mut pool = pool();
+pub(super) fn keep_connection(destination: Vec<String>, connection: Connection) {
+    let mut pool = lock_pool();
     let Some(hosts) = pool.as_mut() else { return };
+
     let has_room = hosts.values().filter(|host| host.idle.is_some()).count() < MAX_OPEN;
     hosts.insert(
         destination,
@@ -113,8 +110,9 @@ pub(super) fn keep(destination: Vec<String>, connection: Connection) {
 
 /// Begins a pause, twice as long as the last one.
 pub(super) fn back_off(destination: Vec<String>, why: GapReason) {
-    let mut pool = pool();
+    let mut pool = lock_pool();
     let Some(hosts) = pool.as_mut() else { return };
+
     let host = hosts.entry(destination).or_default();
     let pause = host
         .failure

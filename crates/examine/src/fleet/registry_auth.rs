@@ -11,18 +11,20 @@ const HUB: &str = "https://index.docker.io/v1/";
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Reads the login from config.json, or from the credential helper that the file names.
-pub(super) async fn credentials(image: &str) -> Result<DockerCredentials, ExpectedError> {
-    let server = registry(image);
-    let failed = |why: &str| {
+pub(super) async fn read_credentials(image: &str) -> Result<DockerCredentials, ExpectedError> {
+    let server = registry_of_image(image);
+    let no_login = |why: &str| {
         ExpectedError::usage(format!(
             "--with-registry-auth: no login for {server}: {why}; use docker login"
         ))
     };
+
     let key = server.to_owned();
     let read = tokio::task::spawn_blocking(move || docker_credential::get_credential(&key));
     let Ok(Ok(read)) = tokio::time::timeout(TIMEOUT, read).await else {
-        return Err(failed("the credential helper does not answer"));
+        return Err(no_login("the credential helper does not answer"));
     };
+
     let login = DockerCredentials {
         serveraddress: Some(server.to_owned()),
         ..DockerCredentials::default()
@@ -39,14 +41,14 @@ pub(super) async fn credentials(image: &str) -> Result<DockerCredentials, Expect
         }),
         // The text of this error has the output of the helper, which may be secret.
         Err(CredentialRetrievalError::HelperFailure { .. }) => {
-            Err(failed("the credential helper failed"))
+            Err(no_login("the credential helper failed"))
         }
-        Err(error) => Err(failed(&error.to_string().to_lowercase())),
+        Err(error) => Err(no_login(&error.to_string().to_lowercase())),
     }
 }
 
 /// The registry of an image. Source: `splitDockerDomain` in distribution/reference.
-fn registry(image: &str) -> &str {
+fn registry_of_image(image: &str) -> &str {
     match image.split_once('/') {
         Some(("docker.io" | "index.docker.io", _)) => HUB,
         Some((host, _)) if host == "localhost" || host.contains(['.', ':']) => host,
@@ -56,16 +58,16 @@ fn registry(image: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::{HUB, registry};
+    use super::{HUB, registry_of_image};
 
     #[test]
     fn only_a_host_in_the_first_part_is_a_registry() {
         assert_eq!(
-            ["doctor:0.1", "team/doctor", "docker.io/team/doctor"].map(registry),
+            ["doctor:0.1", "team/doctor", "docker.io/team/doctor"].map(registry_of_image),
             [HUB; 3]
         );
         assert_eq!(
-            ["m1:5000/doctor", "r.example/a/b"].map(registry),
+            ["m1:5000/doctor", "r.example/a/b"].map(registry_of_image),
             ["m1:5000", "r.example"]
         );
     }

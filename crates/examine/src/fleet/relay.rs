@@ -1,6 +1,7 @@
-//! What runs on each node for `--via swarm`. The task of the service sees a container; it lets its engine start a second
-//! container of the same image in the host's namespaces, which collects, and passes its lines on. A service cannot ask for
-//! the host's pid namespace itself (moby#24862).
+//! The part of `--via swarm` that runs on each node.
+//!
+//! A service cannot ask for the host's pid namespace (moby#24862). So its task has the engine start a second container of the same
+//! image in the host's namespaces. That container collects the facts, and the task copies its output to its own log.
 
 use super::free_cpu::wait_for_free_cpu;
 use super::label::{Labels, PARENT, RUN, UNTIL, is_stale};
@@ -51,54 +52,45 @@ struct ListedContainer {
     labels: Labels,
 }
 
-/// Runs the second container and passes its lines on; the exit code is its own.
+/// Runs the second container, and copies its output. Fails if that container fails.
 pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     let failed = |why: GapReason| ExpectedError::usage(format!("the engine of this node: {why}"));
     let mut ended = signal(SignalKind::terminate())
         .map_err(|error| ExpectedError::usage(format!("cannot handle SIGTERM: {error}")))?;
     let mut options = options(&relay.collect()?.source, ExtraFacts::default())?;
     options.request_deadline = REQUEST_TIMEOUT;
+
     tokio::select! {
         () = wait_for_free_cpu(relay.node_timeout / 2) => {}
         _ = ended.recv() => return Ok(ExitCode::Terminated),
     }
+
     let engine = Engine::connect(&options).await.map_err(failed)?;
-    sweep(&engine).await;
-    let container = match Container::create(
-        &engine,
-        relay,
-        &[&CAPABILITIES[..], &[OPTIONAL_CAPABILITY]].concat(),
-    )
-    .await
-    {
-        Err(GapReason::Refused { status: 400, .. }) => {
-            Container::create(&engine, relay, &CAPABILITIES).await
-        }
-        created => created,
-    };
-    let container = container.map_err(failed)?;
-    let passed = tokio::select! {
-        passed = container.pass_on(relay.node_timeout) => passed.map_err(failed),
+    remove_leftovers(&engine).await;
+    let container = Container::start(&engine, relay).await.map_err(failed)?;
+    let outcome = tokio::select! {
+        outcome = container.wait_and_copy_output(relay.node_timeout) => outcome.map_err(failed),
         // The service was removed.
         _ = ended.recv() => Ok(ExitCode::Terminated),
     };
-    // Where this fails, the next run removes it.
-    drop(container.remove().await);
-    passed
+
+    // If this fails, the next run removes the container.
+    let _ = container.remove().await;
+    outcome
 }
 
-/// Removes what earlier runs left on this node. Its failure is no reason not to examine the node.
-async fn sweep(engine: &Engine) {
-    for container in listed(engine, RUN).await.unwrap_or_default() {
+/// Removes the containers that earlier runs left on this node. A failure here must not keep the node from being examined.
+async fn remove_leftovers(engine: &Engine) {
+    for container in list_containers_with_label(engine, RUN)
+        .await
+        .unwrap_or_default()
+    {
         if is_stale(&container.labels) || is_orphan(engine, &container).await {
-            drop(
-                Container {
-                    engine,
-                    id: container.id,
-                }
-                .remove()
-                .await,
-            );
+            let leftover = Container {
+                engine,
+                id: container.id,
+            };
+            let _ = leftover.remove().await;
         }
     }
 }
@@ -115,13 +107,13 @@ async fn is_orphan(engine: &Engine, container: &ListedContainer) -> bool {
         .is_ok_and(|running| running.is_empty())
 }
 
-/// The containers with a label.
-async fn listed(engine: &Engine, label: &str) -> Result<Vec<ListedContainer>, GapReason> {
+async fn list_containers_with_label(
+    engine: &Engine,
+    label: &str,
+) -> Result<Vec<ListedContainer>, GapReason> {
+    let filter = filters(&[("label", &[label])]);
     engine
-        .read(&format!(
-            "/containers/json?all=true&{}",
-            filters(&[("label", &[label])])
-        ))
+        .read(&format!("/containers/json?all=true&{filter}"))
         .await
 }
 
@@ -132,27 +124,42 @@ struct Container<'a> {
 }
 
 impl<'a> Container<'a> {
-    async fn create(
+    async fn start(engine: &'a Engine, relay: &Relay) -> Result<Self, GapReason> {
+        let mut capabilities = CAPABILITIES.to_vec();
+        capabilities.push(OPTIONAL_CAPABILITY);
+
+        match Self::start_with(engine, relay, &capabilities).await {
+            Err(GapReason::Refused { status: 400, .. }) => {
+                Self::start_with(engine, relay, &CAPABILITIES).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    async fn start_with(
         engine: &'a Engine,
         relay: &Relay,
         capabilities: &[&str],
     ) -> Result<Self, GapReason> {
         let task = std::env::var(TASK).unwrap_or_default();
-        let own = listed(engine, &format!("com.docker.swarm.task.id={task}")).await?;
-        let [own] = own.as_slice() else {
+        let parent =
+            list_containers_with_label(engine, &format!("com.docker.swarm.task.id={task}")).await?;
+        let [parent] = parent.as_slice() else {
             return Err(GapReason::Undecidable {
                 what: format!("it lists no container of task {task:?}"),
             });
         };
+
         let name = CreateContainerOptionsBuilder::new()
             .name(&format!("swarm-doctor-{}", relay.run))
             .build();
-        let body = body(relay, own, capabilities);
+        let body = container_request(relay, parent, capabilities);
         let created = engine
             .call(REQUEST_TIMEOUT, |client| {
                 client.create_container(Some(name), body)
             })
             .await?;
+
         let container = Self {
             engine,
             id: created.id,
@@ -161,13 +168,13 @@ impl<'a> Container<'a> {
             client.start_container(&container.id, None::<StartContainerOptions>)
         });
         if let Err(why) = started.await {
-            drop(container.remove().await);
+            let _ = container.remove().await;
             return Err(why);
         }
         Ok(container)
     }
 
-    async fn pass_on(&self, limit: Duration) -> Result<ExitCode, GapReason> {
+    async fn wait_and_copy_output(&self, limit: Duration) -> Result<ExitCode, GapReason> {
         let ended = self.engine.call(limit, |client| async {
             let mut ended = client.wait_container(&self.id, None::<WaitContainerOptions>);
             match ended.try_next().await {
@@ -176,30 +183,32 @@ impl<'a> Container<'a> {
             }
         });
         let code = ended.await?;
+
         let log = self.engine.container_log(&self.id, None).await?;
         let mut out = io::stdout().lock();
-        // A reader that has gone needs no lines.
-        drop(out.write_all(log.as_bytes()).and_then(|()| out.flush()));
+        // If the reader has gone, nobody needs the output.
+        let _ = out.write_all(log.as_bytes()).and_then(|()| out.flush());
         Ok(code)
     }
 
     async fn remove(&self) -> Result<(), GapReason> {
-        let all = RemoveContainerOptionsBuilder::new()
+        let options = RemoveContainerOptionsBuilder::new()
             .force(true)
             .v(true)
             .build();
         self.engine
             .call(REQUEST_TIMEOUT, |client| {
-                client.remove_container(&self.id, Some(all))
+                client.remove_container(&self.id, Some(options))
             })
             .await
     }
 }
 
-/// The container as the engine is asked for it.
-fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> ContainerCreateBody {
-    let list = |words: &[&str]| Some(words.iter().map(|word| (*word).to_owned()).collect());
-    let host = || Some("host".to_owned());
+fn container_request(
+    relay: &Relay,
+    parent: &ListedContainer,
+    capabilities: &[&str],
+) -> ContainerCreateBody {
     let program = std::env::current_exe().unwrap_or_else(|_| "/swarm-doctor".into());
     let words = std::iter::once("collect-host".to_owned()).chain(relay.words.iter().cloned());
     let labels = [
@@ -207,6 +216,7 @@ fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> Conta
         (UNTIL, relay.until.to_string()),
         (PARENT, parent.id.clone()),
     ];
+
     ContainerCreateBody {
         image: Some(parent.image_id.clone()),
         entrypoint: Some(vec![program.to_string_lossy().into_owned()]),
@@ -214,12 +224,15 @@ fn body(relay: &Relay, parent: &ListedContainer, capabilities: &[&str]) -> Conta
         user: Some("0".to_owned()),
         labels: Some(labels.map(|(name, value)| (name.to_owned(), value)).into()),
         host_config: Some(HostConfig {
-            pid_mode: host(),
-            network_mode: host(),
-            userns_mode: host(),
-            cap_drop: list(&["ALL"]),
-            cap_add: list(capabilities),
-            security_opt: list(&["apparmor=unconfined", "seccomp=unconfined"]),
+            pid_mode: Some("host".to_owned()),
+            network_mode: Some("host".to_owned()),
+            userns_mode: Some("host".to_owned()),
+            cap_drop: Some(vec!["ALL".to_owned()]),
+            cap_add: Some(capabilities.iter().map(ToString::to_string).collect()),
+            security_opt: Some(vec![
+                "apparmor=unconfined".to_owned(),
+                "seccomp=unconfined".to_owned(),
+            ]),
             log_config: Some(HostConfigLogConfig {
                 typ: Some("json-file".to_owned()),
                 config: None,
@@ -242,6 +255,7 @@ pub async fn collect_as_lines(request: &Collect) -> Result<ExitCode, ExpectedErr
         swarm_bundle::shorten_logs(&mut bundle, lines);
     }
     swarm_bundle::fit(&mut bundle);
+
     let mut packed = Vec::new();
     let failed =
         |error: io::Error| ExpectedError::usage(format!("cannot write the bundle: {error}"));

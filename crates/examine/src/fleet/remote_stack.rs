@@ -31,17 +31,14 @@ pub(super) async fn add_stack(
         .manifest
         .entries
         .retain(|entry| entry.need != FactGroup::Stack);
-    for artifact in Session::open(options)
-        .await
-        .artifacts(FactGroup::Stack)
-        .await
-    {
+    let session = Session::open(options).await;
+    for artifact in session.artifacts(FactGroup::Stack).await {
         bundle.put(artifact.entry.clone(), artifact.content.clone());
     }
     Ok(())
 }
 
-/// What the other host answers to `add_stack`.
+/// Lists the swarm's secrets and configs. The other host runs this on behalf of `add_stack`.
 pub async fn stored_objects_as_json(source: &Source) -> Result<String, ExpectedError> {
     let session = Session::open(options(source, ExtraFacts::default())?).await;
     Ok(serde_json::json!(StoredObjects::list(&session).await).to_string())

@@ -1,7 +1,9 @@
 //! One node over ssh. The system's ssh program connects, so that its configuration, agent, jump hosts and known hosts
 //! apply. No shell runs on this side; on the other side the script is fixed and its arguments are quoted.
 
-use super::connection::{Connection, Ended, PROGRAM};
+use super::account::Account;
+use super::connection::{CommandOutcome, Connection, PROGRAM};
+use super::lines::unpack_bundle;
 use super::plan::{Target, is_host};
 use super::pool;
 use super::progress::Stage;
@@ -13,13 +15,14 @@ use swarm_terminal::Printable;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
-/// Exit codes of the script.
+// Exit codes of remote.sh.
 const OTHER_PROCESSOR: i32 = 73;
 const NO_ROOM: i32 = 74;
 const ARRIVED_DAMAGED: i32 = 75;
+
 /// The exit codes by which swarm-doctor says what it found.
-const OF_REPORTS: [ExitCode; 3] = [ExitCode::Errors, ExitCode::Unknown, ExitCode::Warnings];
-/// The exit code of ssh where it did not connect.
+const REPORT_CODES: [ExitCode; 3] = [ExitCode::Errors, ExitCode::Unknown, ExitCode::Warnings];
+/// The exit code with which ssh reports a failed connection.
 const NOT_CONNECTED: i32 = 255;
 /// The longest wait for a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -33,8 +36,9 @@ pub(super) struct Ssh {
     keep: bool,
     /// The command of swarm-doctor, with its arguments.
     arguments: Vec<String>,
-    /// Its standard input.
+    /// The command's standard input.
     pub(super) input: String,
+    /// The size of this program in bytes.
     size: u64,
 }
 
@@ -58,28 +62,30 @@ impl Ssh {
     }
 
     /// The command as a person would type it to reach a node.
-    pub(super) fn shown(&self, target: &Target) -> String {
-        let words = self.words(target).unwrap_or_default();
+    pub(super) fn command_line(&self, target: &Target) -> String {
+        let words = self.fill_template(target).unwrap_or_default();
         shlex::try_join(["ssh"].into_iter().chain(words.iter().map(String::as_str)))
             .unwrap_or_default()
     }
 
     /// The bundle that a node collects.
     pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
-        let packed = self.output(target, stage).await?.of_success()?;
-        let read = swarm_bundle::read_from(packed.as_slice());
-        read.map_err(|what| GapReason::Malformed {
-            line: 0,
-            what: format!("the bundle is damaged: {what}"),
-        })
+        let output = self.output(target, stage).await?;
+        match output.failure {
+            Some(why) => Err(why),
+            None => unpack_bundle(&output.bytes),
+        }
     }
 
-    /// What the command writes on a node.
+    /// Runs the command on a node, and keeps the connection for the next one.
     pub(super) async fn output(&self, target: &Target, stage: &Stage) -> Result<Output, GapReason> {
-        let destination = self.words(target).ok_or_else(|| GapReason::Undecidable {
-            what: format!("{:?} is not a host", target.addr),
-        })?;
-        let idle = pool::take(&destination)?;
+        let destination = self
+            .fill_template(target)
+            .ok_or_else(|| GapReason::Undecidable {
+                what: format!("{:?} is not a host", target.addr),
+            })?;
+        let idle = pool::take_connection(&destination)?;
+
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         // Dropping the exchange kills ssh.
         let exchanged =
@@ -87,20 +93,23 @@ impl Ssh {
         let (connection, ended) = exchanged
             .unwrap_or(Err(GapReason::TimedOut { after_ms }))
             .inspect_err(|why| pool::back_off(destination.clone(), why.clone()))?;
+
         if !ended.is_open {
-            let why = self.failed(&ended);
+            let why = self.explain_failure(&ended);
             pool::back_off(destination, why.clone());
             return Ok(Output {
                 bytes: ended.bytes,
                 failure: Some(why),
             });
         }
-        pool::keep(destination, connection);
+        pool::keep_connection(destination, connection);
+
+        // A report with findings has a nonzero exit code, although the command has worked.
         let has_report = !ended.bytes.is_empty()
-            && OF_REPORTS
+            && REPORT_CODES
                 .iter()
                 .any(|code| ended.code == Some(code.number().into()));
-        let failure = (ended.code != Some(0) && !has_report).then(|| self.failed(&ended));
+        let failure = (ended.code != Some(0) && !has_report).then(|| self.explain_failure(&ended));
         Ok(Output {
             bytes: ended.bytes,
             failure,
@@ -113,40 +122,32 @@ impl Ssh {
         destination: &[String],
         idle: Option<Connection>,
         stage: &Stage,
-    ) -> Result<(Connection, Ended), GapReason> {
+    ) -> Result<(Connection, CommandOutcome), GapReason> {
         stage.set("connecting");
         let command = self.script_arguments();
         if let Some(mut connection) = idle {
             let ended = connection.run(&command, &self.input, stage).await?;
-            // Otherwise the connection has broken since its last command, say in a reboot.
+            // Without an answer, the connection has broken since its last command, as in a reboot.
             if ended.answered {
                 return Ok((connection, ended));
             }
         }
+
         let mut refusals = Vec::new();
-        for account in pool::accounts(destination) {
+        for account in pool::accounts_to_try(destination) {
             let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
             let ended = connection.run(&command, &self.input, stage).await?;
-            if ended.answered || ended.code == Some(OTHER_PROCESSOR) || ended.code == Some(NO_ROOM)
-            {
+            let has_logged_in =
+                ended.answered || matches!(ended.code, Some(OTHER_PROCESSOR | NO_ROOM));
+            if has_logged_in {
                 return Ok((connection, ended));
             }
-            refusals.push((account, self.failed(&ended)));
+            refusals.push((account, self.explain_failure(&ended)));
         }
-        refusals.dedup_by(|one, other| one.1 == other.1);
-        if let [(_, only)] = &refusals[..] {
-            return Err(only.clone());
-        }
-        let each = refusals
-            .iter()
-            .map(|(account, why)| format!("as {}: {}", account.name(), pool::reason(why)));
-        Err(GapReason::Unreachable {
-            what: each.collect::<Vec<_>>().join("; "),
-        })
+        Err(combine_refusals(refusals))
     }
 
-    /// Why the command failed, by the exit code.
-    fn failed(&self, ended: &Ended) -> GapReason {
+    fn explain_failure(&self, ended: &CommandOutcome) -> GapReason {
         let answered = ended.answered;
         let last = ended
             .errors
@@ -156,38 +157,42 @@ impl Ssh {
             .find(|line| !line.is_empty())
             .unwrap_or_default();
         let last = Printable::line(last).to_string();
-        let undecided = |what: String| GapReason::Undecidable { what };
-        match ended.code {
-            None => undecided("ssh was ended by a signal".into()),
-            Some(NOT_CONNECTED) => GapReason::Unreachable { what: last },
-            Some(OTHER_PROCESSOR) if !answered => undecided(format!(
+
+        let what = match ended.code {
+            Some(NOT_CONNECTED) => return GapReason::Unreachable { what: last },
+            None => "ssh was ended by a signal".to_owned(),
+            Some(OTHER_PROCESSOR) if !answered => format!(
                 "its processor is {last}, and this program is for {}; install swarm-doctor {} there",
                 std::env::consts::ARCH,
                 env!("CARGO_PKG_VERSION")
-            )),
-            Some(NO_ROOM) => undecided(format!(
+            ),
+            Some(NO_ROOM) => format!(
                 "no directory there has {} MiB of room and allows programs",
                 (self.size >> 20) + 1
-            )),
-            Some(ARRIVED_DAMAGED) => undecided("the copy of swarm-doctor arrived damaged".into()),
-            Some(code) if answered => {
-                undecided(format!("swarm-doctor ended there with code {code}: {last}"))
-            }
-            Some(code) => undecided(format!("the login shell ended with code {code}: {last}")),
-        }
+            ),
+            Some(ARRIVED_DAMAGED) => "the copy of swarm-doctor arrived damaged".to_owned(),
+            Some(code) if answered => format!("swarm-doctor ended there with code {code}: {last}"),
+            Some(code) => format!("the login shell ended with code {code}: {last}"),
+        };
+        GapReason::Undecidable { what }
     }
 
     /// The arguments of ssh for a node; the last one is the destination.
-    fn words(&self, target: &Target) -> Option<Vec<String>> {
-        // Names come from the swarm, and ssh must not take one for an option.
-        let (name, addr) = (target.name.as_str(), target.addr.as_str());
-        let fill = |word: &String| {
-            let uses =
-                |placeholder: &str, value: &str| !word.contains(placeholder) || is_host(value);
-            let allowed = uses("{name}", name) && uses("{addr}", addr);
-            allowed.then(|| word.replace("{name}", name).replace("{addr}", addr))
-        };
-        self.template.0.iter().map(fill).collect()
+    fn fill_template(&self, target: &Target) -> Option<Vec<String>> {
+        let name = target.name.as_str();
+        let addr = target.addr.as_str();
+
+        let mut words = Vec::new();
+        for word in &self.template.0 {
+            // Names come from the swarm, and ssh must not take one for an option.
+            let has_unsafe_name = word.contains("{name}") && !is_host(name);
+            let has_unsafe_addr = word.contains("{addr}") && !is_host(addr);
+            if has_unsafe_name || has_unsafe_addr {
+                return None;
+            }
+            words.push(word.replace("{name}", name).replace("{addr}", addr));
+        }
+        Some(words)
     }
 
     fn ssh_arguments(&self, destination: &[String]) -> Vec<String> {
@@ -195,19 +200,18 @@ impl Ssh {
         let options = [
             "BatchMode=yes".to_owned(),
             format!("ConnectTimeout={connect}"),
-            // Without swarm-doctor ssh ends itself once the other side is silent.
+            // If this process is killed, ssh still ends by itself once the node is silent.
             "ServerAliveInterval=5".to_owned(),
             "ServerAliveCountMax=3".to_owned(),
             "ClearAllForwardings=yes".to_owned(),
             "ForwardAgent=no".to_owned(),
             "LogLevel=ERROR".to_owned(),
         ];
+
         let mut argv = vec!["-T".to_owned(), "-x".to_owned()];
-        argv.extend(
-            options
-                .into_iter()
-                .flat_map(|option| ["-o".to_owned(), option]),
-        );
+        for option in options {
+            argv.extend(["-o".to_owned(), option]);
+        }
         argv.extend_from_slice(destination);
         argv.insert(argv.len() - 1, "--".to_owned());
         argv
@@ -227,14 +231,28 @@ impl Ssh {
 
 /// How a command ended on a node.
 pub struct Output {
-    /// Its standard output.
+    /// The command's standard output.
     pub bytes: Vec<u8>,
-    /// Why it failed; `None` where it did its work, whatever it found.
+    /// Why the command failed. A command that reports findings has not failed.
     pub failure: Option<GapReason>,
 }
 
-impl Output {
-    fn of_success(self) -> Result<Vec<u8>, GapReason> {
-        self.failure.map_or(Ok(self.bytes), Err)
+/// Names the accounts only if they were refused for different reasons.
+fn combine_refusals(mut refusals: Vec<(Account, GapReason)>) -> GapReason {
+    refusals.dedup_by(|(_, why), (_, earlier)| why == earlier);
+    if let [(_, why)] = &refusals[..] {
+        return why.clone();
+    }
+
+    let mut clauses = Vec::new();
+    for (account, why) in &refusals {
+        clauses.push(format!(
+            "as {}: {}",
+            account.name(),
+            pool::failure_clause(why)
+        ));
+    }
+    GapReason::Unreachable {
+        what: clauses.join("; "),
     }
 }

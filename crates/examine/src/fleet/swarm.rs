@@ -1,11 +1,12 @@
-//! All nodes with Swarm's own scheduler: one short-lived service whose task runs once on each node. The bundles come back in the log of
-//! its tasks, which Swarm carries over 2377/tcp, so that 7946 and 4789 need not work.
+//! `--via swarm`: examines all nodes with a short-lived service, whose task runs once on each node.
+//!
+//! The bundles come back in the logs of its tasks. Swarm carries those over 2377/tcp, so 7946 and 4789 need not work.
 
-use super::label::{Labels, OWNER, RUN, UNTIL, is_stale, owner, second_after};
+use super::label::{Labels, OWNER, RUN, UNTIL, is_stale, owner_label, unix_time_after};
 use super::lines;
 use super::plan::Target;
 use super::progress::Stage;
-use super::registry_auth::credentials;
+use super::registry_auth::read_credentials;
 use super::relay::TASK;
 use bollard::models::{
     Mount, MountType, NetworkAttachmentConfig, ServiceSpec, ServiceSpecMode, TaskSpec,
@@ -28,9 +29,9 @@ use tokio::time::sleep;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the list of tasks counts as new.
 const MAX_TASK_LIST_AGE: Duration = Duration::from_millis(150);
-/// How often a log is read again that is not whole yet.
+/// How often an incomplete log is read, because its last lines may still be on their way.
 const ATTEMPTS: u32 = 5;
-/// How much longer than a node may take, what was created is left alone by other runs.
+/// How long other runs leave the service alone after the nodes' timeout.
 const CLEANUP_GRACE: Duration = Duration::from_secs(30);
 /// Where the engine of each node listens.
 const SOCKET: &str = "/var/run/docker.sock";
@@ -43,6 +44,7 @@ pub(super) struct Service {
     timeout: Duration,
     /// Why no task starts on some nodes.
     refused: BTreeMap<NodeId, GapReason>,
+    /// The last list of tasks and when it was read. All nodes share it.
     tasks: Mutex<Option<(Instant, Vec<Task>)>>,
 }
 
@@ -52,11 +54,11 @@ pub(super) struct Job<'a> {
     /// Whether the nodes get the login for the registry of the image.
     pub(super) registry_auth: bool,
     pub(super) timeout: Duration,
-    /// The arguments of collecting.
+    /// The arguments of `collect` on each node.
     pub(super) arguments: &'a [String],
     /// The node list.
     pub(super) nodes: &'a [Node],
-    /// The nodes on which it runs.
+    /// The nodes that get a task.
     pub(super) targets: &'a [Target],
 }
 
@@ -93,7 +95,7 @@ struct Spec {
 }
 
 impl Service {
-    /// Creates the service, after it removed those that killed runs left.
+    /// Creates the service. Services that killed runs have left are removed first.
     pub(super) async fn create(options: &Options, job: &Job<'_>) -> Result<Self, ExpectedError> {
         let failed = |why: GapReason| {
             ExpectedError::usage(format!("cannot create the service for --via swarm: {why}"))
@@ -104,11 +106,12 @@ impl Service {
         };
         let engine = Engine::connect(&options).await.map_err(failed)?;
         let login = if job.registry_auth {
-            Some(credentials(job.image).await?)
+            Some(read_credentials(job.image).await?)
         } else {
             None
         };
-        sweep(&engine).await.map_err(failed)?;
+        remove_leftovers(&engine).await.map_err(failed)?;
+
         let run = run_id();
         notice(&format!(
             "creating the service swarm-doctor-{run} (mode global, image {}, with the engine's socket) for {}; it is removed \
@@ -121,14 +124,15 @@ impl Service {
         ));
         let created = engine
             .call(REQUEST_TIMEOUT, |client| {
-                client.create_service(spec(&run, job), login)
+                client.create_service(service_spec(&run, job), login)
             })
             .await;
         let id = created.map_err(failed)?.id.unwrap_or_default();
+
         let refused = job
             .nodes
             .iter()
-            .filter_map(|node| Some((node.id.clone(), refusal(node)?)))
+            .filter_map(|node| Some((node.id.clone(), why_no_task_starts(node)?)))
             .collect::<BTreeMap<_, _>>();
         Ok(Self {
             engine,
@@ -150,13 +154,15 @@ impl Service {
         if let Some(why) = self.refused.get(node) {
             return Err(why.clone());
         }
+
         stage.set("waiting for its task");
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         let mut state = TaskState::New;
         let receive = async {
-            let task = self.wait(node, stage, &mut state).await;
+            let task = self.wait_for_task(node, stage, &mut state).await;
             self.read_log(&task, stage).await
         };
+
         match tokio::time::timeout(self.timeout, receive).await {
             Ok(received) => received,
             Err(_) if state == TaskState::Preparing => Err(GapReason::Undecidable {
@@ -169,9 +175,9 @@ impl Service {
     }
 
     /// The task on a node, once it has ended. Until then, `state` has the last state in which it was seen.
-    async fn wait(&self, node: &NodeId, stage: &Stage, state: &mut TaskState) -> Task {
+    async fn wait_for_task(&self, node: &NodeId, stage: &Stage, state: &mut TaskState) -> Task {
         loop {
-            if let Some(task) = self.task(node).await {
+            if let Some(task) = self.find_task(node).await {
                 state.clone_from(&task.status.state);
                 if has_ended(state) {
                     return task;
@@ -186,39 +192,35 @@ impl Service {
 
     async fn read_log(&self, task: &Task, stage: &Stage) -> Result<Bundle, GapReason> {
         stage.set("reading its log");
-        let mut last = None;
-        for attempt in 0..ATTEMPTS {
-            let log = self.engine.task_log(&task.id, None, REQUEST_TIMEOUT).await;
-            match log.as_deref().map(lines::read) {
-                Ok(Ok(packed)) => {
-                    let read = swarm_bundle::read_from(packed.as_slice());
-                    let damaged = |what| GapReason::Malformed {
-                        line: 0,
-                        what: format!("the bundle is damaged: {what}"),
-                    };
-                    return read.map_err(damaged);
-                }
-                Ok(Err(what)) => {
-                    let message = log
-                        .ok()
-                        .and_then(|log| lines::last_message(&log).map(str::to_owned));
-                    last = Some(ended(&task.status, message.as_deref(), &what));
-                }
-                Err(why) => last = Some(why.clone()),
+
+        let mut attempt = 1;
+        loop {
+            let why = match self.read_packed_bundle(task).await {
+                Ok(packed) => return lines::unpack_bundle(&packed),
+                Err(why) => why,
+            };
+
+            // A task that has failed sends no more lines.
+            if task.status.state != TaskState::Complete || attempt == ATTEMPTS {
+                return Err(why);
             }
-            // A task that failed sends no more.
-            if task.status.state != TaskState::Complete {
-                break;
-            }
-            sleep(MAX_TASK_LIST_AGE * (attempt + 1)).await;
+            sleep(MAX_TASK_LIST_AGE * attempt).await;
+            attempt += 1;
         }
-        Err(last.unwrap_or(GapReason::Undecidable {
-            what: "its log was not read".into(),
-        }))
     }
 
-    /// The task on a node, by a list that is not older than a moment.
-    async fn task(&self, node: &NodeId) -> Option<Task> {
+    async fn read_packed_bundle(&self, task: &Task) -> Result<Vec<u8>, GapReason> {
+        let log = self
+            .engine
+            .task_log(&task.id, None, REQUEST_TIMEOUT)
+            .await?;
+        lines::read(&log).map_err(|damage| {
+            explain_missing_bundle(&task.status, lines::last_message(&log), &damage)
+        })
+    }
+
+    /// Finds the task on a node, and prefers one that has ended.
+    async fn find_task(&self, node: &NodeId) -> Option<Task> {
         let mut tasks = self.tasks.lock().await;
         if tasks
             .as_ref()
@@ -229,6 +231,7 @@ impl Service {
             // A manager that does not answer now may answer before the deadline.
             *tasks = Some((Instant::now(), listed.unwrap_or_default()));
         }
+
         let (_, tasks) = tasks.as_ref()?;
         let on_node = tasks.iter().filter(|task| task.node_id == node.as_str());
         on_node
@@ -238,31 +241,17 @@ impl Service {
 }
 
 impl Drop for Service {
-    /// Also where the run was interrupted: then nothing polls its futures any more, so a thread makes the request.
+    /// After an interrupt, nothing polls futures any more. So a thread with its own runtime removes the service.
     fn drop(&mut self) {
-        let (options, id) = (self.options.clone(), self.id.clone());
-        let remove = move || {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build();
-            let remove = async {
-                let engine = Engine::connect(&options).await?;
-                engine
-                    .call(REQUEST_TIMEOUT, |client| client.delete_service(&id))
-                    .await
-            };
-            runtime
-                .map_err(|error| GapReason::Undecidable {
-                    what: error.to_string(),
-                })?
-                .block_on(remove)
-        };
-        let removed: Result<(), GapReason> = match thread::spawn(remove).join() {
+        let options = self.options.clone();
+        let id = self.id.clone();
+        let removed = match thread::spawn(move || remove_service_blocking(&options, &id)).join() {
             Ok(removed) => removed,
             Err(_) => Err(GapReason::Undecidable {
                 what: "the thread panicked".into(),
             }),
         };
+
         if let Err(why) = removed {
             notice(&format!(
                 "the service {} could not be removed: {why}; the next run removes it",
@@ -272,8 +261,24 @@ impl Drop for Service {
     }
 }
 
+fn remove_service_blocking(options: &Options, id: &str) -> Result<(), GapReason> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| GapReason::Undecidable {
+            what: error.to_string(),
+        })?;
+
+    runtime.block_on(async {
+        let engine = Engine::connect(options).await?;
+        engine
+            .call(REQUEST_TIMEOUT, |client| client.delete_service(id))
+            .await
+    })
+}
+
 /// Removes the services of runs that are over.
-async fn sweep(engine: &Engine) -> Result<(), GapReason> {
+async fn remove_leftovers(engine: &Engine) -> Result<(), GapReason> {
     let listed: Vec<ListedService> = engine
         .read(&format!("/services?{}", filters(&[("label", &[RUN])])))
         .await?;
@@ -292,36 +297,41 @@ async fn sweep(engine: &Engine) -> Result<(), GapReason> {
     Ok(())
 }
 
-/// The service as Swarm is asked for it.
-fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
-    let until = second_after(job.timeout.saturating_add(CLEANUP_GRACE));
-    let wanted = |node: &&Node| {
-        !job.targets
+/// A global service runs on every node that no constraint excludes.
+fn exclude_other_nodes(job: &Job<'_>) -> Vec<String> {
+    let mut constraints = Vec::new();
+    for node in job.nodes {
+        let is_target = job
+            .targets
             .iter()
-            .any(|target| target.id.as_ref() == Some(&node.id))
-    };
-    let constraints: Vec<String> = job
-        .nodes
-        .iter()
-        .filter(wanted)
-        .map(|node| format!("node.id!={}", node.id.as_str()))
-        .collect();
+            .any(|target| target.id.as_ref() == Some(&node.id));
+        if !is_target {
+            constraints.push(format!("node.id!={}", node.id.as_str()));
+        }
+    }
+    constraints
+}
+
+fn service_spec(run: &str, job: &Job<'_>) -> ServiceSpec {
+    let until = unix_time_after(job.timeout.saturating_add(CLEANUP_GRACE));
     let timeout = format!("{}ms", job.timeout.as_millis());
-    let mut words = vec!["relay", "--run", run, "--until"]
-        .into_iter()
-        .map(str::to_owned)
-        .collect::<Vec<_>>();
-    words.extend([
-        until.to_string(),
-        "--node-timeout".to_owned(),
-        timeout,
-        "--".to_owned(),
-    ]);
+    let relay = [
+        "relay",
+        "--run",
+        run,
+        "--until",
+        &until.to_string(),
+        "--node-timeout",
+        &timeout,
+        "--",
+    ];
+    let mut words = relay.map(str::to_owned).to_vec();
     words.extend(job.arguments.iter().cloned());
+
     let labels = [
         (RUN, run.to_owned()),
         (UNTIL, until.to_string()),
-        (OWNER, owner()),
+        (OWNER, owner_label()),
     ];
     let socket = Mount {
         typ: Some(MountType::BIND),
@@ -333,11 +343,12 @@ fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
         image: Some(job.image.to_owned()),
         args: Some(words),
         user: Some("0".to_owned()),
-        // With the network of the host its hostname is not its own.
+        // On the host's network, the task cannot find its container by its hostname.
         env: Some(vec![format!("{TASK}={{{{.Task.ID}}}}")]),
         mounts: Some(vec![socket]),
         ..TaskSpecContainerSpec::default()
     };
+
     let host = NetworkAttachmentConfig {
         target: Some("host".to_owned()),
         ..Default::default()
@@ -355,11 +366,12 @@ fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
             ..Default::default()
         }),
         placement: Some(TaskSpecPlacement {
-            constraints: Some(constraints),
+            constraints: Some(exclude_other_nodes(job)),
             ..Default::default()
         }),
         ..TaskSpec::default()
     };
+
     ServiceSpec {
         name: Some(format!("swarm-doctor-{run}")),
         labels: Some(labels.map(|(name, value)| (name.to_owned(), value)).into()),
@@ -373,8 +385,7 @@ fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
     }
 }
 
-/// Why Swarm starts no task on a node.
-fn refusal(node: &Node) -> Option<GapReason> {
+fn why_no_task_starts(node: &Node) -> Option<GapReason> {
     if node.state != NodeState::Ready {
         let what = format!("the managers list the node as {}", node.state.as_str());
         return Some(GapReason::Unreachable { what });
@@ -387,18 +398,15 @@ fn refusal(node: &Node) -> Option<GapReason> {
     })
 }
 
-/// Why a task that has ended sent no bundle.
-fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
+fn explain_missing_bundle(status: &Status, last_message: Option<&str>, damage: &str) -> GapReason {
     let Status { state, err } = status;
-    let what = match (state, err.as_str(), message) {
-        (TaskState::Complete, _, _) => {
-            return GapReason::Malformed {
-                line: 0,
-                what: format!("the bundle is damaged: {lines}"),
-            };
-        }
-        (_, err, Some(message)) => format!("its task ended as {state}: {err}: {message}"),
-        (_, err, None) => format!("its task ended as {state}: {err}"),
+    if *state == TaskState::Complete {
+        return lines::damaged_bundle(damage);
+    }
+
+    let what = match last_message {
+        Some(message) => format!("its task ended as {state}: {err}: {message}"),
+        None => format!("its task ended as {state}: {err}"),
     };
     GapReason::Undecidable { what }
 }
@@ -413,6 +421,10 @@ fn has_ended(state: &TaskState) -> bool {
 
 /// An id that no other run has.
 fn run_id() -> String {
-    let digest = swarm_os::sha256::of(format!("{} {:?}", owner(), std::time::SystemTime::now()));
+    let digest = swarm_os::sha256::of(format!(
+        "{} {:?}",
+        owner_label(),
+        std::time::SystemTime::now()
+    ));
     digest.chars().take(12).collect()
 }
