@@ -18,7 +18,7 @@ pub struct Change {
 }
 
 impl Change {
-    /// Whether one is asked about.
+    /// Whether the user has named a change.
     pub fn is_asked(&self) -> bool {
         self.drain.is_some() || self.reboot.is_some() || self.upgrade.is_some()
     }

@@ -18,43 +18,18 @@ pub enum Level {
     Destructive,
 }
 
-impl Default for Receipts {
-    /// The standard directory, whatever the environment says.
-    fn default() -> Self {
-        Self {
-            state_dir: Self::DEFAULT.into(),
-        }
-    }
-}
-
-impl Receipts {
-    const DEFAULT: &str = "/var/lib/swarm-doctor";
-    const VARIABLE: &str = "SWARM_DOCTOR_STATE_DIR";
-
-    /// The command that undoes one of these receipts.
-    pub fn undo_command(&self, id: &str) -> String {
-        let doctor = swarm_terminal::own_command();
-        if self.state_dir == Self::from_environment().state_dir {
-            return format!("{doctor} undo {id}");
-        }
-        format!(
-            "{doctor} undo {id} --state-dir {}",
-            swarm_model::shell_quote(&self.state_dir.to_string_lossy())
-        )
-    }
-
-    /// For a command without `--state-dir`.
-    pub fn from_environment() -> Self {
-        Self {
-            state_dir: std::env::var_os(Self::VARIABLE)
-                .unwrap_or_else(|| Self::DEFAULT.into())
-                .into(),
-        }
-    }
-}
-
 impl Level {
-    /// The word for it.
+    /// The level that a step needs.
+    pub fn of(step: &Step) -> Self {
+        match step.effect().risk() {
+            // A manual step is never applied, so it needs no consent.
+            Risk::Safe | Risk::Manual => Self::Safe,
+            Risk::Disruptive => Self::Disruptive,
+            Risk::Destructive => Self::Destructive,
+        }
+    }
+
+    /// The name of the level, as `--fix=` takes it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Safe => "safe",
@@ -201,14 +176,37 @@ pub struct Receipts {
     pub state_dir: PathBuf,
 }
 
-impl Level {
-    /// The level of one step.
-    pub fn of(step: &Step) -> Self {
-        match step.effect().risk() {
-            // What a person decides is never applied, so it needs no consent.
-            Risk::Safe | Risk::Manual => Self::Safe,
-            Risk::Disruptive => Self::Disruptive,
-            Risk::Destructive => Self::Destructive,
+impl Default for Receipts {
+    /// The standard directory, whatever the environment says.
+    fn default() -> Self {
+        Self {
+            state_dir: Self::DEFAULT.into(),
         }
+    }
+}
+
+impl Receipts {
+    const DEFAULT: &str = "/var/lib/swarm-doctor";
+    const VARIABLE: &str = "SWARM_DOCTOR_STATE_DIR";
+
+    /// The directory for a command that has no `--state-dir` option.
+    pub fn from_environment() -> Self {
+        match std::env::var_os(Self::VARIABLE) {
+            Some(directory) => Self {
+                state_dir: directory.into(),
+            },
+            None => Self::default(),
+        }
+    }
+
+    /// The command that undoes the fix with this receipt.
+    pub fn undo_command(&self, id: &str) -> String {
+        let doctor = swarm_terminal::own_command();
+        if self.state_dir == Self::from_environment().state_dir {
+            return format!("{doctor} undo {id}");
+        }
+
+        let directory = swarm_model::shell_quote(&self.state_dir.to_string_lossy());
+        format!("{doctor} undo {id} --state-dir {directory}")
     }
 }

@@ -50,7 +50,7 @@ pub struct Fleet {
     #[arg(
         long,
         value_name = "ARGUMENTS",
-        value_parser = values::ssh,
+        value_parser = values::parse_ssh_arguments,
         allow_hyphen_values = true,
         hide_short_help = true,
         requires = "all_nodes"

@@ -1,10 +1,15 @@
 //! The options of the commands as types, and nothing that acts on them.
 //!
+//! Begin with [`Run`]. It is made of groups that other commands share: [`Source`] and [`Fleet`] say where the facts come from,
+//! [`Output`] how the report is written, [`Gate`] which findings fail the run, and [`Fixing`] how remedies are applied. clap derives
+//! the parser from these types, so the comment on an option is its help text.
+//!
 //! `Default` gives what an empty command line gives, without reading the environment.
 
 #![warn(missing_docs)]
 
 mod backup;
+mod bundles;
 mod change;
 mod coverage;
 mod fixing;
@@ -13,8 +18,10 @@ mod gate;
 mod moment;
 mod notify;
 mod output;
+mod preflight;
 mod relay;
 mod run;
+mod serve;
 mod show;
 mod source;
 #[cfg(test)]
@@ -27,6 +34,7 @@ use clap::Args;
 use std::path::PathBuf;
 
 pub use backup::{Backup, Restore};
+pub use bundles::{Collect, CollectCommand, Diff, Matrix, Merge};
 pub use change::Change;
 pub use coverage::Coverage;
 pub use fixing::{Confirmation, Fix, Fixing, Level, Receipts};
@@ -36,10 +44,10 @@ pub use moment::local_zone;
 pub use moment::{Day, Moment};
 pub use notify::Notify;
 pub use output::{Format, Layout, Output, TableOutput, Wanted, When};
+pub use preflight::{Join, Preflight, Stack};
 pub use relay::Relay;
-pub use run::{
-    Chosen, Collect, CollectCommand, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack,
-};
+pub use run::{Chosen, Run};
+pub use serve::Serve;
 pub use show::{Scope, SheetFormat, Show};
 pub use source::{App, Source};
 pub use timeline::Timeline;

@@ -2,6 +2,7 @@
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
+use std::path::Path;
 use std::str::FromStr;
 use swarm_facts::{SignedDuration, Timestamp};
 
@@ -10,7 +11,7 @@ const FORMS: &str = "a time is expected, such as 2h, 03:00, 'yesterday 22:00', '
 /// A time that may depend on the present and on the zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Moment {
-    /// So long ago.
+    /// A duration before now, such as `2h`.
     Ago(SignedDuration),
     /// A point in time.
     Exact(Timestamp),
@@ -28,13 +29,13 @@ pub enum Moment {
 /// The day of a [`Moment`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Day {
-    /// The last one on which that time has passed.
+    /// No day was given, so it is the last one on which that time has passed.
     Last,
-    /// So many days before today.
+    /// This many days before today.
     Before(i64),
-    /// The last one with this month and day, as syslog writes it.
+    /// A month and a day without a year, as syslog writes them.
     OfYear(i8, i8),
-    /// This one.
+    /// A full date.
     On(Date),
 }
 
@@ -46,69 +47,86 @@ impl FromStr for Moment {
         if text == "now" {
             return Ok(Self::Ago(SignedDuration::ZERO));
         }
-        if let Some(at) = exact(&text) {
+        if let Some(at) = parse_timestamp(&text) {
             return Ok(Self::Exact(at));
         }
+
         // systemctl starts with the weekday, and nginx writes dates with slashes.
-        let weekdays = ["mon ", "tue ", "wed ", "thu ", "fri ", "sat ", "sun "];
-        let text = weekdays
-            .iter()
-            .find_map(|day| text.strip_prefix(day))
-            .unwrap_or(&text)
-            .replace('/', "-");
-        let span = text
-            .trim_start_matches('-')
-            .trim_end_matches(" ago")
-            .parse::<jiff::Span>();
-        if let Ok(ago) =
-            span.and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours()))
-        {
-            // To the parser of spans, 03:00:00 is three hours.
-            if !text.contains(':') {
-                return Ok(Self::Ago(ago.abs()));
-            }
+        let text = strip_weekday(&text).replace('/', "-");
+        if let Some(duration) = parse_time_ago(&text) {
+            return Ok(Self::Ago(duration));
         }
-        let local = text
-            .strip_suffix("utc")
-            .or(text.strip_suffix('z'))
-            .map(str::trim_end);
-        let (text, utc) = (local.unwrap_or(&text), local.is_some());
-        if let Ok(logged) = jiff::fmt::strtime::parse("%b %e %H:%M:%S", text)
-            && let (Some(month), Some(day), Ok(time)) =
-                (logged.month(), logged.day(), logged.to_time())
-        {
-            return Ok(Self::Clock {
-                day: Day::OfYear(month, day),
-                time,
-                utc,
-            });
-        }
-        let (day, time) = match text.split_once(' ').unwrap_or((text, "0:00")) {
-            ("today", time) => (Day::Before(0), clock(time)),
-            ("yesterday", time) => (Day::Before(1), clock(time)),
-            (date, time) if date.len() == 10 && date.contains('-') => {
-                (Day::On(date.parse().map_err(|_| FORMS)?), clock(time))
-            }
-            _ => match text.parse::<DateTime>() {
-                Ok(at) if text.matches(['-', '+']).count() == 2 => {
-                    (Day::On(at.date()), Some(at.time()))
-                }
-                _ => (Day::Last, clock(text)),
-            },
+
+        let (text, utc) = match text.strip_suffix("utc").or(text.strip_suffix('z')) {
+            Some(rest) => (rest.trim_end(), true),
+            None => (text.as_str(), false),
         };
-        Ok(Self::Clock {
-            day,
-            time: time.ok_or(FORMS)?,
-            utc,
-        })
+        let (day, time) = parse_day_and_time(text).ok_or(FORMS)?;
+        Ok(Self::Clock { day, time, utc })
     }
 }
 
+fn strip_weekday(text: &str) -> &str {
+    const WEEKDAYS: [&str; 7] = ["mon ", "tue ", "wed ", "thu ", "fri ", "sat ", "sun "];
+    WEEKDAYS
+        .iter()
+        .find_map(|day| text.strip_prefix(day))
+        .unwrap_or(text)
+}
+
+/// Parses `2h`, `-2h` or `2 hours ago`.
+fn parse_time_ago(text: &str) -> Option<SignedDuration> {
+    // jiff would take 03:00:00 for three hours.
+    if text.contains(':') {
+        return None;
+    }
+
+    let span: jiff::Span = text
+        .trim_start_matches('-')
+        .trim_end_matches(" ago")
+        .parse()
+        .ok()?;
+    let duration = span
+        .to_duration(jiff::SpanRelativeTo::days_are_24_hours())
+        .ok()?;
+    Some(duration.abs())
+}
+
+fn parse_day_and_time(text: &str) -> Option<(Day, Time)> {
+    if let Ok(syslog) = jiff::fmt::strtime::parse("%b %e %H:%M:%S", text)
+        && let (Some(month), Some(day), Ok(time)) = (syslog.month(), syslog.day(), syslog.to_time())
+    {
+        return Some((Day::OfYear(month, day), time));
+    }
+
+    let (first_word, time) = text.split_once(' ').unwrap_or((text, "0:00"));
+    let day = match first_word {
+        "today" => Day::Before(0),
+        "yesterday" => Day::Before(1),
+        date if date.len() == "2026-04-02".len() && date.contains('-') => {
+            Day::On(date.parse().ok()?)
+        }
+        _ => return parse_iso_or_time_alone(text),
+    };
+    Some((day, parse_time_of_day(time)?))
+}
+
+fn parse_iso_or_time_alone(text: &str) -> Option<(Day, Time)> {
+    // A third sign would begin an offset, which `DateTime` ignores.
+    if let Ok(local) = text.parse::<DateTime>()
+        && text.matches(['-', '+']).count() == 2
+    {
+        return Some((Day::On(local.date()), local.time()));
+    }
+    Some((Day::Last, parse_time_of_day(text)?))
+}
+
 /// RFC 3339, `@SECONDS`, or a time as Go prints it.
-fn exact(text: &str) -> Option<Timestamp> {
+fn parse_timestamp(text: &str) -> Option<Timestamp> {
     if let Some(seconds) = text.strip_prefix('@') {
         return Timestamp::from_second(seconds.parse().ok()?).ok();
     }
+
     match text.split(' ').collect::<Vec<_>>()[..] {
         [date, time, offset, ..] if offset.starts_with(['+', '-']) => {
             format!("{date}T{time}{offset}").parse().ok()
@@ -118,16 +136,17 @@ fn exact(text: &str) -> Option<Timestamp> {
 }
 
 /// `3:00`, `03:00:15` or `3:00pm`.
-fn clock(text: &str) -> Option<Time> {
+fn parse_time_of_day(text: &str) -> Option<Time> {
     if let Ok(time) = Time::strptime("%I:%M %p", text) {
         return Some(time);
     }
-    match text
+
+    let numbers: Option<Vec<i8>> = text
         .trim()
         .split(':')
         .map(|part| part.parse().ok())
-        .collect::<Option<Vec<i8>>>()?[..]
-    {
+        .collect();
+    match numbers?[..] {
         [hour, minute] => Time::new(hour, minute, 0, 0).ok(),
         [hour, minute, second] => Time::new(hour, minute, second, 0).ok(),
         _ => None,
@@ -135,7 +154,7 @@ fn clock(text: &str) -> Option<Time> {
 }
 
 impl Moment {
-    /// The point in time. A time without a day is the first one after `since` where that is given, else the last one.
+    /// Resolves the moment to a point in time. A time without a day is the first one after `since`, or else the last one before `now`.
     pub fn resolve(
         self,
         now: Timestamp,
@@ -147,55 +166,55 @@ impl Moment {
             Self::Exact(at) => return Some(at),
             Self::Clock { day, time, utc } => (day, time, if utc { &TimeZone::UTC } else { zone }),
         };
-        let on = |date: Date| zone.to_timestamp(date.to_datetime(time)).ok();
-        let near = |at: Timestamp, days: i64| {
-            on(zone
-                .to_datetime(at)
-                .date()
-                .checked_add(jiff::Span::new().days(days))
-                .ok()?)
-        };
+
+        let today = zone.to_datetime(now).date();
+        let time_on = |date: Date| zone.to_timestamp(date.to_datetime(time)).ok();
         match (day, since) {
-            (Day::On(date), _) => on(date),
-            (Day::OfYear(month, day), _) => {
-                let year = zone.to_datetime(now).year();
-                let dates = [year, year - 1]
-                    .into_iter()
-                    .filter_map(|year| Date::new(year, month, day).ok());
-                dates
-                    .filter(|date| *date <= zone.to_datetime(now).date())
-                    .find_map(on)
+            (Day::On(date), _) => time_on(date),
+            (Day::OfYear(month, day), _) => time_on(last_date_with(month, day, today)?),
+            (Day::Before(days), _) => {
+                time_on(today.checked_sub(jiff::Span::new().days(days)).ok()?)
             }
-            (Day::Before(days), _) => near(now, -days),
+            (Day::Last, None) => match time_on(today) {
+                Some(passed) if passed <= now => Some(passed),
+                _ => time_on(today.yesterday().ok()?),
+            },
             (Day::Last, Some(since)) => {
-                let next_day = if zone.to_datetime(since).date() < zone.to_datetime(now).date() {
-                    near(since, 1)
-                } else {
-                    None
-                };
+                let first_day = zone.to_datetime(since).date();
+                let on_first_day = time_on(first_day);
+
                 // An end that would be tomorrow stays before the start, and is refused: the two were probably swapped.
-                near(since, 0)
-                    .filter(|at| *at > since || next_day.is_none())
-                    .or(next_day)
+                if on_first_day > Some(since) || first_day >= today {
+                    return on_first_day;
+                }
+                time_on(first_day.tomorrow().ok()?)
             }
-            (Day::Last, None) => near(now, 0)
-                .filter(|at| *at <= now)
-                .or_else(|| near(now, -1)),
         }
     }
 }
 
-/// The zone of this host: that of `TZ`, else of `/etc/localtime`, else UTC.
+fn last_date_with(month: i8, day: i8, today: Date) -> Option<Date> {
+    [today.year(), today.year() - 1]
+        .into_iter()
+        .filter_map(|year| Date::new(year, month, day).ok())
+        .find(|date| *date <= today)
+}
+
+/// The time zone of this host: that of `TZ`, else of `/etc/localtime`, else UTC.
 pub fn local_zone() -> TimeZone {
-    let file = |path: &std::path::Path| {
-        TimeZone::tzif("local", &swarm_os::input::ZONE.bytes(path).ok()?).ok()
-    };
-    let named = std::env::var("TZ").ok().and_then(|name| {
-        let name = name.trim_start_matches(':');
-        file(&std::path::Path::new("/usr/share/zoneinfo").join(name))
-            .or_else(|| TimeZone::posix(name).ok())
-    });
-    named
-        .or_else(|| file("/etc/localtime".as_ref()))
+    zone_from_variable()
+        .or_else(|| read_zone_file(Path::new("/etc/localtime")))
         .unwrap_or(TimeZone::UTC)
+}
+
+fn zone_from_variable() -> Option<TimeZone> {
+    let value = std::env::var("TZ").ok()?;
+    let name = value.trim_start_matches(':');
+    read_zone_file(&Path::new("/usr/share/zoneinfo").join(name))
+        .or_else(|| TimeZone::posix(name).ok())
+}
+
+fn read_zone_file(path: &Path) -> Option<TimeZone> {
+    let content = swarm_os::input::ZONE.bytes(path).ok()?;
+    TimeZone::tzif("local", &content).ok()
 }

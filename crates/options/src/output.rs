@@ -23,7 +23,7 @@ pub struct Output {
     /// Also write a report to a file (repeatable)
     ///
     /// Such as sarif=swarm.sarif. The file is complete or unchanged.
-    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = values::wanted, hide_short_help = true)]
+    #[arg(long = "report", value_name = "FORMAT=PATH", value_parser = values::parse_report_file, hide_short_help = true)]
     pub reports: Vec<Wanted>,
     /// Show all evidence and every check
     #[arg(short, long)]

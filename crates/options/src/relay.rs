@@ -23,13 +23,13 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// The arguments of the collecting, parsed.
+    /// Parses the arguments that are passed on to `collect-host`.
     pub fn collect(&self) -> Result<Collect, ExpectedError> {
         let command =
             Collect::augment_args(clap::Command::new("collect-host").no_binary_name(true));
-        let collect = command
+        command
             .try_get_matches_from(&self.words)
-            .and_then(|given| Collect::from_arg_matches(&given));
-        collect.map_err(|error| ExpectedError::usage(error.to_string()))
+            .and_then(|matches| Collect::from_arg_matches(&matches))
+            .map_err(|error| ExpectedError::usage(error.to_string()))
     }
 }

@@ -65,7 +65,7 @@ pub struct Source {
     /// Treat a service as an application, such as nifi=ingest
     ///
     /// For services whose image is not recognised. Repeatable.
-    #[arg(long = "app", value_name = "PROGRAM=SERVICE", value_parser = values::app, hide_short_help = true)]
+    #[arg(long = "app", value_name = "PROGRAM=SERVICE", value_parser = values::parse_app, hide_short_help = true)]
     pub apps: Vec<App>,
     /// Also probe this connection, such as web=db:5432
     ///
