@@ -13,7 +13,7 @@ use tracing_subscriber::prelude::*;
 
 /// Starts the log, unless the process already has a subscriber.
 pub fn start() {
-    // Libraries log whole requests, with their headers.
+    // Only our own crates may log, because libraries log whole requests with their headers.
     let own_crates = Targets::new().with_target("swarm_", Level::DEBUG);
     let lines = fmt::layer()
         .with_timer(time::uptime())
@@ -21,12 +21,11 @@ pub fn start() {
         .with_target(false)
         .log_internal_errors(false)
         .with_writer(|| Redacting(io::stderr()));
-    drop(
-        tracing_subscriber::registry()
-            .with(lines)
-            .with(own_crates)
-            .try_init(),
-    );
+
+    let _ = tracing_subscriber::registry()
+        .with(lines)
+        .with(own_crates)
+        .try_init();
 }
 
 /// Writes an event as one line, without secrets and control characters. The subscriber passes each event in a single call.

@@ -1,6 +1,7 @@
-//! A diagnosis as a person or a program reads it.
+//! Renders a diagnosis for people and for programs.
 //!
-//! The names that are defined here are those of release a9f26d8, on top of their successors.
+//! The formats come from the crate `swarm-report`. The few items that are defined here keep programs compiling that were written
+//! against release a9f26d8.
 
 use std::ffi::OsStr;
 use std::ops::Deref;
@@ -12,11 +13,11 @@ pub use swarm_report::*;
 pub use swarm_terminal::spelling::nearest;
 pub use swarm_terminal::{MessageKind as Tone, ascii_wanted, width};
 
-/// A [`Console`].
+/// The earlier name of [`Console`].
 pub struct Voice(Console);
 
 impl Voice {
-    /// One that writes to standard output, or with `aside` to standard error.
+    /// Writes to standard output, or with `aside` to standard error.
     pub fn new(terminal: Terminal, aside: bool) -> Self {
         Self(Console::new(
             terminal,
@@ -43,7 +44,7 @@ impl Deref for Voice {
     }
 }
 
-/// Whether to use colour, where `NO_COLOR` is the only variable.
+/// Whether to use colour, if `NO_COLOR` is the only variable that is set.
 pub fn color_wanted(when: When, is_terminal: bool, no_color: Option<&OsStr>) -> bool {
     let value = |name: &str| {
         let value = if name == "NO_COLOR" { no_color } else { None };

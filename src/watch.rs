@@ -1,4 +1,4 @@
-//! Running more than once: until a run passes, or until it is interrupted.
+//! Repeats an examination: `--wait` until it passes, and `--watch` until the user interrupts it.
 
 use crate::judge::Outcome;
 use std::collections::BTreeMap;
@@ -26,25 +26,14 @@ pub async fn wait(
     loop {
         let mut diagnosis = examine().await?;
         let left = limit.saturating_sub(began.elapsed());
-        let passes = diagnosis.exit_code(policy.fail_on, policy.allow_unknown) == ExitCode::Healthy;
-        let why = if passes {
-            diagnosis
-                .awaited()
-                .next()
-                .map(|vital| vital.evidence.clone())
-        } else {
-            Some(fails(&diagnosis))
-        };
-        let is_hopeless = !policy.allow_unknown
-            && diagnosis.outcome() == Outcome::Incomplete
-            && diagnosis.lacks_access();
-        let why = match why {
-            Some(why) if !left.is_zero() && !is_hopeless => why,
+        let why = match reason_to_wait(&diagnosis, policy) {
+            Some(why) if !left.is_zero() => why,
             _ => {
                 diagnosis.give_up_waiting();
                 return Ok(diagnosis);
             }
         };
+
         if printed.as_ref() != Some(&why) {
             console.say(
                 MessageKind::Plain,
@@ -56,41 +45,54 @@ pub async fn wait(
     }
 }
 
-/// Why the run fails, in one line.
-fn fails(diagnosis: &Diagnosis) -> String {
-    let mut worst = diagnosis.findings.iter().map(|cause| &cause.finding);
-    if let Some(first) = worst.next()
+fn reason_to_wait(diagnosis: &Diagnosis, policy: &Policy) -> Option<String> {
+    // Waiting does not bring a missing permission.
+    let fails_as_incomplete = !policy.allow_unknown && diagnosis.outcome() == Outcome::Incomplete;
+    if fails_as_incomplete && diagnosis.lacks_access() {
+        return None;
+    }
+
+    if diagnosis.exit_code(policy.fail_on, policy.allow_unknown) != ExitCode::Healthy {
+        return Some(describe_failure(diagnosis));
+    }
+    diagnosis
+        .awaited()
+        .next()
+        .map(|vital| vital.evidence.clone())
+}
+
+fn describe_failure(diagnosis: &Diagnosis) -> String {
+    if let Some(cause) = diagnosis.findings.first()
         && diagnosis.worst_severity() > Some(Severity::Info)
     {
-        let more = diagnosis.all_findings().count() - 1;
-        let more = if more > 0 {
-            format!(", and {more} more")
-        } else {
-            String::new()
+        let first = format!("{} on {}", cause.finding.check, cause.finding.subject);
+        return match diagnosis.all_findings().count() - 1 {
+            0 => first,
+            more => format!("{first}, and {more} more"),
         };
-        return format!("{} on {}{more}", first.check, first.subject);
     }
-    let mut open = diagnosis
-        .verdicts
-        .iter()
-        .flat_map(|verdict| verdict.open().map(move |(_, gap)| (verdict, gap)));
-    open.next()
-        .map(|(verdict, gap)| format!("{} is incomplete: {}", verdict.check, gap.why))
-        .unwrap_or_default()
+
+    for verdict in &diagnosis.verdicts {
+        if let Some((_, gap)) = verdict.open().next() {
+            return format!("{} is incomplete: {}", verdict.check, gap.why);
+        }
+    }
+    String::new()
 }
 
 /// Runs at an interval. `report` gets every run but the first, with the changes since the one before.
 pub async fn watch(
     examine: impl AsyncFn() -> Result<Diagnosis, ExpectedError>,
     first: Diagnosis,
-    every: Duration,
+    interval: Duration,
     mut report: impl FnMut(&Diagnosis, &[(MessageKind, String)]) -> Result<(), ExpectedError>,
 ) -> Result<ExitCode, ExpectedError> {
     let mut unresolved = Unresolved::default();
     unresolved.update(&first);
+
     let mut before = first;
     loop {
-        sleep(every).await;
+        sleep(interval).await;
         let now = examine().await?;
         let changes = [unresolved.update(&now), changed_gaps(&before, &now)].concat();
         report(&now, &changes)?;
@@ -98,15 +100,25 @@ pub async fn watch(
     }
 }
 
-/// The identity of a finding: its check, its subject, and its number among those with the same two.
-type Key = (String, String, usize);
+/// Identifies a finding across runs.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    check: String,
+    subject: String,
+    /// Tells apart several findings of one check about one subject.
+    number: usize,
+}
 
-fn keyed(diagnosis: &Diagnosis) -> BTreeMap<Key, &Finding> {
+fn findings_by_key(diagnosis: &Diagnosis) -> BTreeMap<Key, &Finding> {
     let mut keyed = BTreeMap::new();
     for finding in diagnosis.all_findings() {
-        let mut key = (finding.check.to_string(), finding.subject.to_string(), 0);
+        let mut key = Key {
+            check: finding.check.to_string(),
+            subject: finding.subject.to_string(),
+            number: 0,
+        };
         while keyed.contains_key(&key) {
-            key.2 += 1;
+            key.number += 1;
         }
         keyed.insert(key, finding);
     }
@@ -121,7 +133,8 @@ impl Unresolved {
     /// Returns the findings that are new, are resolved, or have another severity.
     fn update(&mut self, now: &Diagnosis) -> Vec<(MessageKind, String)> {
         let at = now.header.taken.strftime("%H:%M:%S");
-        let found = keyed(now);
+        let found = findings_by_key(now);
+
         let mut changes = Vec::new();
         for (key, finding) in &found {
             let named = format!(
@@ -130,10 +143,9 @@ impl Unresolved {
                 finding.check,
                 finding.subject
             );
-            match self
-                .0
-                .insert(key.clone(), (finding.severity, Sighting::of(finding, now)))
-            {
+            let sighting = Sighting::of(finding, now);
+            let earlier = self.0.insert(key.clone(), (finding.severity, sighting));
+            match earlier {
                 None => changes.push((
                     MessageKind::Bad,
                     format!("{at} + {named}: {}", finding.summary),
@@ -147,12 +159,14 @@ impl Unresolved {
                 Some(_) => {}
             }
         }
+
+        // A finding that is gone counts as resolved only if its check could look for it.
         self.0.retain(|key, (_, sighting)| {
             let is_resolved = !found.contains_key(key) && sighting.is_rechecked_by(now);
             if is_resolved {
                 changes.push((
                     MessageKind::Good,
-                    format!("{at} - {} · {} is resolved", key.0, key.1),
+                    format!("{at} - {} · {} is resolved", key.check, key.subject),
                 ));
             }
             !is_resolved
@@ -164,15 +178,10 @@ impl Unresolved {
 /// The checks that became incomplete or complete.
 fn changed_gaps(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String)> {
     let at = now.header.taken.strftime("%H:%M:%S");
+    let old = incomplete_checks(before);
+    let new = incomplete_checks(now);
+
     let mut changes = Vec::new();
-    let open = |diagnosis: &Diagnosis| -> BTreeMap<String, String> {
-        let gaps = diagnosis.verdicts.iter().filter_map(|verdict| {
-            let (_, gap) = verdict.open().next()?;
-            Some((verdict.check.to_string(), gap.why.to_string()))
-        });
-        gaps.collect()
-    };
-    let (old, new) = (open(before), open(now));
     for (check, why) in new.iter().filter(|(check, _)| !old.contains_key(*check)) {
         changes.push((
             MessageKind::Plain,
@@ -186,4 +195,15 @@ fn changed_gaps(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String
         ));
     }
     changes
+}
+
+/// Maps the id of each incomplete check to its first reason.
+fn incomplete_checks(diagnosis: &Diagnosis) -> BTreeMap<String, String> {
+    let mut reasons = BTreeMap::new();
+    for verdict in &diagnosis.verdicts {
+        if let Some((_, gap)) = verdict.open().next() {
+            reasons.insert(verdict.check.to_string(), gap.why.to_string());
+        }
+    }
+    reasons
 }

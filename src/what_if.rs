@@ -8,32 +8,30 @@ use swarm_examine::request::ExtraFacts;
 use swarm_examine::{live, members};
 use swarm_terminal::error::ExpectedError;
 
-/// Examines this host or the bundles, and predicts.
-pub(crate) async fn what_if(
+/// Examines this host or the bundles, and predicts the change.
+pub(crate) async fn examine_and_predict(
     preflight: &Preflight,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
-    let members = match preflight.bundle.as_slice() {
-        [] => vec![
-            live(
-                &preflight.source,
-                preflight.save.as_deref(),
-                &Policy::default().covering(policy.selection.coverage()),
-                ExtraFacts::default(),
-            )
-            .await?,
-        ],
-        paths => members(paths)?,
-    };
-    let mut diagnosis = predict(&preflight.change, members, policy)?;
-    if let Some(node) = preflight.change.reboot.as_ref()
-        && preflight.bundle.is_empty()
-        && let Some(findings) = swarm_fix::temporary_fixes(
-            node,
-            &preflight.source,
-            &preflight.fixing.receipts.state_dir,
-        )
-        .await
+    if !preflight.bundle.is_empty() {
+        return predict(&preflight.change, members(&preflight.bundle)?, policy);
+    }
+
+    let source = &preflight.source;
+    let all_checks = Policy::default().covering(policy.selection.coverage());
+    let member = live(
+        source,
+        preflight.save.as_deref(),
+        &all_checks,
+        ExtraFacts::default(),
+    )
+    .await?;
+    let mut diagnosis = predict(&preflight.change, vec![member], policy)?;
+
+    // A reboot also ends the fixes that were made only until then.
+    let state_dir = &preflight.fixing.receipts.state_dir;
+    if let Some(node) = &preflight.change.reboot
+        && let Some(findings) = swarm_fix::temporary_fixes(node, source, state_dir).await
     {
         diagnosis.add_first(findings, policy);
     }
@@ -49,6 +47,6 @@ pub fn predict(
     members: Vec<Member>,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
-    // A finding that a gate ignores still keeps an engine from starting.
+    // The facts are judged without the policy, because a finding that a gate ignores can still keep an engine from starting.
     swarm_diagnosis::what_if::predict(asked, &Examination::of(members)?, policy)
 }

@@ -12,64 +12,74 @@ use swarm_terminal::{Console, MessageKind};
 
 pub use swarm_diagnosis::why::{Explanation, explain};
 
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause while no manager answers, or while each examination sends requests to the sites.
+const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(3);
+
 /// An answer, and the diagnosis from which it was selected.
 pub(crate) type Answered = (Explanation, Diagnosis);
 
-/// Examines what the options name, and answers.
-pub(crate) async fn why(
+pub(crate) async fn examine_and_explain(
     why: &WhyArgs,
     subject: &str,
     policy: Policy,
 ) -> Result<Answered, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
-    let mut scope = asking(&masking(why, &policy), question.clone());
+    let mut scope = asking(&scope_with_masked_urls(why, &policy), question.clone());
     let policy = policy.for_question(question.interest());
-    scope.source.request.take_if(|_| why.no_request);
-    let seen = examination_by(&scope, why.save.as_deref(), &policy).await?;
-    Ok((
-        explain(
-            subject,
-            why.target.as_deref(),
-            &seen.snapshot,
-            &seen.diagnosis,
-        )?,
-        seen.diagnosis,
-    ))
+    if why.no_request {
+        scope.source.request = None;
+    }
+
+    let examination = examination_by(&scope, why.save.as_deref(), &policy).await?;
+    let answer = explain(
+        subject,
+        why.target.as_deref(),
+        &examination.snapshot,
+        &examination.diagnosis,
+    )?;
+    Ok((answer, examination.diagnosis))
 }
 
 /// Follows a deployment until its outcome is known or the time is over, and prints its progress.
-pub(crate) async fn deployed(
+pub(crate) async fn follow_deployment(
     why: &WhyArgs,
     name: &str,
     limit: Duration,
     policy: Policy,
     console: &Console,
 ) -> Result<Answered, ExpectedError> {
-    let (save, scope) = (why.save.as_deref(), masking(why, &policy));
+    let save = why.save.as_deref();
+    let scope = scope_with_masked_urls(why, &policy);
     let mut policy = policy.for_question(Interest::default());
-    let (began, mut seen) = (Instant::now(), examination_by(&scope, save, &policy).await?);
-    while Deployment::awaits_managers(&seen) {
+    let began = Instant::now();
+
+    let mut examination = examination_by(&scope, save, &policy).await?;
+    while Deployment::awaits_managers(&examination) {
         if began.elapsed() >= limit {
-            let answer = explain(name, None, &seen.snapshot, &seen.diagnosis)?;
-            return Ok((answer, seen.diagnosis));
+            let answer = explain(name, None, &examination.snapshot, &examination.diagnosis)?;
+            return Ok((answer, examination.diagnosis));
         }
         console.say(MessageKind::Plain, "Waiting for the managers to answer.");
-        tokio::time::sleep(Duration::from_secs(3)).await;
-        seen = examination_by(&scope, save, &policy).await?;
+        tokio::time::sleep(SLOW_POLL_INTERVAL).await;
+        examination = examination_by(&scope, save, &policy).await?;
     }
 
-    let (deployment, mut printed) = (Deployment::find(name, &seen)?, Vec::new());
+    let deployment = Deployment::find(name, &examination)?;
+    let mut printed = Vec::new();
     loop {
         let Progress {
             mut answer,
             is_final,
-        } = deployment.verdict(&seen);
-        // Until the new version runs, a request would only try the old one.
+        } = deployment.verdict(&examination);
+
+        // The sites get requests only now, because earlier ones would have tried the old version.
         if answer.state() == State::Holds && why.sites && !policy.sites {
             policy = policy.with_sites(true);
-            seen = examination_by(&scope, save, &policy).await?;
+            examination = examination_by(&scope, save, &policy).await?;
             continue;
         }
+
         if is_final || began.elapsed() >= limit {
             if !is_final && answer.state() == State::Unknown {
                 answer.note = Some(format!(
@@ -77,23 +87,42 @@ pub(crate) async fn deployed(
                     limit.as_secs()
                 ));
             }
-            return Ok((answer.with_missing_nodes(&seen.diagnosis), seen.diagnosis));
+            return Ok((
+                answer.with_missing_nodes(&examination.diagnosis),
+                examination.diagnosis,
+            ));
         }
-        let open = answer.hops.iter().filter(|hop| hop.state != State::Holds);
-        let lines: Vec<String> = open
-            .map(|hop| format!("Waiting for {}: {}", hop.what, hop.detail))
-            .collect();
-        for line in lines.iter().filter(|line| !printed.contains(*line)) {
-            console.say(MessageKind::Plain, line);
-        }
-        printed = lines;
-        tokio::time::sleep(Duration::from_secs(if policy.sites { 3 } else { 1 })).await;
-        seen = examination_by(&scope, save, &policy).await?;
+
+        printed = print_new_progress(&answer, &printed, console);
+        let pause = if policy.sites {
+            SLOW_POLL_INTERVAL
+        } else {
+            POLL_INTERVAL
+        };
+        tokio::time::sleep(pause).await;
+        examination = examination_by(&scope, save, &policy).await?;
     }
 }
 
-/// The scope, set to take the secret parts of the configured URLs out of logs.
-fn masking(why: &WhyArgs, policy: &Policy) -> Scope {
+/// Prints what the deployment waits for, except for the lines of the last round. Returns the lines of this round.
+fn print_new_progress(
+    answer: &Explanation,
+    last_round: &[String],
+    console: &Console,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    for hop in answer.hops.iter().filter(|hop| hop.state != State::Holds) {
+        let line = format!("Waiting for {}: {}", hop.what, hop.detail);
+        if !last_round.contains(&line) {
+            console.say(MessageKind::Plain, &line);
+        }
+        lines.push(line);
+    }
+    lines
+}
+
+/// The scope of the question, set to mask the secret parts of the configured URLs in logs.
+fn scope_with_masked_urls(why: &WhyArgs, policy: &Policy) -> Scope {
     Scope {
         source: masking_listed(&why.scope.source, policy),
         ..why.scope.clone()

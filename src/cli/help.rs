@@ -68,8 +68,8 @@ pub(super) fn with_overviews(mut parser: clap::Command, arguments: &[OsString]) 
     parser
 }
 
-/// Words from other tools, each with what does that here.
-const GUESSES: [(&[&str], &str); 10] = [
+/// Commands of other tools, each with its counterpart here.
+const GUESSED_COMMANDS: [(&[&str], &str); 7] = [
     (
         &["status", "health", "diagnose", "doctor", "analyze", "scan"],
         "run",
@@ -85,6 +85,10 @@ const GUESSES: [(&[&str], &str); 10] = [
     (&["lint", "validate"], "preflight --stack FILE --offline"),
     (&["repair"], "run --fix"),
     (&["watch", "monitor"], "run --watch 30s"),
+];
+
+/// The same for options.
+const GUESSED_OPTIONS: [(&[&str], &str); 3] = [
     (&["--force-new-cluster"], "--fix"),
     (&["--json"], "-o json"),
     (&["--all", "-a", "-A"], "--all-nodes"),
@@ -92,33 +96,40 @@ const GUESSES: [(&[&str], &str); 10] = [
 
 /// A better message for a command or an option that does not exist.
 pub fn suggestion(error: &clap::Error) -> Option<String> {
-    let is_command = error.kind() == ErrorKind::InvalidSubcommand;
-    let wrong = error.get(if is_command {
-        ContextKind::InvalidSubcommand
-    } else {
-        ContextKind::InvalidArg
-    });
-    if !is_command && error.kind() != ErrorKind::UnknownArgument {
-        return None;
+    match error.kind() {
+        ErrorKind::InvalidSubcommand => {
+            let typed = typed_word(error, ContextKind::InvalidSubcommand)?;
+            let meant = guess_meaning(typed, &GUESSED_COMMANDS, &super::command_names())?;
+            Some(format!(
+                "there is no command {typed:?}; did you mean `{meant}`?"
+            ))
+        }
+        ErrorKind::UnknownArgument => {
+            let typed = typed_word(error, ContextKind::InvalidArg)?;
+            let meant = guess_meaning(typed, &GUESSED_OPTIONS, &["--fix".to_owned()])?;
+            Some(format!(
+                "there is no option {typed:?}; did you mean `{meant}`?"
+            ))
+        }
+        _ => None,
     }
-    let ContextValue::String(typed) = wrong? else {
-        return None;
-    };
-    let known = if is_command {
-        super::command_names()
-    } else {
-        vec!["--fix".to_owned()]
-    };
-    let guessed = GUESSES
-        .iter()
-        .find(|(words, _)| words.contains(&typed.as_str()) && is_command != typed.starts_with('-'));
-    let meant = guessed.map(|(_, meant)| *meant).or_else(|| {
-        nearest(typed, known.iter().map(String::as_str)).filter(|near| near != typed)
-    })?;
-    Some(format!(
-        "there is no {} {typed:?}; did you mean `{meant}`?",
-        if is_command { "command" } else { "option" }
-    ))
+}
+
+fn typed_word(error: &clap::Error, kind: ContextKind) -> Option<&str> {
+    match error.get(kind)? {
+        ContextValue::String(word) => Some(word),
+        _ => None,
+    }
+}
+
+/// Looks a word up among the usual guesses, and then among misspellings of the known words.
+fn guess_meaning(typed: &str, guesses: &[(&[&str], &str)], known: &[String]) -> Option<String> {
+    if let Some((_, meant)) = guesses.iter().find(|(words, _)| words.contains(&typed)) {
+        return Some((*meant).to_owned());
+    }
+
+    let similar = nearest(typed, known.iter().map(String::as_str))?;
+    (similar != typed).then(|| similar.to_owned())
 }
 
 #[cfg(test)]

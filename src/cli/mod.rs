@@ -252,7 +252,7 @@ pub enum Command {
 }
 
 impl Command {
-    /// The options of its output, where it prints a report.
+    /// The output options, if the command prints a report.
     pub fn output(&self) -> Option<&Output> {
         match self {
             Self::Run(chosen) => Some(&chosen.run.output),
@@ -264,7 +264,7 @@ impl Command {
         }
     }
 
-    /// The options that name its engine, unless it examines only bundles, files or a directory.
+    /// The options that name the engine. Returns `None` if the command examines only bundles, files or a directory.
     pub fn live_source(&self) -> Option<&Source> {
         let source = match self {
             Self::Run(chosen) if chosen.run.bundle.is_empty() => &chosen.run.source,
@@ -289,7 +289,7 @@ impl Command {
         (source.root == Path::new("/")).then_some(source)
     }
 
-    /// Whether it examines or changes the host that it runs on.
+    /// Whether the command examines or changes the host that it runs on.
     pub fn is_about_this_host(&self) -> bool {
         let needs_host = match self {
             Self::History(_) => return true,
@@ -378,11 +378,9 @@ pub enum Document {
 
 /// The names of the commands that `--help` lists.
 pub fn command_names() -> Vec<String> {
-    let cli = Cli::command();
-    let listed = cli
+    Cli::command()
         .get_subcommands()
-        .filter(|command| !command.is_hide_set());
-    listed
+        .filter(|command| !command.is_hide_set())
         .map(|command| command.get_name().to_owned())
         .collect()
 }
@@ -391,23 +389,19 @@ pub fn command_names() -> Vec<String> {
 pub fn help_pages() -> String {
     let mut cli = Cli::command().term_width(100);
     cli.build();
-    let names: Vec<String> = cli
-        .get_subcommands()
-        .map(|command| command.get_name().to_owned())
-        .collect();
+
     let mut pages = format!(
         "$ swarm-doctor --help\n{OVERVIEW}\n$ swarm-doctor help\n{}",
         cli.render_long_help()
     );
-    for name in names.iter().filter(|name| *name != "help") {
-        if let Some(command) = cli
-            .find_subcommand_mut(name)
-            .filter(|command| !command.is_hide_set())
-        {
+    for command in cli.get_subcommands() {
+        let name = command.get_name();
+        if name != "help" && !command.is_hide_set() {
             let page = command.clone().term_width(100).render_long_help();
             pages.push_str(&format!("\n$ swarm-doctor {name} --help\n{page}"));
         }
     }
+
     let lines: Vec<&str> = pages.lines().map(str::trim_end).collect();
     lines.join("\n") + "\n"
 }

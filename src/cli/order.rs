@@ -1,75 +1,99 @@
-//! Options before the command, and short forms. The parser knows the options of a command only behind its name.
+//! Rewrites a command line into the form that clap parses, which has the command first and no short forms.
 
 use super::Cli;
 use clap::{Arg, CommandFactory as _};
 use std::cell::LazyCell;
 use std::ffi::OsString;
 
-/// The words of a command line with the options that stand before the command moved behind it. Without a command it is
-/// `run`.
+/// Moves the command in front of its options, and writes out short forms. Without a command, it inserts `run`.
 pub fn ordered(words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut words: Vec<OsString> = words.into_iter().collect();
-    let cli = LazyCell::new(Cli::command);
-    let mut command = 1;
-    while let Some(word) = words.get(command) {
-        match word.to_str() {
-            Some("-h" | "--help" | "-V" | "--version") if command == 1 => return words,
-            Some(option) if option.len() > 1 && option.starts_with('-') && option != "--" => {
-                let known: Vec<&Arg> = cli
-                    .get_subcommands()
-                    .flat_map(clap::Command::get_arguments)
-                    .collect();
-                command += 1 + usize::from(takes_next(&known, option));
-            }
-            _ => break,
+    let first_argument = words.get(1).and_then(|word| word.to_str());
+    if matches!(first_argument, Some("-h" | "--help" | "-V" | "--version")) {
+        return words;
+    }
+
+    // Building the parser takes time, and most command lines do not need it here.
+    let cli: LazyCell<clap::Command> = LazyCell::new(Cli::command);
+    let command = match find_command(&words, &cli) {
+        Some(position) => words.remove(position),
+        None => "run".into(),
+    };
+
+    let arguments = words.split_off(words.len().min(1));
+    match command.to_str() {
+        Some("fix") if is_fix_without_check(&arguments, &cli) => {
+            words.extend(fix_as_run(&arguments))
         }
-    }
-    let command = command.min(words.len());
-    if words.len() == command {
-        words.insert(1.min(words.len()), "run".into());
-    } else {
-        let name = words.remove(command);
-        words.insert(1, name);
-    }
-    if let [_, name, arguments @ ..] = &words[..]
-        && (name == "fix" || name == "preflight")
-    {
-        let expanded = expand(&cli, name, arguments);
-        words.splice(1.., expanded);
+        Some("preflight") => {
+            words.push(command);
+            words.extend(files_as_stack_options(arguments, &cli));
+        }
+        _ => {
+            words.push(command);
+            words.extend(arguments);
+        }
     }
     words
 }
 
-/// Writes out two short forms: `fix` without a check is `run --fix`, and `preflight FILE` is `preflight --stack FILE`.
-fn expand(cli: &clap::Command, name: &OsString, arguments: &[OsString]) -> Vec<OsString> {
-    let commands = cli
-        .find_subcommand(name)
-        .into_iter()
-        .chain(cli.find_subcommand("run"));
-    let known: Vec<&Arg> = commands.flat_map(clap::Command::get_arguments).collect();
-    let mut words = vec![name.clone()];
-    let (mut is_bare, mut rest) = (name == "fix", arguments.iter());
-    while let Some(word) = rest.next() {
-        let text = word.to_string_lossy();
-        let is_option = text.len() > 1 && text.starts_with('-');
-        is_bare &= is_option && !["-h", "--help"].contains(&&*text);
-        if !is_option && name == "preflight" {
-            words.push("--stack".into());
+/// Finds the first word that is neither an option nor the value of one.
+fn find_command(words: &[OsString], cli: &LazyCell<clap::Command>) -> Option<usize> {
+    let mut position = 1;
+    loop {
+        let word = words.get(position)?.to_str().unwrap_or_default();
+        if !is_option(word) || word == "--" {
+            return Some(position);
         }
-        words.push(word.clone());
-        if is_option && takes_next(&known, &text) {
-            words.extend(rest.next().cloned());
-        }
+
+        let options: Vec<&Arg> = cli
+            .get_subcommands()
+            .flat_map(clap::Command::get_arguments)
+            .collect();
+        position += if takes_next_word(word, &options) {
+            2
+        } else {
+            1
+        };
     }
-    if is_bare { as_run(arguments) } else { words }
 }
 
-/// The options of `fix` as a command line of `run`, whose `--fix` takes the level.
-fn as_run(options: &[OsString]) -> Vec<OsString> {
-    let (mut words, mut rest) = (vec!["run".into(), "--fix".into()], options.iter());
-    while let Some(word) = rest.next() {
+fn is_option(word: &str) -> bool {
+    word.len() > 1 && word.starts_with('-')
+}
+
+/// The options of a command, and those of `run`.
+fn options_of<'a>(command: &str, cli: &'a clap::Command) -> Vec<&'a Arg> {
+    [command, "run"]
+        .into_iter()
+        .filter_map(|name| cli.find_subcommand(name))
+        .flat_map(clap::Command::get_arguments)
+        .collect()
+}
+
+fn is_fix_without_check(arguments: &[OsString], cli: &clap::Command) -> bool {
+    let options = options_of("fix", cli);
+
+    let mut arguments = arguments.iter().map(|word| word.to_string_lossy());
+    while let Some(word) = arguments.next() {
+        if !is_option(&word) || word == "-h" || word == "--help" {
+            return false;
+        }
+        if takes_next_word(&word, &options) {
+            arguments.next();
+        }
+    }
+    true
+}
+
+/// Turns `fix --level LEVEL` into `run --fix=LEVEL`.
+fn fix_as_run(options: &[OsString]) -> Vec<OsString> {
+    let mut words = vec!["run".into(), "--fix".into()];
+
+    let mut options = options.iter();
+    while let Some(word) = options.next() {
         let level = if word == "--level" {
-            rest.next().and_then(|level| level.to_str())
+            options.next().and_then(|level| level.to_str())
         } else {
             word.to_str().and_then(|word| word.strip_prefix("--level="))
         };
@@ -81,30 +105,51 @@ fn as_run(options: &[OsString]) -> Vec<OsString> {
     words
 }
 
-/// Whether an option takes the next word as its value.
-fn takes_next(known: &[&Arg], option: &str) -> bool {
-    let valued = |arg: &&Arg| {
-        let optional = arg
-            .get_num_args()
-            .is_some_and(|number| number.min_values() == 0);
-        arg.get_action().takes_values() && !optional
-    };
+/// Turns `preflight FILE` into `preflight --stack FILE`.
+fn files_as_stack_options(arguments: Vec<OsString>, cli: &clap::Command) -> Vec<OsString> {
+    let options = options_of("preflight", cli);
+
+    let mut words = Vec::new();
+    let mut arguments = arguments.into_iter();
+    while let Some(word) = arguments.next() {
+        let text = word.to_string_lossy();
+        if !is_option(&text) {
+            words.extend(["--stack".into(), word]);
+        } else if takes_next_word(&text, &options) {
+            words.push(word);
+            words.extend(arguments.next());
+        } else {
+            words.push(word);
+        }
+    }
+    words
+}
+
+fn takes_next_word(option: &str, known: &[&Arg]) -> bool {
     if let Some(long) = option.strip_prefix("--") {
         return known
             .iter()
-            .any(|arg| arg.get_long() == Some(long) && valued(arg));
+            .any(|arg| arg.get_long() == Some(long) && requires_value(arg));
     }
-    // Of several letters in one word, the first that takes a value takes the rest of the word, if there is any.
-    let letters = option.trim_start_matches('-');
-    let mut letters = letters
-        .char_indices()
-        .map(|(at, letter)| (letters.len() == at + letter.len_utf8(), letter));
-    let first = letters.find(|(_, letter)| {
-        known
+
+    // In a cluster such as `-qojson`, the first letter that needs a value takes the rest of the word, if there is any.
+    let mut letters = option.trim_start_matches('-').chars();
+    while let Some(letter) = letters.next() {
+        if known
             .iter()
-            .any(|arg| arg.get_short() == Some(*letter) && valued(arg))
-    });
-    first.is_some_and(|(last, _)| last)
+            .any(|arg| arg.get_short() == Some(letter) && requires_value(arg))
+        {
+            return letters.next().is_none();
+        }
+    }
+    false
+}
+
+fn requires_value(arg: &Arg) -> bool {
+    let is_optional = arg
+        .get_num_args()
+        .is_some_and(|range| range.min_values() == 0);
+    arg.get_action().takes_values() && !is_optional
 }
 
 #[cfg(test)]

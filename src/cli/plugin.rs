@@ -22,90 +22,95 @@ pub enum Invocation {
     Metadata(String),
 }
 
-/// What these words ask for. An option of docker that this program does not have is an error.
+/// One of docker's own options that chooses the engine, under the name that it has here.
+struct EngineOption {
+    name: &'static str,
+    value: OsString,
+}
+
+/// Works out what the program was started for. Fails for an option of docker that cannot be passed on.
 pub fn invocation(words: impl IntoIterator<Item = OsString>) -> Result<Invocation, String> {
-    let words: Vec<OsString> = words.into_iter().collect();
-    let is_plugin = words.first().is_some_and(|program| {
-        Path::new(program)
-            .file_name()
-            .is_some_and(|name| name == PROGRAM)
-    });
-    if !is_plugin {
+    let mut words: Vec<OsString> = words.into_iter().collect();
+    let program = words.first().and_then(|path| Path::new(path).file_name());
+    if program.is_none_or(|name| name != PROGRAM) {
         return Ok(Invocation::Arguments(ordered(words)));
     }
     if words.get(1).is_some_and(|word| word == METADATA) {
-        return Ok(Invocation::Metadata(metadata()));
+        return Ok(Invocation::Metadata(plugin_metadata()));
     }
-    // Started by hand, the plugin has no command of docker before its own.
-    let Some(at) = words.iter().position(|word| word == COMMAND) else {
+
+    // If the plugin is started by hand, the word `doctor` is missing.
+    let Some(position) = words.iter().position(|word| word == COMMAND) else {
         return Ok(Invocation::Arguments(ordered(words)));
     };
-    let (before, after) = words.split_at(at);
-    let (program, options) = before.split_at(before.len().min(1));
-    let chosen = engine(options)?;
-    let mut own = ordered(program.iter().chain(after.iter().skip(1)).cloned());
-    // `list` needs no engine, so it has no option for one.
-    let takes = |name: &str| {
-        let command = Cli::command();
-        let command = own.get(1).and_then(|word| command.find_subcommand(word));
-        command.is_some_and(|command| {
-            command
-                .get_arguments()
-                .any(|arg| arg.get_long() == Some(name))
-        })
-    };
-    let chosen: Vec<OsString> = chosen
-        .into_iter()
-        .filter(|(name, _)| takes(name))
-        .map(|(name, value)| {
-            let mut option = OsString::from(format!("--{name}="));
-            option.push(value);
-            option
-        })
-        .collect();
-    let place = own.len().min(2);
-    own.splice(place..place, chosen);
-    Ok(Invocation::Arguments(own))
+    let engine_options = parse_docker_options(&words[1..position])?;
+    words.drain(1..=position);
+
+    // A command that needs no engine, such as `list`, would reject these options.
+    let mut arguments = ordered(words);
+    for option in engine_options.iter().rev() {
+        if command_has_option(&arguments[1], option.name) {
+            let mut word = OsString::from(format!("--{}=", option.name));
+            word.push(&option.value);
+            arguments.insert(2, word);
+        }
+    }
+    Ok(Invocation::Arguments(arguments))
 }
 
-/// The engine that docker's own options choose, as options of this program.
-fn engine(options: &[OsString]) -> Result<Vec<(&'static str, OsString)>, String> {
-    let mut chosen = Vec::new();
-    let mut options = options.iter();
-    while let Some(option) = options.next() {
-        let text = option.to_string_lossy();
-        let (name, value) = match text.split_once('=') {
-            Some((name, value)) => (name.to_owned(), Some(OsString::from(value))),
-            None => (text.clone().into_owned(), None),
+fn command_has_option(command: &OsString, option: &str) -> bool {
+    let cli = Cli::command();
+    let Some(command) = cli.find_subcommand(command) else {
+        return false;
+    };
+    command
+        .get_arguments()
+        .any(|arg| arg.get_long() == Some(option))
+}
+
+fn parse_docker_options(words: &[OsString]) -> Result<Vec<EngineOption>, String> {
+    let mut engine_options = Vec::new();
+    let mut words = words.iter();
+    while let Some(word) = words.next() {
+        let word = word.to_string_lossy();
+        let (name, attached_value) = match word.split_once('=') {
+            Some((name, value)) => (name, Some(OsString::from(value))),
+            None => (word.as_ref(), None),
         };
-        let own = match name.as_str() {
+        if matches!(name, "-D" | "--debug") {
+            continue;
+        }
+
+        let value = attached_value.or_else(|| words.next().cloned());
+        let own_name = match name {
             "-c" | "--context" => "context",
             "-H" | "--host" => "host",
-            "-D" | "--debug" => continue,
-            "-l" | "--log-level" => {
-                drop(value.or_else(|| options.next().cloned()));
-                continue;
-            }
-            "--config" => {
-                return Err("docker --config is not passed on; set DOCKER_CONFIG instead".into());
-            }
-            _ if name.starts_with("--tls") => {
-                return Err(format!(
-                    "docker {name} is not passed on; set DOCKER_TLS_VERIFY and DOCKER_CERT_PATH, or use a docker context"
-                ));
-            }
-            _ => return Err(format!("docker {name} is not known to {PROGRAM}")),
+            "-l" | "--log-level" => continue,
+            _ => return Err(explain_unsupported_option(name)),
         };
-        let value = value.or_else(|| options.next().cloned());
-        chosen.push((
-            own,
-            value.ok_or_else(|| format!("docker {name} needs a value"))?,
-        ));
+
+        let value = value.ok_or_else(|| format!("docker {name} needs a value"))?;
+        engine_options.push(EngineOption {
+            name: own_name,
+            value,
+        });
     }
-    Ok(chosen)
+    Ok(engine_options)
 }
 
-fn metadata() -> String {
+fn explain_unsupported_option(name: &str) -> String {
+    if name == "--config" {
+        "docker --config is not passed on; set DOCKER_CONFIG instead".to_owned()
+    } else if name.starts_with("--tls") {
+        format!(
+            "docker {name} is not passed on; set DOCKER_TLS_VERIFY and DOCKER_CERT_PATH, or use a docker context"
+        )
+    } else {
+        format!("docker {name} is not known to {PROGRAM}")
+    }
+}
+
+fn plugin_metadata() -> String {
     json!({
         "SchemaVersion": "0.1.0",
         "Vendor": "swarm-doctor",

@@ -1,5 +1,6 @@
-//! `completions`: the script of a shell, with the names that exist now as values. A shell that reads the script when it
-//! starts completes the present contexts and receipts.
+//! `completions`: prints the completion script for a shell.
+//!
+//! The script lists the contexts and receipts that exist now. They stay current if the shell generates it at each start.
 
 use super::print;
 use crate::cli::Cli;
@@ -15,39 +16,43 @@ use swarm_terminal::exit::ExitCode;
 /// Where receipts are, unless `--state-dir` names another place.
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
 
-pub(super) fn script(shell: Shell) -> Result<ExitCode, ExpectedError> {
-    let ids: Vec<&'static str> = swarm_checks::built_in()
+pub(super) fn print_script(shell: Shell) -> Result<ExitCode, ExpectedError> {
+    let mut generated = Vec::new();
+    clap_complete::generate(
+        shell,
+        &mut cli_with_known_values(),
+        "swarm-doctor",
+        &mut generated,
+    );
+
+    // For a program with a hyphen in its name, clap's bash script sets one name for a subcommand and tests another.
+    let script =
+        String::from_utf8_lossy(&generated).replace("swarm__subcmd__doctor", "swarm__doctor");
+    let script = with_completion_of_why(shell, script);
+    print(|out| out.write_all(script.as_bytes()))
+}
+
+fn cli_with_known_values() -> clap::Command {
+    let ids: Vec<&str> = swarm_checks::built_in()
         .map(|check| check.meta.id.as_ref())
         .collect();
-    let categories: BTreeSet<&'static str> =
-        ids.iter().filter_map(|id| id.split('/').next()).collect();
-    let chosen: Vec<&'static str> = categories.into_iter().chain(ids.iter().copied()).collect();
-    let command = valued(Cli::command(), "run", "checks", chosen);
-    let command = ["explain", "fix"]
-        .iter()
-        .fold(command, |all, name| valued(all, name, "check", ids.clone()));
-    let command = valued(
-        command,
-        "undo",
-        "receipt",
-        leaked(names_in(Path::new(RECEIPTS))),
-    );
-    let contexts = leaked(contexts());
-    let sources: Vec<String> = command
-        .get_subcommands()
-        .filter(|command| command.get_arguments().any(|arg| arg.get_id() == "context"))
-        .map(|command| command.get_name().to_owned())
-        .collect();
-    let mut command = sources.iter().fold(command, |all, name| {
-        valued(all, name, "context", contexts.clone())
-    });
-    print(|out| {
-        let mut text = Vec::new();
-        clap_complete::generate(shell, &mut command, "swarm-doctor", &mut text);
-        // For a name with a hyphen its script for bash sets one name for a subcommand and tests another.
-        let text = String::from_utf8_lossy(&text).replace("swarm__subcmd__doctor", "swarm__doctor");
-        out.write_all(with_names(shell, text).as_bytes())
-    })
+    let categories: BTreeSet<&str> = ids.iter().filter_map(|id| id.split('/').next()).collect();
+    let selections = categories.into_iter().chain(ids.iter().copied()).collect();
+    let receipts = leak_plain_names(list_folder(Path::new(RECEIPTS)));
+    let contexts = leak_plain_names(docker_contexts());
+
+    let mut cli = Cli::command();
+    cli = with_possible_values(cli, "run", "checks", selections);
+    cli = with_possible_values(cli, "explain", "check", ids.clone());
+    cli = with_possible_values(cli, "fix", "check", ids);
+    cli = with_possible_values(cli, "undo", "receipt", receipts);
+
+    for command in cli.clone().get_subcommands() {
+        if command.get_arguments().any(|arg| arg.get_id() == "context") {
+            cli = with_possible_values(cli, command.get_name(), "context", contexts.clone());
+        }
+    }
+    cli
 }
 
 /// Lists what `why` may be asked about, at the moment of the completion. A hostname may be any text, so only words pass.
@@ -56,7 +61,7 @@ const NAMES: &str = "{ docker service ls --format '{{.Name}}'; docker stack ls -
                      | grep -E '^[[:alnum:]][[:alnum:]._-]*$'";
 
 /// The script with the completion of services, stacks, nodes and containers after `why`.
-fn with_names(shell: Shell, script: String) -> String {
+fn with_completion_of_why(shell: Shell, script: String) -> String {
     match shell {
         Shell::Bash => {
             let names = format!(
@@ -83,33 +88,40 @@ fn with_names(shell: Shell, script: String) -> String {
     }
 }
 
-/// The command line with the values of one argument of one command.
-fn valued(
-    all: clap::Command,
+/// Sets the values that one argument of one command is completed with.
+fn with_possible_values(
+    cli: clap::Command,
     command: &str,
     argument: &str,
     values: Vec<&'static str>,
 ) -> clap::Command {
     if values.is_empty() {
-        return all;
+        return cli;
     }
     let parser = PossibleValuesParser::new(values);
-    all.mut_subcommand(command, |command| {
+    cli.mut_subcommand(command, |command| {
         command.mut_arg(argument, |arg| arg.value_parser(parser))
     })
 }
 
-/// Names for the parser, which takes static ones. The process ends after it wrote the script. Names that a shell could
-/// take for more than a word are left out.
-fn leaked(names: Vec<String>) -> Vec<&'static str> {
-    let plain = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
-    let plain = names
+/// clap takes only static names. Leaking them is harmless, because the process ends once it has printed the script.
+fn leak_plain_names(names: Vec<String>) -> Vec<&'static str> {
+    names
         .into_iter()
-        .filter(|name| !name.is_empty() && name.chars().all(plain));
-    plain.map(|name| &*name.leak()).collect()
+        .filter(|name| is_plain_word(name))
+        .map(|name| &*name.leak())
+        .collect()
 }
 
-fn names_in(folder: &Path) -> Vec<String> {
+/// A shell could interpret any other character.
+fn is_plain_word(name: &str) -> bool {
+    !name.is_empty()
+        && name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
+}
+
+fn list_folder(folder: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names: Vec<String> = entries
         .filter_map(|entry| entry.file_name().into_string().ok())
@@ -118,22 +130,29 @@ fn names_in(folder: &Path) -> Vec<String> {
     names
 }
 
-/// The docker contexts of this user: `Name` in the meta.json of each folder.
-fn contexts() -> Vec<String> {
-    let named = std::env::var_os("DOCKER_CONFIG").map(PathBuf::from);
-    let home = || Some(PathBuf::from(std::env::var_os("HOME")?).join(".docker"));
-    let Some(config) = named.or_else(home) else {
+fn docker_contexts() -> Vec<String> {
+    let Some(config) = docker_config_folder() else {
         return Vec::new();
     };
     let folder = config.join("contexts/meta");
-    let read = |name: String| {
-        let text = std::fs::read(folder.join(name).join("meta.json")).ok()?;
-        serde_json::from_slice::<Value>(&text).ok()?["Name"]
-            .as_str()
-            .map(str::to_owned)
-    };
-    let mut contexts: Vec<String> = names_in(&folder).into_iter().filter_map(read).collect();
-    contexts.push("default".to_owned());
+
+    let mut contexts = vec!["default".to_owned()];
+    for entry in list_folder(&folder) {
+        contexts.extend(read_context_name(&folder.join(entry)));
+    }
     contexts.sort();
     contexts
+}
+
+fn docker_config_folder() -> Option<PathBuf> {
+    match std::env::var_os("DOCKER_CONFIG") {
+        Some(folder) => Some(folder.into()),
+        None => Some(PathBuf::from(std::env::var_os("HOME")?).join(".docker")),
+    }
+}
+
+fn read_context_name(folder: &Path) -> Option<String> {
+    let content = std::fs::read(folder.join("meta.json")).ok()?;
+    let metadata: Value = serde_json::from_slice(&content).ok()?;
+    metadata["Name"].as_str().map(str::to_owned)
 }

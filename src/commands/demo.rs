@@ -1,7 +1,7 @@
 //! `demo`: the real checks and fixes, on recordings of lab swarms that were really broken.
 
 use super::fix::print_closing_report;
-use super::output::{console_beside_report, print_report};
+use super::output::{console_beside_report, print_report, stderr_console};
 use super::{block_on, print};
 use crate::cli::{Demonstrated, Format, Output, Run};
 use crate::report;
@@ -14,7 +14,7 @@ use swarm_diagnosis::{demo, diagnose, show, why};
 use swarm_fix::{HostRecord, Recording};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
-use swarm_terminal::{Console, MessageKind, Stream, Terminal};
+use swarm_terminal::{MessageKind, Terminal};
 
 /// The files that `cargo xtask troubles --record` writes for one trouble.
 struct Files {
@@ -77,24 +77,19 @@ pub(super) fn demonstrate(
             "only `demo why` and `demo show` take a name such as {question:?}"
         ))),
         (Some(trouble), None) => report_on(trouble, output, started),
-        (None, None) => {
-            let code = print_report(
-                &demo::diagnosis()?,
-                &Policy::default(),
-                output,
-                false,
-                started,
-            )?;
-            remark(
-                output,
-                &format!(
-                    "This is a recording. More: swarm-doctor demo NAME [--fix], with {}.",
-                    all_names()
-                ),
-            );
-            Ok(code)
-        }
+        (None, None) => print_default_demo(output, started),
     }
+}
+
+fn print_default_demo(output: &Output, started: Instant) -> Result<ExitCode, ExpectedError> {
+    let code = print_report(&demo::diagnosis()?, &Policy::default(), output, started)?;
+
+    let names = all_names();
+    print_remark(
+        output,
+        &format!("This is a recording. More: swarm-doctor demo NAME [--fix], with {names}."),
+    );
+    Ok(code)
 }
 
 fn report_on(
@@ -104,13 +99,7 @@ fn report_on(
 ) -> Result<ExitCode, ExpectedError> {
     let files = files_of(trouble);
     let bundle = embedded(files.as_ref().map_or(HEALTHY, |files| files.before))?;
-    let code = print_report(
-        &diagnose(&bundle),
-        &Policy::default(),
-        output,
-        false,
-        started,
-    )?;
+    let code = print_report(&diagnose(&bundle), &Policy::default(), output, started)?;
 
     let mut text = "This is a recording.".to_owned();
     if files.is_some() {
@@ -119,12 +108,12 @@ fn report_on(
             name_of(trouble)
         );
     }
-    remark(output, &text);
+    print_remark(output, &text);
     Ok(code)
 }
 
 /// Plays the repair of a trouble. Without a name, it is that of `demo ports`.
-pub(super) fn repair(
+pub(super) fn play_repair(
     demo: Option<Demonstrated>,
     yes: bool,
     output: &Output,
@@ -157,7 +146,7 @@ pub(super) fn repair(
         ),
     );
 
-    // Nothing is at stake, so a pipe need not keep the story from being shown.
+    // Nothing is at stake, so without a terminal every question gets a yes.
     let agrees = yes || !io::stdin().is_terminal();
     let ended = block_on(swarm_fix::replay(recording, agrees, &console))?;
     let run = Run {
@@ -168,9 +157,9 @@ pub(super) fn repair(
 }
 
 /// Standard output has only the report, and a report for programs gets no remark at all.
-fn remark(output: &Output, text: &str) {
+fn print_remark(output: &Output, text: &str) {
     if output.format == Format::Human && !output.quiet {
-        Console::new(Terminal::stdout(output.color), Stream::Error).say(MessageKind::Plain, text);
+        stderr_console(output).say(MessageKind::Plain, text);
     }
 }
 

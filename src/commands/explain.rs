@@ -1,4 +1,4 @@
-//! The command `explain`: whether its argument is a check, a file or a text, and the answer for a text.
+//! `explain`: works out whether its argument is a check, a file or an error message, and explains it.
 
 use super::files;
 use super::{info, print};
@@ -16,7 +16,7 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
 /// Explains a check, or else a text. With `--log` it is never a check.
-pub(super) fn explain(
+pub(super) fn execute(
     what: Option<&str>,
     log: Option<&str>,
     folders: &[PathBuf],
@@ -30,52 +30,59 @@ pub(super) fn explain(
         }
         None => "-",
     };
-    let catalogue = info::loaded(folders)?;
+
+    let catalogue = info::load_catalogue(folders)?;
     let errors = catalogue.errors;
-    let is_word = text != "-" && !text.contains(char::is_whitespace);
-    let maybe_check = if is_word {
-        what.map(|id| info::explain(id, &catalogue))
-    } else {
-        None
-    };
-    let no_check = match maybe_check {
-        Some(Ok(code)) => return Ok(code),
-        Some(Err(error)) => Some(error),
-        None => None,
-    };
-    let path = Path::new(text);
     if text == "-" {
         return explain_file(text, errors);
     }
-    let is_path = is_word
-        && (text.starts_with(['/', '.'])
-            || path
-                .extension()
-                .is_some_and(|it| it == "log" || it == "txt"));
-    if is_path || path.exists() && !(path.is_dir() && no_check.is_some()) {
+
+    // One word is first tried as a check. If nothing else fits either, that error has the most useful suggestion.
+    let mut unknown_check = None;
+    if what.is_some() && is_one_word(text) {
+        match info::explain_check(text, &catalogue) {
+            Ok(code) => return Ok(code),
+            Err(error) => unknown_check = Some(error),
+        }
+    }
+
+    // A folder may happen to have the name of a mistyped check.
+    let path = Path::new(text);
+    let is_unrelated_folder = path.is_dir() && unknown_check.is_some();
+    if looks_like_path(text) || (path.exists() && !is_unrelated_folder) {
         return explain_file(text, errors);
     }
-    match (explain::explain(text.as_bytes(), errors), no_check) {
-        (Ok(explained), _) if !explained.answers.is_empty() => show(&explained),
+
+    match (explain::explain(text.as_bytes(), errors), unknown_check) {
+        (Ok(explained), _) if !explained.answers.is_empty() => print_explanation(&explained),
         (_, Some(error)) => Err(error),
-        (explained, None) => show(&explained?),
+        (explained, None) => print_explanation(&explained?),
     }
+}
+
+fn is_one_word(text: &str) -> bool {
+    !text.contains(char::is_whitespace)
+}
+
+fn looks_like_path(text: &str) -> bool {
+    let extension = Path::new(text).extension().unwrap_or_default();
+    is_one_word(text) && (text.starts_with(['/', '.']) || extension == "log" || extension == "txt")
 }
 
 /// A configuration gets the report of `run FILE`. Like every answer of `explain`, it ends with 0.
 fn explain_file(path: &str, errors: KnownErrors) -> Result<ExitCode, ExpectedError> {
-    let content = files::read(path)?;
+    let content = files::read_file_or_stdin(path)?;
     let is_configuration = FileKind::recognise(Path::new(path), &content).is_some();
 
     // A paste often has a configuration, and below it the error that it caused.
     if !is_configuration || path == "-" {
         let explained = explain::explain(&content, errors)?;
         if !is_configuration || !explained.answers.is_empty() {
-            return show(&explained);
+            return print_explanation(&explained);
         }
     }
 
-    let diagnosis = super::block_on(files::examine(path, content, &Policy::default()))?;
+    let diagnosis = super::block_on(files::examine_file(path, content, &Policy::default()))?;
     let page = Page {
         terminal: Terminal::stdout(When::Auto),
         ..Page::PLAIN
@@ -83,6 +90,6 @@ fn explain_file(path: &str, errors: KnownErrors) -> Result<ExitCode, ExpectedErr
     print(|out| Human { page }.render(&diagnosis, out))
 }
 
-fn show(explained: &Explained) -> Result<ExitCode, ExpectedError> {
+fn print_explanation(explained: &Explained) -> Result<ExitCode, ExpectedError> {
     print(|out| report::paste(explained, Terminal::stdout(When::Auto), out))
 }

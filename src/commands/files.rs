@@ -1,4 +1,4 @@
-//! `run FILE...`: which words of the command line are files, and their report.
+//! `run FILE...`: finds the files among the arguments, and reports on them.
 
 use crate::cli::{Chosen, Run};
 use crate::collect::StackFile;
@@ -29,7 +29,7 @@ impl NamedFiles {
             .partition(|word| word.starts_with('!'));
         if !words
             .iter()
-            .any(|word| looks_like_path(word) || exists(word))
+            .any(|word| looks_like_path(word) || file_exists(word))
         {
             return Ok(None);
         }
@@ -60,14 +60,14 @@ impl NamedFiles {
         super::block_on_interruptibly(async {
             let mut diagnoses = Vec::new();
             for path in &self.paths {
-                diagnoses.push(examine(path, read(path)?, &policy).await?);
+                diagnoses.push(examine_file(path, read_file_or_stdin(path)?, &policy).await?);
             }
 
-            let all = diagnoses
+            let combined = diagnoses
                 .into_iter()
                 .reduce(files::combine)
                 .ok_or_else(|| ExpectedError::usage("name a file"))?;
-            super::output::print_report(&all, &policy, &chosen.run.output, false, started)
+            super::output::print_report(&combined, &policy, &chosen.run.output, started)
         })
     }
 }
@@ -75,7 +75,7 @@ impl NamedFiles {
 /// A name of a check or a topic always selects, so that no stray file changes a gate.
 fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
     if Selection::is_name(word, catalogue) {
-        if exists(word) {
+        if file_exists(word) {
             notice(&format!(
                 "{word} selects checks; to examine the file, write ./{word}"
             ));
@@ -83,24 +83,25 @@ fn is_file(word: &str, needs_engine: bool, catalogue: &Catalogue) -> bool {
         return false;
     }
 
-    if check_id::about(word, catalogue).next().is_none() {
-        return exists(word) || looks_like_path(word);
+    let is_in_a_title = check_id::about(word, catalogue).next().is_some();
+    if !is_in_a_title {
+        return file_exists(word) || looks_like_path(word);
     }
 
     // Words in the titles of checks select too, and daemon.json and messages are such words.
-    if looks_like_path(word) && !exists(word) {
+    if looks_like_path(word) && !file_exists(word) {
         notice(&format!(
             "there is no file {word} here, so this host is examined with the checks for that word"
         ));
     }
-    exists(word) && !needs_engine
+    file_exists(word) && !needs_engine
 }
 
 fn looks_like_path(word: &str) -> bool {
-    word == "-" || word.starts_with('/') || word.contains('.') && !word.contains("://")
+    word == "-" || word.starts_with('/') || (word.contains('.') && !word.contains("://"))
 }
 
-fn exists(path: &str) -> bool {
+fn file_exists(path: &str) -> bool {
     Path::new(path).symlink_metadata().is_ok() && !Path::new(path).is_dir()
 }
 
@@ -116,13 +117,13 @@ fn asks_for_engine(run: &Run) -> bool {
 }
 
 /// Reads a file, or standard input for `-`.
-pub(super) fn read(path: &str) -> Result<Vec<u8>, ExpectedError> {
+pub(super) fn read_file_or_stdin(path: &str) -> Result<Vec<u8>, ExpectedError> {
     let (read, name) = match path {
         "-" => (input::PASTE.read(io::stdin().lock()), "standard input"),
         _ => (input::PASTE.bytes(Path::new(path)), path),
     };
     read.map_err(|error| {
-        // An error without a number is that of the limit.
+        // The only error that does not come from the system is that the text is too large.
         let hint = if error.raw_os_error().is_none() {
             "; pass its end, as with tail -n 20000"
         } else {
@@ -132,8 +133,7 @@ pub(super) fn read(path: &str) -> Result<Vec<u8>, ExpectedError> {
     })
 }
 
-/// Examines one file, whatever its kind.
-pub(super) async fn examine(
+pub(super) async fn examine_file(
     path: &str,
     content: Vec<u8>,
     policy: &Policy,
@@ -165,7 +165,9 @@ pub(super) async fn examine(
                 name: None,
                 offline: true,
             };
-            crate::preflight::stack_alone(stack, None, policy).await?.1
+            let (_, diagnosis) =
+                crate::preflight::examine_stack_offline(stack, None, policy).await?;
+            diagnosis
         }
     })
 }

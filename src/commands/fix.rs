@@ -83,7 +83,7 @@ pub(super) fn print_closing_report(
         quiet: run.output.quiet || is_brief,
         ..run.output.clone()
     };
-    let report_code = print_report(diagnosis, policy, &output, false, started)?;
+    let report_code = print_report(diagnosis, policy, &output, started)?;
 
     let console = console_beside_report(&run.output);
     for line in ended.summary.lines() {

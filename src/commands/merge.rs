@@ -15,5 +15,5 @@ pub(super) fn execute(options: &Merge, started: Instant) -> Result<ExitCode, Exp
 
     let policy = Policy::of(&options.gate, &[])?;
     let (_, diagnosis) = swarm_examine::offline(&options.bundles, &policy)?;
-    print_report(&diagnosis, &policy, &options.output, false, started)
+    print_report(&diagnosis, &policy, &options.output, started)
 }

@@ -1,4 +1,4 @@
-//! The bodies of the commands: what is between the command line and the exit code.
+//! Carries out a parsed command line. [`execute`] hands each command to its module.
 
 mod bundles;
 mod complete;
@@ -21,17 +21,15 @@ mod timeline;
 mod version;
 mod why;
 
-pub use rules::trial::test as test_rules;
+pub use rules::trial::test_rules;
 
-use crate::cli::{Command, Document};
-use crate::report::MATRIX_SCHEMA;
+use crate::cli::Command;
 use output::{print, stdout_console};
 use runtime::{block_on, block_on_interruptibly};
 use std::io;
 use std::time::Instant;
 use swarm_examine::fleet;
 use swarm_os::container;
-use swarm_rules::{answer_schema, facts_schema};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
@@ -53,10 +51,10 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
 
     match command {
         Command::Run(chosen) => run::execute(&chosen, started),
-        Command::Why(question) => why::why(&question),
-        Command::Show(asked) => show::show(&asked),
+        Command::Why(question) => why::execute(&question),
+        Command::Show(options) => show::execute(&options),
         Command::Mcp(scope) => block_on_interruptibly(swarm_mcp::serve(&scope)),
-        Command::Timeline(asked) => timeline::timeline(&asked),
+        Command::Timeline(options) => timeline::execute(&options),
         Command::Fix(fix) => fix::execute(fix, started),
         Command::Undo {
             receipt,
@@ -76,7 +74,7 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
             yes,
             output,
             ..
-        } => demo::repair(command, yes, &output, started),
+        } => demo::play_repair(command, yes, &output, started),
         Command::Demo {
             command,
             name,
@@ -85,36 +83,26 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
         } => demo::demonstrate(command, name.as_deref(), &output, started),
         Command::Merge(merge) => block_on_interruptibly(async { merge::execute(&merge, started) }),
         Command::Serve(serve) => serve::execute(&serve),
-        Command::Matrix(matrix) => bundles::matrix(&matrix),
+        Command::Matrix(matrix) => bundles::print_matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
-        Command::Diff(diff) => block_on_interruptibly(async { bundles::diff(&diff) }),
+        Command::Diff(diff) => block_on_interruptibly(async { bundles::print_diff(&diff) }),
         Command::List {
             category,
             verbose,
             json,
             rules: folders,
-        } => info::list(category.as_deref(), verbose, json, &folders.rules),
+        } => info::list_checks(category.as_deref(), verbose, json, &folders.rules),
         Command::Explain {
             check,
             log,
             rules: folders,
-        } => explain::explain(check.as_deref(), log.as_deref(), &folders.rules),
+        } => explain::execute(check.as_deref(), log.as_deref(), &folders.rules),
         Command::Rules(command) => rules::execute(&command),
-        Command::Init { file, force } => info::init(&file, force),
-        Command::Schema { of } => {
-            let schema = match of {
-                Document::Report => crate::report::schema(),
-                Document::Matrix => MATRIX_SCHEMA.to_owned(),
-                Document::Show => crate::report::SHOW_SCHEMA.to_owned(),
-                Document::Facts => facts_schema(),
-                Document::Answer => answer_schema(),
-                Document::Timeline => crate::report::timeline_schema(),
-            };
-            print(|out| out.write_all(schema.as_bytes()))
-        }
-        Command::Completions { shell } => complete::script(shell),
-        Command::Man { of } => info::man(of.as_deref()),
-        Command::Version => version::version(),
+        Command::Init { file, force } => info::write_configuration(&file, force),
+        Command::Schema { of } => info::print_schema(of),
+        Command::Completions { shell } => complete::print_script(shell),
+        Command::Man { of } => info::print_man_page(of.as_deref()),
+        Command::Version => version::print_version(),
         Command::Relay(relay) => block_on(fleet::relay(&relay)),
         Command::CollectHost(collect) => {
             container::enter_host()?;
@@ -126,6 +114,6 @@ pub fn execute(command: Command, started: Instant) -> Result<ExitCode, ExpectedE
 /// Grows the table of file descriptors before threads share it: afterwards the kernel waits for an RCU grace period each time that it
 /// doubles the table (`expand_fdtable`), and probes of many nodes open hundreds of sockets.
 fn reserve_descriptors() {
-    // With a lower limit the table grows when it has to.
-    drop(rustix::io::fcntl_dupfd_cloexec(io::stderr(), 1023));
+    // This fails if the limit on open files is lower. The table then grows on demand.
+    let _ = rustix::io::fcntl_dupfd_cloexec(io::stderr(), 1023);
 }

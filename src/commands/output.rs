@@ -1,4 +1,4 @@
-//! Writing the reports of one run: the one on standard output, and those in files.
+//! Writes reports and messages: to standard output, to standard error and into files.
 
 use crate::cli::{self, Output};
 use crate::report::{
@@ -10,27 +10,37 @@ use std::time::Instant;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_fix::Plan;
+use swarm_model::Target;
 use swarm_os::atomic_file;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal, When};
 
-/// Whether a fix begins where the remedy does. One that has only the last resort of a remedy must not be offered first.
-fn begins_here(plan: &Plan, diagnosis: &Diagnosis) -> bool {
-    let first = plan
+/// Whether `--fix` can apply the first step of the first remedy. If it can apply only a last resort, the report must not suggest it.
+fn can_fix_first_step(diagnosis: &Diagnosis) -> bool {
+    let host = &diagnosis.header.host;
+    let plans = Plan::all(diagnosis, host);
+    let Some(plan) = plans.first() else {
+        return false;
+    };
+    let Some(step) = plan
         .finding
         .remedy
         .as_ref()
-        .and_then(|remedy| remedy.steps.first());
-    let Some(first) = first else { return false };
+        .and_then(|remedy| remedy.steps.first())
+    else {
+        return false;
+    };
+
     let is_manager = diagnosis.services.is_some();
-    let is_here = first.target().is(&diagnosis.header.host)
-        || *first.target() == swarm_model::Target::AnyManager && is_manager;
-    plan.here.first() == Some(first) || is_here && !first.repairs().is_empty()
+    let is_for_this_node =
+        step.target().is(host) || (is_manager && *step.target() == Target::AnyManager);
+    let is_offered_at_terminal = is_for_this_node && !step.repairs().is_empty();
+    plan.here.first() == Some(step) || is_offered_at_terminal
 }
 
-/// Writes the report to standard output and every report that goes into a file. A report that cannot be written does
-/// not stop the others. `live` where the facts were collected on this host, now.
+/// Writes the report to `out`, and saves those of `--report`. A report that cannot be written does not stop the others.
+/// `live` says that the facts have just been collected on this node, so that the report may suggest `--fix`.
 pub fn write(
     output: &Output,
     diagnosis: &Diagnosis,
@@ -39,46 +49,42 @@ pub fn write(
     started: Instant,
     out: &mut dyn Write,
 ) -> Result<(), ExpectedError> {
-    let host = &diagnosis.header.host;
-    let fixable = || {
-        Plan::all(diagnosis, host)
-            .first()
-            .is_some_and(|plan| begins_here(plan, diagnosis))
-    };
+    let here = live.then(|| Here {
+        fixable: can_fix_first_step(diagnosis),
+    });
     let page = Page {
-        here: live.then(|| Here { fixable: fixable() }),
-        ..page(output, started)
+        here,
+        ..page_for_stdout(output, started)
     };
-    let shown = writer(output.format, page, policy)
+    let written = writer(output.format, page, policy)
         .render(diagnosis, out)
         .and_then(|()| out.flush());
-    let mut failed = Vec::new();
-    match shown {
-        // A reader that has read enough, such as `head`, is no error.
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            failed.push(format!("cannot write the report: {error}"));
-        }
-        _ => {}
+
+    // A reader that has read enough, such as `head`, is no error.
+    let mut failures = Vec::new();
+    if let Err(error) = written
+        && error.kind() != io::ErrorKind::BrokenPipe
+    {
+        failures.push(format!("cannot write the report: {error}"));
     }
-    failed.extend(save(output, diagnosis, policy).err());
-    if failed.is_empty() {
+    if let Err(message) = save(output, diagnosis, policy) {
+        failures.push(message);
+    }
+
+    if failures.is_empty() {
         Ok(())
     } else {
-        Err(ExpectedError::usage(failed.join("; ")))
+        Err(ExpectedError::usage(failures.join("; ")))
     }
 }
 
 /// Writes the reports that go into files.
 pub(super) fn save(output: &Output, diagnosis: &Diagnosis, policy: &Policy) -> Result<(), String> {
-    save_all(
-        &output.reports,
-        Page {
-            verbose: output.verbose,
-            ..Page::PLAIN
-        },
-        diagnosis,
-        policy,
-    )
+    let page = Page {
+        verbose: output.verbose,
+        ..Page::PLAIN
+    };
+    save_all(&output.reports, page, diagnosis, policy)
 }
 
 pub(super) fn save_all(
@@ -87,27 +93,27 @@ pub(super) fn save_all(
     diagnosis: &Diagnosis,
     policy: &Policy,
 ) -> Result<(), String> {
-    let mut failed = Vec::new();
+    let mut failures = Vec::new();
     for wanted in reports {
         let format = writer(wanted.format, page, policy);
         if let Err(error) = atomic_file::write(&wanted.path, |out| format.render(diagnosis, out)) {
-            failed.push(format!(
+            failures.push(format!(
                 "cannot write the report {}: {error}",
                 wanted.path.display()
             ));
         }
     }
-    if failed.is_empty() {
+
+    if failures.is_empty() {
         Ok(())
     } else {
-        Err(failed.join("; "))
+        Err(failures.join("; "))
     }
 }
 
-/// The exit code.
 pub(super) fn exit_code(output: &Output, diagnosis: &Diagnosis, policy: &Policy) -> ExitCode {
-    let plugin = output.format == cli::Format::Nagios;
-    let fail_on = if plugin {
+    let is_nagios_plugin = output.format == cli::Format::Nagios;
+    let fail_on = if is_nagios_plugin {
         policy.fail_on.of_plugin()
     } else {
         policy.fail_on
@@ -115,7 +121,7 @@ pub(super) fn exit_code(output: &Output, diagnosis: &Diagnosis, policy: &Policy)
     diagnosis.exit_code(fail_on, policy.allow_unknown)
 }
 
-fn page(output: &Output, started: Instant) -> Page {
+fn page_for_stdout(output: &Output, started: Instant) -> Page {
     let elapsed_ms = u64::try_from(started.elapsed().as_millis()).ok();
     Page {
         verbose: output.verbose,
@@ -153,18 +159,22 @@ pub(super) fn print_report(
     diagnosis: &Diagnosis,
     policy: &Policy,
     output: &Output,
-    is_about_this_node: bool,
     started: Instant,
 ) -> Result<ExitCode, ExpectedError> {
     let mut stdout = io::BufWriter::new(io::stdout().lock());
-    write(
-        output,
-        diagnosis,
-        policy,
-        is_about_this_node,
-        started,
-        &mut stdout,
-    )?;
+    write(output, diagnosis, policy, false, started, &mut stdout)?;
+    Ok(exit_code(output, diagnosis, policy))
+}
+
+/// Like [`print_report`], for facts that have just been collected on this node.
+pub(super) fn print_live_report(
+    diagnosis: &Diagnosis,
+    policy: &Policy,
+    output: &Output,
+    started: Instant,
+) -> Result<ExitCode, ExpectedError> {
+    let mut stdout = io::BufWriter::new(io::stdout().lock());
+    write(output, diagnosis, policy, true, started, &mut stdout)?;
     Ok(exit_code(output, diagnosis, policy))
 }
 

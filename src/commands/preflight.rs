@@ -33,7 +33,7 @@ async fn examine_and_report(
     };
 
     let diagnosis = examine_until_passed(&examine, policy, options.wait, output).await?;
-    let code = print_report(&diagnosis, policy, output, false, started)?;
+    let code = print_report(&diagnosis, policy, output, started)?;
     if options.stats {
         print_stats(&diagnosis, output);
     }

@@ -60,7 +60,7 @@ fn print_update(
         return output::save(output, diagnosis, policy).map_err(ExpectedError::usage);
     }
 
-    print_report(diagnosis, policy, output, false, Instant::now())?;
+    print_report(diagnosis, policy, output, Instant::now())?;
     Ok(())
 }
 
@@ -72,6 +72,6 @@ fn redraw(diagnosis: &Diagnosis, policy: &Policy, output: &Output) -> Result<(),
     let took = Duration::from_millis(diagnosis.header.took_ms);
     let started = now.checked_sub(took).unwrap_or(now);
 
-    print_report(diagnosis, policy, output, false, started)?;
+    print_report(diagnosis, policy, output, started)?;
     Ok(())
 }

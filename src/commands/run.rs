@@ -1,7 +1,7 @@
 //! `run`: examines this node, all nodes or saved bundles, and prints the report. With `--fix` it hands over to [`super::fix`].
 
 use super::fix::fix_and_report;
-use super::output::{console_beside_report, print_report, print_stats};
+use super::output::{console_beside_report, print_live_report, print_report, print_stats};
 use super::repeat::{examine_until_passed, watch_changes};
 use super::runtime::{block_on, block_on_interruptibly};
 use crate::cli::{Chosen, Run, Via};
@@ -145,7 +145,12 @@ async fn examine_and_report(
 
     let is_about_this_node =
         swarm_examine::is_live(run) && diagnosis.header.vantage == Vantage::Node;
-    let code = print_report(&diagnosis, policy, &run.output, is_about_this_node, started)?;
+    let code = if is_about_this_node {
+        print_live_report(&diagnosis, policy, &run.output, started)?
+    } else {
+        print_report(&diagnosis, policy, &run.output, started)?
+    };
+
     if run.fix.is_some() {
         print_fix_command_for_each_node(&diagnosis, &console_beside_report(&run.output));
     }

@@ -1,4 +1,4 @@
-//! The command `show`.
+//! `show`: prints all that is known about one service, node, network or volume.
 
 use super::{block_on_interruptibly, print};
 use crate::cli::{SheetFormat, Show};
@@ -9,16 +9,18 @@ use swarm_terminal::Terminal;
 use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 
-pub(super) fn show(show: &Show) -> Result<ExitCode, ExpectedError> {
+pub(super) fn execute(show: &Show) -> Result<ExitCode, ExpectedError> {
     block_on_interruptibly(async {
-        let scope = show.name.clone().map_or_else(
-            || show.scope.clone(),
-            |name| asking(&show.scope, Question::Name(name)),
-        );
+        let scope = match &show.name {
+            Some(name) => asking(&show.scope, Question::Name(name.clone())),
+            None => show.scope.clone(),
+        };
+
         let examination = swarm_examine::examination(&scope, None).await?;
         for (node, gap) in examination.diagnosis.not_examined() {
             notice(&format!("{node} was not examined: {}", gap.why));
         }
+
         let sheet = swarm_diagnosis::show::show(show.name.as_deref(), &examination)?;
         print(|out| match show.format {
             SheetFormat::Table => report::show(&sheet, Terminal::stdout(show.color), out),

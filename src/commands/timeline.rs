@@ -1,4 +1,4 @@
-//! The command `timeline`.
+//! `timeline`: prints the outages, elections and updates of a period.
 
 use super::{block_on_interruptibly, print};
 use crate::cli::{self, Layout, Source};
@@ -18,42 +18,48 @@ use swarm_terminal::exit::ExitCode;
 /// How much more of the log is read, for the beginning of an episode that reaches into the window.
 const LOG_LEAD_TIME: SignedDuration = SignedDuration::from_hours(1);
 
-pub(super) fn timeline(asked: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
-    block_on_interruptibly(async {
-        let (members, missing) = examined(asked).await?;
-        let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
-        let now = timeline::end_of(&snapshots)
-            .ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
-        // A bundle and a copy have the present and the zone of their host.
-        let recorded = members
-            .first()
-            .filter(|member| !asked.bundle.is_empty() || member.manifest.root.is_some());
-        let offset =
-            recorded.and_then(|it| Offset::from_seconds(it.manifest.utc_offset_seconds).ok());
-        let zone = offset.map_or_else(cli::local_zone, TimeZone::fixed);
-        let mut timeline = Timeline::of(&snapshots, window(asked.from, asked.until, now, &zone)?);
-        timeline.holes.extend(missing.iter().map(|it| Hole {
+pub(super) fn execute(options: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
+    block_on_interruptibly(examine_and_print(options))
+}
+
+async fn examine_and_print(options: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
+    let (members, missing) = collect_members(options).await?;
+    let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
+    let now = timeline::end_of(&snapshots)
+        .ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
+    let zone = recorded_zone(options, &members).unwrap_or_else(cli::local_zone);
+
+    let mut timeline = Timeline::of(&snapshots, window(options.from, options.until, now, &zone)?);
+    for node in &missing {
+        timeline.holes.push(Hole {
             node: None,
             at: None,
-            what: format!("not examined: {it}"),
-        }));
-        print(|out| match asked.output.format {
-            Layout::Json => report::timeline_json(&timeline, out),
-            Layout::Table => report::timeline(
-                &timeline,
-                &zone,
-                asked.verbose,
-                Terminal::stdout(asked.output.color),
-                out,
-            ),
-        })?;
-        let is_blind = members.iter().any(has_no_log) || !missing.is_empty();
-        Ok(if is_blind {
-            ExitCode::Unknown
-        } else {
-            ExitCode::Healthy
-        })
-    })
+            what: format!("not examined: {node}"),
+        });
+    }
+
+    let terminal = Terminal::stdout(options.output.color);
+    print(|out| match options.output.format {
+        Layout::Json => report::timeline_json(&timeline, out),
+        Layout::Table => report::timeline(&timeline, &zone, options.verbose, terminal, out),
+    })?;
+
+    if members.iter().any(has_no_log) || !missing.is_empty() {
+        Ok(ExitCode::Unknown)
+    } else {
+        Ok(ExitCode::Healthy)
+    }
+}
+
+/// Times in a bundle or below `--root` are shown in the zone of their own host.
+fn recorded_zone(options: &cli::Timeline, members: &[Member]) -> Option<TimeZone> {
+    let manifest = &members.first()?.manifest;
+    if options.bundle.is_empty() && manifest.root.is_none() {
+        return None;
+    }
+    Offset::from_seconds(manifest.utc_offset_seconds)
+        .ok()
+        .map(TimeZone::fixed)
 }
 
 fn has_no_log(member: &Member) -> bool {
@@ -64,46 +70,42 @@ fn has_no_log(member: &Member) -> bool {
         .any(|host| host.log.get().is_err())
 }
 
-async fn examined(
-    asked: &cli::Timeline,
+async fn collect_members(
+    options: &cli::Timeline,
 ) -> Result<(Vec<Member>, Vec<fleet::Missing>), ExpectedError> {
-    if !asked.bundle.is_empty() {
-        return Ok((swarm_examine::members(&asked.bundle)?, Vec::new()));
+    if !options.bundle.is_empty() {
+        return Ok((swarm_examine::members(&options.bundle)?, Vec::new()));
     }
+
     let now = Timestamp::now();
-    // The present of a copy is not known yet, and neither is the day of its 03:00.
-    let margin = if asked.source.root == Path::new("/") {
+    // A copy below `--root` has its own "now", which is not known yet. So a time such as 03:00 may fall on another day.
+    let margin = if options.source.root == Path::new("/") {
         LOG_LEAD_TIME
     } else {
         DAY * 2
     };
-    let back = now.duration_since(window(asked.from, asked.until, now, &cli::local_zone())?.since)
-        + margin;
+    let start = window(options.from, options.until, now, &cli::local_zone())?.since;
     let source = Source {
-        since: back.unsigned_abs(),
-        ..asked.source.clone()
+        since: (now.duration_since(start) + margin).unsigned_abs(),
+        ..options.source.clone()
     };
-    let save = asked.save.as_deref();
-    if asked.fleet.all_nodes {
+
+    let save = options.save.as_deref();
+    if options.fleet.all_nodes {
         let wanted = fleet::Wanted {
             save,
-            progress: asked.output.format == Layout::Table,
+            progress: options.output.format == Layout::Table,
             ..fleet::Wanted::default()
         };
-        let gathered = fleet::gather(
-            &source,
-            &asked.fleet,
-            ExtraFacts {
-                clocks: true,
-                ..ExtraFacts::default()
-            },
-            wanted,
-        )
-        .await?;
+        let extra = ExtraFacts {
+            clocks: true,
+            ..ExtraFacts::default()
+        };
+        let gathered = fleet::gather(&source, &options.fleet, extra, wanted).await?;
         return Ok((gathered.members, gathered.missing));
     }
-    Ok((
-        vec![swarm_examine::live(&source, save, &Policy::default(), ExtraFacts::default()).await?],
-        Vec::new(),
-    ))
+
+    let member =
+        swarm_examine::live(&source, save, &Policy::default(), ExtraFacts::default()).await?;
+    Ok((vec![member], Vec::new()))
 }

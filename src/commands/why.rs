@@ -1,4 +1,4 @@
-//! The command `why`.
+//! `why`: follows one service, connection or URL, and prints where it fails.
 
 use super::{block_on_interruptibly, output, print};
 use crate::cli::{Layout, Receipts, WhyArgs, WhyCommand};
@@ -11,83 +11,92 @@ use swarm_terminal::error::{ExpectedError, notice};
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
 
-pub(super) fn why(
-    WhyCommand {
+pub(super) fn execute(command: &WhyCommand) -> Result<ExitCode, ExpectedError> {
+    let WhyCommand {
         question,
         coverage,
         reports,
-    }: &WhyCommand,
-) -> Result<ExitCode, ExpectedError> {
-    let terminal = Terminal::stdout(question.output.color);
+    } = command;
     let gate = Gate {
         config: question.config.clone(),
         rules: question.rules.clone(),
         ..Gate::default()
     };
     let policy = Policy::of(&gate, &[])?.covering(*coverage);
-    block_on_interruptibly(async {
-        let (answer, diagnosis) = match (&question.subject, question.wait) {
-            (Some(stack), Some(limit)) => {
-                crate::why::deployed(
-                    question,
-                    stack,
-                    limit,
-                    policy.clone(),
-                    &Console::new(terminal, Stream::Error),
-                )
+
+    match &question.subject {
+        Some(subject) => {
+            block_on_interruptibly(answer_question(question, subject, reports, &policy))
+        }
+        None => block_on_interruptibly(list_all_that_is_broken(question, reports, &policy)),
+    }
+}
+
+async fn answer_question(
+    question: &WhyArgs,
+    subject: &str,
+    reports: &[Wanted],
+    policy: &Policy,
+) -> Result<ExitCode, ExpectedError> {
+    let terminal = Terminal::stdout(question.output.color);
+    let (answer, diagnosis) = match question.wait {
+        Some(limit) => {
+            let console = Console::new(terminal, Stream::Error);
+            crate::why::follow_deployment(question, subject, limit, policy.clone(), &console)
                 .await?
-            }
-            (Some(subject), None) => crate::why::why(question, subject, policy.clone()).await?,
-            (None, _) => return what_is_broken(question, reports, &policy, terminal).await,
-        };
-        print(|out| match question.output.format {
-            Layout::Json => report::why_json(&answer, out),
-            Layout::Table => report::why(&answer, terminal, out),
-        })?;
-        for finding in interrupted_fixes(question, &diagnosis)
-            .iter()
-            .flat_map(|findings| &findings.found)
-        {
+        }
+        None => crate::why::examine_and_explain(question, subject, policy.clone()).await?,
+    };
+
+    print(|out| match question.output.format {
+        Layout::Json => report::why_json(&answer, out),
+        Layout::Table => report::why(&answer, terminal, out),
+    })?;
+    if let Some(interrupted) = interrupted_fixes(question, &diagnosis) {
+        for finding in &interrupted.found {
             notice(&format!(
                 "{}; `swarm-doctor run --fix` completes it or rolls it back",
                 finding.summary
             ));
         }
-        if !reports.is_empty() {
-            save(reports, &answer.narrow(diagnosis, &policy), &policy)?;
-        }
-        Ok(answer.exit_code())
-    })
+    }
+
+    if !reports.is_empty() {
+        save_reports(reports, &answer.narrow(diagnosis, policy), policy)?;
+    }
+    Ok(answer.exit_code())
 }
 
-async fn what_is_broken(
+async fn list_all_that_is_broken(
     question: &WhyArgs,
     reports: &[Wanted],
     policy: &Policy,
-    terminal: Terminal,
 ) -> Result<ExitCode, ExpectedError> {
-    let mut diagnosis =
-        swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy)
-            .await?
-            .diagnosis;
+    let examination =
+        swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy).await?;
+    let mut diagnosis = examination.diagnosis;
     if let Some(findings) = interrupted_fixes(question, &diagnosis) {
         diagnosis.add_first(findings, policy);
     }
+
+    let page = Page {
+        terminal: Terminal::stdout(question.output.color),
+        ..Page::PLAIN
+    };
     print(|out| match question.output.format {
         Layout::Json => Json.render(&diagnosis, out),
-        Layout::Table => Human {
-            page: Page {
-                terminal,
-                ..Page::PLAIN
-            },
-        }
-        .render(&diagnosis, out),
+        Layout::Table => Human { page }.render(&diagnosis, out),
     })?;
-    save(reports, &diagnosis, policy)?;
+
+    save_reports(reports, &diagnosis, policy)?;
     Ok(diagnosis.exit_code(policy.fail_on, policy.allow_unknown))
 }
 
-fn save(reports: &[Wanted], diagnosis: &Diagnosis, policy: &Policy) -> Result<(), ExpectedError> {
+fn save_reports(
+    reports: &[Wanted],
+    diagnosis: &Diagnosis,
+    policy: &Policy,
+) -> Result<(), ExpectedError> {
     output::save_all(reports, Page::PLAIN, diagnosis, policy).map_err(ExpectedError::usage)
 }
 

@@ -1,14 +1,16 @@
-//! The answers of the server.
+//! Routes a request, and builds the response.
 
 use super::cache::Cache;
 use crate::report::{Format, Html, Json, Prometheus};
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{self, HeaderMap, HeaderValue};
+use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use std::future::Future;
 use std::time::Duration;
 use swarm_diagnosis::judge::Diagnosis;
+use swarm_model::Subject;
+use swarm_terminal::Printable;
 
 const PATHS: &str = "/healthz      ok while this server runs
 /health/NAME  200 while that service works, else 503
@@ -28,99 +30,103 @@ pub(super) enum Access {
     Anywhere,
 }
 
-/// A representation.
 #[derive(Clone, Copy)]
-enum Shape {
+enum Representation {
     Html,
     Json,
     Metrics,
 }
 
-/// Answers one request.
-pub(super) async fn answer<B, L, F>(
+pub(super) async fn answer_request<B, Examine, F>(
     request: &Request<B>,
     access: Access,
-    cache: &Cache<L>,
+    cache: &Cache<Examine>,
 ) -> Response<Full<Bytes>>
 where
-    L: Fn() -> F,
+    Examine: Fn() -> F,
     F: Future<Output = Result<Diagnosis, String>>,
 {
-    if access == Access::Here && !is_here(request.headers()) {
+    if access == Access::Here && !names_this_host(request.headers()) {
         let text = "this server answers on this host only; use localhost or its address\n";
-        return said(StatusCode::MISDIRECTED_REQUEST, text);
+        return text_response(StatusCode::MISDIRECTED_REQUEST, text);
     }
+
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        let mut response = said(
+        let response = text_response(
             StatusCode::METHOD_NOT_ALLOWED,
             "only GET and HEAD are supported\n",
         );
-        response
-            .headers_mut()
-            .insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
-        return response;
-    }
-    if let Some(service) = request.uri().path().strip_prefix("/health/") {
-        let (status, text) = cache.diagnosis().await.map_or_else(
-            |why| (StatusCode::SERVICE_UNAVAILABLE, why),
-            |(diagnosis, _)| health(&diagnosis, service),
-        );
-        return said(
-            status,
-            &format!("{}\n", swarm_terminal::Printable::line(&text)),
+        return with_header(
+            response,
+            header::ALLOW,
+            HeaderValue::from_static("GET, HEAD"),
         );
     }
-    let shape = match request.uri().path() {
-        "/" => {
-            if !matches!(preferred(request.headers()), Some(Shape::Html)) {
-                return said(StatusCode::OK, PATHS);
-            }
-            let mut response = said(StatusCode::SEE_OTHER, "see /report\n");
-            response
-                .headers_mut()
-                .insert(header::LOCATION, HeaderValue::from_static("/report"));
-            return response;
-        }
-        "/healthz" => return said(StatusCode::OK, "ok\n"),
-        "/metrics" => Shape::Metrics,
-        "/report.html" => Shape::Html,
-        "/report.json" => Shape::Json,
-        "/report" => match preferred(request.headers()) {
-            Some(shape) => shape,
-            None => {
-                return said(
-                    StatusCode::NOT_ACCEPTABLE,
-                    "available: text/html, application/json\n",
-                );
-            }
-        },
-        _ => {
-            return said(
-                StatusCode::NOT_FOUND,
-                &format!("no such page; available:\n{PATHS}"),
-            );
-        }
+
+    let path = request.uri().path();
+    if let Some(service) = path.strip_prefix("/health/") {
+        let (status, text) = match cache.diagnosis().await {
+            Ok((diagnosis, _)) => service_health(&diagnosis, service),
+            Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+        };
+        return text_response(status, &format!("{}\n", Printable::line(&text)));
+    }
+
+    let representation = match (path, negotiate_representation(request.headers())) {
+        ("/metrics", _) => Representation::Metrics,
+        ("/report.html", _) => Representation::Html,
+        ("/report.json", _) => Representation::Json,
+        ("/report", Some(accepted)) => accepted,
+        (_, accepted) => return static_response(path, accepted),
     };
-    match cache.diagnosis().await {
-        Ok((diagnosis, age)) => {
-            let mut response = shown(&diagnosis, shape, age);
-            if matches!(shape, Shape::Html) {
-                response.headers_mut().insert(
-                    header::REFRESH,
-                    HeaderValue::from(cache.fresh.as_secs().max(5)),
-                );
-            }
-            response
-                .headers_mut()
-                .insert(header::AGE, HeaderValue::from(age.as_secs()));
-            response
+    let (diagnosis, age) = match cache.diagnosis().await {
+        Ok(cached) => cached,
+        Err(why) => return text_response(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
+    };
+
+    let mut response = report_response(&diagnosis, representation, age);
+    if matches!(representation, Representation::Html) {
+        let refresh_seconds = cache.max_age.as_secs().max(5);
+        response = with_header(response, header::REFRESH, refresh_seconds.into());
+    }
+    with_header(response, header::AGE, age.as_secs().into())
+}
+
+/// The responses that need no diagnosis.
+fn static_response(path: &str, accepted: Option<Representation>) -> Response<Full<Bytes>> {
+    match (path, accepted) {
+        ("/", Some(Representation::Html)) => {
+            let response = text_response(StatusCode::SEE_OTHER, "see /report\n");
+            with_header(
+                response,
+                header::LOCATION,
+                HeaderValue::from_static("/report"),
+            )
         }
-        Err(why) => said(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
+        ("/", _) => text_response(StatusCode::OK, PATHS),
+        ("/healthz", _) => text_response(StatusCode::OK, "ok\n"),
+        ("/report", None) => text_response(
+            StatusCode::NOT_ACCEPTABLE,
+            "available: text/html, application/json\n",
+        ),
+        _ => text_response(
+            StatusCode::NOT_FOUND,
+            &format!("no such page; available:\n{PATHS}"),
+        ),
     }
 }
 
+fn with_header(
+    mut response: Response<Full<Bytes>>,
+    name: HeaderName,
+    value: HeaderValue,
+) -> Response<Full<Bytes>> {
+    response.headers_mut().insert(name, value);
+    response
+}
+
 /// A service is up while it has a task and no error. So a rolling update is no outage.
-fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
+fn service_health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
     let Some(map) = &diagnosis.services else {
         return (
             StatusCode::SERVICE_UNAVAILABLE,
@@ -130,55 +136,68 @@ fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
     let Some(service) = map.services.iter().find(|service| service.name == name) else {
         return (StatusCode::NOT_FOUND, "there is no such service".to_owned());
     };
+    if let Some(error) = &service.error {
+        return (StatusCode::SERVICE_UNAVAILABLE, format!("down: {error}"));
+    }
+
     let tasks = format!("{} of {} tasks run", service.tasks.len(), service.wanted);
-    let has_task_on = |subject: &swarm_model::Subject| matches!(subject, swarm_model::Subject::Node(node) if service.tasks.contains(node));
-    if service.error.is_none()
-        && let Some((node, _)) = diagnosis.not_examined().find(|(node, _)| has_task_on(node))
-    {
-        return (
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("unknown: {tasks}, but {node} was not examined"),
-        );
+    if service.tasks.is_empty() {
+        return (StatusCode::SERVICE_UNAVAILABLE, format!("down: {tasks}"));
     }
-    match &service.error {
-        None if !service.tasks.is_empty() => (StatusCode::OK, format!("ok: {tasks}")),
-        error => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            format!("down: {}", error.as_ref().unwrap_or(&tasks)),
-        ),
+
+    for (subject, _) in diagnosis.not_examined() {
+        if let Subject::Node(node) = subject
+            && service.tasks.contains(node)
+        {
+            return (
+                StatusCode::SERVICE_UNAVAILABLE,
+                format!("unknown: {tasks}, but {subject} was not examined"),
+            );
+        }
     }
+    (StatusCode::OK, format!("ok: {tasks}"))
 }
 
-fn shown(diagnosis: &Diagnosis, shape: Shape, age: Duration) -> Response<Full<Bytes>> {
+fn report_response(
+    diagnosis: &Diagnosis,
+    representation: Representation,
+    age: Duration,
+) -> Response<Full<Bytes>> {
     let html = Html { age: Some(age) };
-    let (format, kind): (&dyn Format, _) = match shape {
-        Shape::Html => (&html, "text/html; charset=utf-8"),
-        Shape::Json => (&Json, "application/json"),
-        Shape::Metrics => (&Prometheus, "text/plain; version=0.0.4; charset=utf-8"),
+    let (format, content_type): (&dyn Format, _) = match representation {
+        Representation::Html => (&html, "text/html; charset=utf-8"),
+        Representation::Json => (&Json, "application/json"),
+        Representation::Metrics => (&Prometheus, "text/plain; version=0.0.4; charset=utf-8"),
     };
+
     let mut body = Vec::new();
     match format.render(diagnosis, &mut body) {
-        Ok(()) => response(StatusCode::OK, kind, body),
-        Err(error) => said(
+        Ok(()) => build_response(StatusCode::OK, content_type, body),
+        Err(error) => text_response(
             StatusCode::INTERNAL_SERVER_ERROR,
             &format!("cannot write the report: {error}\n"),
         ),
     }
 }
 
-fn said(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
-    response(
+fn text_response(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
+    build_response(
         status,
         "text/plain; charset=utf-8",
         text.as_bytes().to_vec(),
     )
 }
 
-fn response(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response<Full<Bytes>> {
+fn build_response(
+    status: StatusCode,
+    content_type: &'static str,
+    body: Vec<u8>,
+) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::new(Bytes::from(body)));
     *response.status_mut() = status;
+
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::VARY, HeaderValue::from_static("accept"));
     headers.insert(
@@ -189,13 +208,14 @@ fn response(status: StatusCode, kind: &'static str, body: Vec<u8>) -> Response<F
 }
 
 /// Whether the request names this host by an address or by `localhost`.
-fn is_here(headers: &HeaderMap) -> bool {
+fn names_this_host(headers: &HeaderMap) -> bool {
     let Some(host) = headers
         .get(header::HOST)
         .and_then(|host| host.to_str().ok())
     else {
         return true;
     };
+
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
@@ -204,69 +224,59 @@ fn is_here(headers: &HeaderMap) -> bool {
     name.eq_ignore_ascii_case("localhost") || name.parse::<std::net::IpAddr>().is_ok()
 }
 
-/// HTML where it is preferred, as browsers do, else JSON, unless neither is accepted.
-fn preferred(headers: &HeaderMap) -> Option<Shape> {
+/// Chooses HTML if the client prefers it, as browsers do, and else JSON. Returns `None` if the client accepts neither.
+fn negotiate_representation(headers: &HeaderMap) -> Option<Representation> {
     let accept: Vec<&str> = headers
         .get_all(header::ACCEPT)
         .iter()
         .filter_map(|value| value.to_str().ok())
         .collect();
     if accept.is_empty() {
-        return Some(Shape::Json);
+        return Some(Representation::Json);
     }
+
     let accept = accept.join(",");
-    let (html, json) = (
-        liking(&accept, "text", "html"),
-        liking(&accept, "application", "json"),
-    );
+    let html = accepted_quality(&accept, "text/html");
+    let json = accepted_quality(&accept, "application/json");
     if html > json {
-        Some(Shape::Html)
+        Some(Representation::Html)
     } else {
-        (json > 0.0).then_some(Shape::Json)
+        (json > 0.0).then_some(Representation::Json)
     }
 }
 
-/// The quality of a type, from 0 to 1: that of the type, else of its kind, else of all types.
-fn liking(accept: &str, kind: &str, of: &str) -> f32 {
-    let mut best = (0, 0.0);
-    for item in accept.split(',') {
-        let mut parts = item.split(';').map(str::trim);
-        let (wanted_kind, wanted) = parts
-            .next()
-            .and_then(|name| name.split_once('/'))
-            .unwrap_or_default();
-        let exact = |wanted: &str, name: &str| wanted.eq_ignore_ascii_case(name);
-        let how_exact = match (
-            exact(wanted_kind, kind),
-            exact(wanted, of),
-            wanted_kind,
-            wanted,
-        ) {
-            (true, true, ..) => 3,
-            (true, false, _, "*") => 2,
-            (_, _, "*", "*") => 1,
-            _ => continue,
-        };
-        let quality = parts
-            .find_map(|part| part.strip_prefix("q="))
-            .map_or(Some(1.0), |q| q.parse().ok());
-        if how_exact > best.0 {
-            best = (how_exact, quality.unwrap_or(0.0));
+/// The quality from 0 to 1 that an Accept header gives to a media type. The most specific entry counts.
+fn accepted_quality(accept: &str, media_type: &str) -> f32 {
+    let (family, _) = media_type.split_once('/').unwrap_or_default();
+    [media_type, &format!("{family}/*"), "*/*"]
+        .into_iter()
+        .find_map(|range| quality_of_entry(accept, range))
+        .unwrap_or(0.0)
+}
+
+fn quality_of_entry(accept: &str, range: &str) -> Option<f32> {
+    for entry in accept.split(',') {
+        let mut parts = entry.split(';').map(str::trim);
+        if parts.next()?.eq_ignore_ascii_case(range) {
+            let quality = parts
+                .find_map(|part| part.strip_prefix("q="))
+                .unwrap_or("1");
+            return Some(quality.parse().unwrap_or(0.0));
         }
     }
-    best.1
+    None
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn shape(accept: &'static str) -> &'static str {
+    fn representation(accept: &'static str) -> &'static str {
         let mut headers = HeaderMap::new();
         headers.insert(header::ACCEPT, HeaderValue::from_static(accept));
-        match preferred(&headers) {
-            Some(Shape::Html) => "html",
-            Some(Shape::Json) => "json",
+        match negotiate_representation(&headers) {
+            Some(Representation::Html) => "html",
+            Some(Representation::Json) => "json",
             _ => "none",
         }
     }
@@ -274,16 +284,19 @@ mod tests {
     #[test]
     fn browsers_get_html_and_programs_json() {
         assert_eq!(
-            shape("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"),
+            representation("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"),
             "html"
         );
-        assert_eq!(shape("*/*"), "json");
-        assert_eq!(shape("application/json"), "json");
-        assert_eq!(shape("application/json;q=0.5, text/html;q=0.9"), "html");
-        assert_eq!(shape("text/*"), "html");
-        assert_eq!(shape("image/png"), "none");
-        assert_eq!(shape("text/html;q=0"), "none");
-        assert_eq!(shape("nonsense;;,q=,"), "none");
+        assert_eq!(representation("*/*"), "json");
+        assert_eq!(representation("application/json"), "json");
+        assert_eq!(
+            representation("application/json;q=0.5, text/html;q=0.9"),
+            "html"
+        );
+        assert_eq!(representation("text/*"), "html");
+        assert_eq!(representation("image/png"), "none");
+        assert_eq!(representation("text/html;q=0"), "none");
+        assert_eq!(representation("nonsense;;,q=,"), "none");
     }
 
     #[test]
@@ -291,7 +304,7 @@ mod tests {
         let here = |host: &'static str| {
             let mut headers = HeaderMap::new();
             headers.insert(header::HOST, HeaderValue::from_static(host));
-            is_here(&headers)
+            names_this_host(&headers)
         };
         for host in [
             "localhost",

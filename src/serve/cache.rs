@@ -1,4 +1,4 @@
-//! One run at a time, and none while the last one is fresh.
+//! Keeps the last diagnosis, so that the checks run once at a time and not for every request.
 
 use std::future::Future;
 use std::rc::Rc;
@@ -6,22 +6,21 @@ use std::time::{Duration, Instant};
 use swarm_diagnosis::judge::Diagnosis;
 use tokio::sync::Mutex;
 
-/// The last diagnosis, and how to make the next.
-pub(super) struct Cache<L> {
-    pub(super) fresh: Duration,
-    look: L,
+pub(super) struct Cache<Examine> {
+    pub(super) max_age: Duration,
+    examine: Examine,
     last: Mutex<Option<(Instant, Rc<Diagnosis>)>>,
 }
 
-impl<L, F> Cache<L>
+impl<Examine, F> Cache<Examine>
 where
-    L: Fn() -> F,
+    Examine: Fn() -> F,
     F: Future<Output = Result<Diagnosis, String>>,
 {
-    pub(super) fn new(fresh: Duration, look: L) -> Self {
+    pub(super) fn new(max_age: Duration, examine: Examine) -> Self {
         Self {
-            fresh,
-            look,
+            max_age,
+            examine,
             last: Mutex::new(None),
         }
     }
@@ -29,12 +28,13 @@ where
     /// The diagnosis and its age. A request during a run waits for it.
     pub(super) async fn diagnosis(&self) -> Result<(Rc<Diagnosis>, Duration), String> {
         let mut last = self.last.lock().await;
-        if let Some((made, diagnosis)) = last.as_ref()
-            && made.elapsed() < self.fresh
+        if let Some((finished, diagnosis)) = last.as_ref()
+            && finished.elapsed() < self.max_age
         {
-            return Ok((diagnosis.clone(), made.elapsed()));
+            return Ok((diagnosis.clone(), finished.elapsed()));
         }
-        let diagnosis = Rc::new((self.look)().await?);
+
+        let diagnosis = Rc::new((self.examine)().await?);
         *last = Some((Instant::now(), diagnosis.clone()));
         Ok((diagnosis, Duration::ZERO))
     }

@@ -4,7 +4,7 @@ mod answer;
 mod cache;
 
 use crate::cli::Serve;
-use answer::{Access, answer};
+use answer::{Access, answer_request};
 use cache::Cache;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -20,12 +20,12 @@ use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::{self, Login, Wanted};
 use swarm_examine::request::{self, ExtraFacts};
 use swarm_terminal::error::ExpectedError;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::LocalSet;
 
 /// How many connections are served at once; more wait.
-const CONNECTIONS: usize = 32;
+const MAX_CONNECTIONS: usize = 32;
 /// Timeout of a request's header.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a connection; a run takes a few seconds.
@@ -40,6 +40,7 @@ pub async fn serve(
         |error| ExpectedError::usage(format!("cannot listen on {}: {error}", serve.address));
     let listener = TcpListener::bind(serve.address).await.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
+
     // A usage error is reported now and not to the first client.
     if Login::of(&serve.source)?.is_none() {
         request::options(&serve.source, ExtraFacts::default())?;
@@ -48,11 +49,13 @@ pub async fn serve(
     let notifier =
         swarm_notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
     ready(bound);
+
     let shared = Rc::new((serve.clone(), policy));
-    let look = move || {
-        let shared = shared.clone();
+    let examine = move || {
+        let shared = Rc::clone(&shared);
         async move {
-            diagnose(&shared.0, &shared.1)
+            let (serve, policy) = &*shared;
+            diagnose(serve, policy)
                 .await
                 .map_err(|error| error.to_string())
         }
@@ -62,7 +65,9 @@ pub async fn serve(
     } else {
         Access::Anywhere
     };
-    let cache = Rc::new(Cache::new(serve.fresh, look));
+    let cache = Rc::new(Cache::new(serve.fresh, examine));
+
+    // Notifications need regular runs, even if no client asks.
     let watch = async {
         loop {
             match cache.diagnosis().await {
@@ -84,57 +89,68 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
         ..ExtraFacts::default()
     };
     let source = swarm_examine::requesting(&serve.source, policy);
+
     let mut diagnosis = if serve.fleet.all_nodes {
-        swarm_examine::all_nodes(
-            fleet::gather(&source, &serve.fleet, asked, Wanted::default()).await?,
-            policy,
-        )?
-        .1
+        let gathered = fleet::gather(&source, &serve.fleet, asked, Wanted::default()).await?;
+        let (_, diagnosis) = swarm_examine::all_nodes(gathered, policy)?;
+        diagnosis
     } else {
         let member = swarm_examine::live(&source, None, policy, asked).await?;
         swarm_diagnosis::judged(&member.snapshot, &member.manifest, policy)
     };
+
     if let Some(findings) = swarm_fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {
         diagnosis.add_first(findings, policy);
     }
     Ok(diagnosis)
 }
 
-async fn listen<L, F>(listener: TcpListener, access: Access, cache: Rc<Cache<L>>) -> Infallible
+async fn listen<Examine, F>(
+    listener: TcpListener,
+    access: Access,
+    cache: Rc<Cache<Examine>>,
+) -> Infallible
 where
-    L: Fn() -> F + 'static,
+    Examine: Fn() -> F + 'static,
     F: Future<Output = Result<Diagnosis, String>>,
 {
-    let places = Arc::new(Semaphore::new(CONNECTIONS));
-    let local = LocalSet::new();
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let accept = async {
         loop {
-            let place = places.clone().acquire_owned().await;
+            let permit = Arc::clone(&permits).acquire_owned().await;
             let Ok((stream, _)) = listener.accept().await else {
                 // No file descriptors are left, or the client has gone. Both are temporary.
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             };
-            let cache = cache.clone();
+
+            let cache = Rc::clone(&cache);
             tokio::task::spawn_local(async move {
-                let service = service_fn(move |request| {
-                    let cache = cache.clone();
-                    async move { Ok::<_, Infallible>(answer(&request, access, &cache).await) }
-                });
-                let mut server = http1::Builder::new();
-                server
-                    .timer(TokioTimer::new())
-                    .header_read_timeout(HEADER_TIMEOUT)
-                    .keep_alive(false)
-                    .max_buf_size(16 * 1024);
-                let served = server.serve_connection(TokioIo::new(stream), service);
-                // A bad request was answered, and a client that has gone needs no answer.
-                drop(tokio::time::timeout(CONNECTION_TIMEOUT, served).await);
-                drop(place);
+                serve_connection(stream, access, &cache).await;
+                drop(permit);
             });
         }
     };
-    local.run_until(accept).await
+    LocalSet::new().run_until(accept).await
+}
+
+async fn serve_connection<Examine, F>(stream: TcpStream, access: Access, cache: &Cache<Examine>)
+where
+    Examine: Fn() -> F,
+    F: Future<Output = Result<Diagnosis, String>>,
+{
+    let service = service_fn(|request| async move {
+        Ok::<_, Infallible>(answer_request(&request, access, cache).await)
+    });
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(HEADER_TIMEOUT)
+        .keep_alive(false)
+        .max_buf_size(16 * 1024)
+        .serve_connection(TokioIo::new(stream), service);
+
+    // hyper has already answered a bad request, and a client that has gone needs no answer.
+    let _ = tokio::time::timeout(CONNECTION_TIMEOUT, connection).await;
 }
 
 #[cfg(test)]

@@ -13,13 +13,13 @@ use swarm_terminal::exit::ExitCode;
 
 pub(super) fn execute(command: &Rules) -> Result<ExitCode, ExpectedError> {
     match command {
-        Rules::Lint { files } => lint(files),
-        Rules::Test { folder } => test(folder),
-        Rules::New { file } => new(file),
+        Rules::Lint { files } => lint_files(files),
+        Rules::Test { folder } => test_folder(folder),
+        Rules::New { file } => write_template(file),
     }
 }
 
-fn lint(paths: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
+fn lint_files(paths: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
     let mut files = Vec::new();
     for path in paths {
         if path.is_dir() {
@@ -38,54 +38,51 @@ fn lint(paths: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
     }
 
     let catalogue = Catalogue::of_files(&files);
-    let mut lines: Vec<String> = catalogue.faults.iter().map(ToString::to_string).collect();
-    let valid = lines.is_empty();
-    if valid {
-        for file in &files {
-            lines.push(format!("{}: valid", file.display()));
-            if let Ok(Declared::Rule(rule)) = swarm_rules::read(file, &|_| false) {
-                lines.extend(
-                    rule.warnings()
-                        .iter()
-                        .map(|warning| format!("{}: warning: {warning}", file.display())),
-                );
+    if !catalogue.faults.is_empty() {
+        print_lines(&catalogue.faults)?;
+        return Ok(ExitCode::Errors);
+    }
+
+    let mut lines = Vec::new();
+    for file in &files {
+        lines.push(format!("{}: valid", file.display()));
+        if let Ok(Declared::Rule(rule)) = swarm_rules::read(file, &|_| false) {
+            for warning in rule.warnings() {
+                lines.push(format!("{}: warning: {warning}", file.display()));
             }
         }
     }
-    written(&lines, valid)
+    print_lines(&lines)
 }
 
-fn test(folder: &Path) -> Result<ExitCode, ExpectedError> {
-    let trials = trial::test(folder)?;
-    let passed = trials.iter().all(|trial| trial.outcome.is_ok());
-    let lines: Vec<String> = trials.iter().map(ToString::to_string).collect();
-    written(&lines, passed)
-}
+fn test_folder(folder: &Path) -> Result<ExitCode, ExpectedError> {
+    let trials = trial::test_rules(folder)?;
+    print_lines(&trials)?;
 
-fn new(file: &Path) -> Result<ExitCode, ExpectedError> {
-    let mut options = std::fs::OpenOptions::new();
-    let created = options.write(true).create_new(true).open(file);
-    created
-        .and_then(|mut created| created.write_all(TEMPLATE.as_bytes()))
-        .map_err(|error| ExpectedError::file("write", file, &error))?;
-    written(
-        &[format!(
-            "Wrote {}; check it with `swarm-doctor rules lint`.",
-            file.display()
-        )],
-        true,
-    )
-}
-
-fn written(lines: &[String], passed: bool) -> Result<ExitCode, ExpectedError> {
-    print(|out| {
-        lines
-            .iter()
-            .try_for_each(|line| writeln!(out, "{}", Printable::new(line)))
-    })?;
-    Ok(if passed {
-        ExitCode::Healthy
+    if trials.iter().all(|trial| trial.outcome.is_ok()) {
+        Ok(ExitCode::Healthy)
     } else {
-        ExitCode::Errors
+        Ok(ExitCode::Errors)
+    }
+}
+
+fn write_template(path: &Path) -> Result<ExitCode, ExpectedError> {
+    std::fs::File::create_new(path)
+        .and_then(|mut file| file.write_all(TEMPLATE.as_bytes()))
+        .map_err(|error| ExpectedError::file("write", path, &error))?;
+
+    let message = format!(
+        "Wrote {}; check it with `swarm-doctor rules lint`.",
+        path.display()
+    );
+    print_lines(&[message])
+}
+
+fn print_lines(lines: &[impl ToString]) -> Result<ExitCode, ExpectedError> {
+    print(|out| {
+        for line in lines {
+            writeln!(out, "{}", Printable::new(&line.to_string()))?;
+        }
+        Ok(())
     })
 }

@@ -1,4 +1,4 @@
-//! Tests of rules: each is run on bundles on which it has to find something, and on others on which it has not.
+//! `rules test`: runs each rule on the bundles on which it has to fire, and on those on which it has to stay silent.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -6,15 +6,41 @@ use swarm_diagnosis::policy::{Policy, Selection};
 use swarm_rules::{Catalogue, files_in};
 use swarm_terminal::error::ExpectedError;
 
-/// What became of a rule on one bundle.
+/// The outcome of one rule on one bundle.
 #[derive(Debug)]
 pub struct Trial {
     /// The rule, or its file if it is not valid.
     pub rule: String,
     /// The name of the bundle; empty for a fault of the rule itself.
     pub bundle: String,
-    /// Why it is not as expected, otherwise.
+    /// The error says how the rule has missed the expectation.
     pub outcome: Result<(), String>,
+}
+
+impl Trial {
+    fn without_bundle(rule: &str, outcome: Result<(), String>) -> Self {
+        Self {
+            rule: rule.to_owned(),
+            bundle: String::new(),
+            outcome,
+        }
+    }
+}
+
+/// What a bundle expects of its rule. The name of the bundle begins with that word.
+#[derive(Clone, Copy)]
+enum Expectation {
+    Fires,
+    Silent,
+}
+
+impl Expectation {
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Fires => "fires",
+            Self::Silent => "silent",
+        }
+    }
 }
 
 impl fmt::Display for Trial {
@@ -28,7 +54,7 @@ impl fmt::Display for Trial {
 }
 
 /// Runs each rule `NAME.toml` of a folder on the bundles in `NAME/`.
-pub fn test(folder: &Path) -> Result<Vec<Trial>, ExpectedError> {
+pub fn test_rules(folder: &Path) -> Result<Vec<Trial>, ExpectedError> {
     let files = files_in(folder).map_err(|error| ExpectedError::file("read", folder, &error))?;
     if files.is_empty() {
         return Err(ExpectedError::usage(format!(
@@ -36,104 +62,114 @@ pub fn test(folder: &Path) -> Result<Vec<Trial>, ExpectedError> {
             folder.display()
         )));
     }
-    Ok(files.iter().flat_map(|file| test_one(file)).collect())
+    Ok(files.iter().flat_map(|file| test_rule_file(file)).collect())
 }
 
-fn test_one(file: &Path) -> Vec<Trial> {
+fn test_rule_file(file: &Path) -> Vec<Trial> {
     let catalogue = Catalogue::without_others(&[file.to_owned()]);
     let rule = catalogue
         .rules()
         .next()
         .map(|rule| rule.meta().id.to_string())
         .unwrap_or_default();
-    let trial = |bundle: &str, outcome| Trial {
-        rule: rule.clone(),
-        bundle: bundle.to_owned(),
-        outcome,
-    };
+
     if !catalogue.faults.is_empty() {
         return catalogue
             .faults
             .iter()
-            .map(|fault| trial("", Err(fault.to_string())))
+            .map(|fault| Trial::without_bundle(&rule, Err(fault.to_string())))
             .collect();
     }
-    // Known errors were run on their samples when the file was read.
+
+    // A file without a rule declares known errors, which were tested on their samples when it was read.
     if catalogue.rules().next().is_none() {
-        let passed = |id: &String| Trial {
-            rule: id.clone(),
-            bundle: String::new(),
-            outcome: Ok(()),
-        };
         return catalogue
             .errors
             .own
             .iter()
-            .map(|row| passed(&row.id))
+            .map(|row| Trial::without_bundle(&row.id, Ok(())))
             .collect();
     }
-    let policy = match Selection::of(std::slice::from_ref(&rule), "rules test", &catalogue) {
-        Ok(selection) => Policy::of_checks(catalogue, selection),
-        Err(why) => return vec![trial("", Err(why))],
-    };
-    let mut trials = Vec::new();
-    let bundles = bundles(&file.with_extension(""));
-    for (kind, fires) in [("fires", true), ("silent", false)] {
-        let mut any = false;
-        for (name, path) in bundles.iter().filter(|(name, _)| name.starts_with(kind)) {
-            any = true;
-            trials.push(trial(name, judged(path, &rule, &policy, fires)));
+
+    match Selection::of(std::slice::from_ref(&rule), "rules test", &catalogue) {
+        Ok(selection) => {
+            let policy = Policy::of_checks(catalogue, selection);
+            test_on_bundles(&rule, &file.with_extension(""), &policy)
         }
-        if !any {
-            trials.push(trial(
-                "",
-                Err(format!(
-                    "there is no bundle {}/{kind}*",
-                    file.with_extension("").display()
-                )),
-            ));
+        Err(why) => vec![Trial::without_bundle(&rule, Err(why))],
+    }
+}
+
+fn test_on_bundles(rule: &str, folder: &Path, policy: &Policy) -> Vec<Trial> {
+    let mut trials = Vec::new();
+    for expectation in [Expectation::Fires, Expectation::Silent] {
+        let prefix = expectation.prefix();
+        let bundles = list_bundles(folder, prefix);
+        if bundles.is_empty() {
+            let problem = format!("there is no bundle {}/{prefix}*", folder.display());
+            trials.push(Trial::without_bundle(rule, Err(problem)));
+        }
+
+        for (name, path) in bundles {
+            let outcome = check_expectation(expectation, rule, path, policy);
+            trials.push(Trial {
+                rule: rule.to_owned(),
+                bundle: name,
+                outcome,
+            });
         }
     }
     trials
 }
 
-/// The bundles of a rule, by name.
-fn bundles(folder: &Path) -> Vec<(String, PathBuf)> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut bundles: Vec<(String, PathBuf)> = entries
-        .map(|entry| {
-            (
-                entry.file_name().to_string_lossy().into_owned(),
-                entry.path(),
-            )
-        })
-        .collect();
+/// Returns the name and the path of each bundle, sorted by name.
+fn list_bundles(folder: &Path, prefix: &str) -> Vec<(String, PathBuf)> {
+    let Ok(entries) = std::fs::read_dir(folder) else {
+        return Vec::new();
+    };
+
+    let mut bundles = Vec::new();
+    for entry in entries.flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with(prefix) {
+            bundles.push((name, entry.path()));
+        }
+    }
     bundles.sort();
     bundles
 }
 
-fn judged(path: &Path, rule: &str, policy: &Policy, fires: bool) -> Result<(), String> {
-    let bundle = [path.to_owned()];
+fn check_expectation(
+    expectation: Expectation,
+    rule: &str,
+    bundle: PathBuf,
+    policy: &Policy,
+) -> Result<(), String> {
     let (_, diagnosis) =
-        swarm_examine::offline(&bundle, policy).map_err(|error| error.to_string())?;
-    let mut found = diagnosis
+        swarm_examine::offline(&[bundle], policy).map_err(|error| error.to_string())?;
+
+    if let Some(finding) = diagnosis
         .all_findings()
-        .filter(|finding| finding.check == rule);
-    let unknown = diagnosis
+        .find(|finding| finding.check == rule)
+    {
+        return match expectation {
+            Expectation::Fires => Ok(()),
+            Expectation::Silent => Err(format!("finds {}: {}", finding.subject, finding.summary)),
+        };
+    }
+
+    for verdict in diagnosis
         .verdicts
         .iter()
         .filter(|verdict| verdict.check == rule)
-        .flat_map(|verdict| verdict.open());
-    match (found.next(), fires) {
-        (Some(_), true) => Ok(()),
-        (Some(finding), false) => Err(format!("finds {}: {}", finding.subject, finding.summary)),
-        (None, _) => match unknown
-            .map(|(subject, gap)| format!("{subject}: {}", gap.why))
-            .next()
-        {
-            Some(why) => Err(format!("is unknown: {why}")),
-            None if fires => Err("finds nothing".to_owned()),
-            None => Ok(()),
-        },
+    {
+        if let Some((subject, gap)) = verdict.open().next() {
+            return Err(format!("is unknown: {subject}: {}", gap.why));
+        }
+    }
+
+    match expectation {
+        Expectation::Fires => Err("finds nothing".to_owned()),
+        Expectation::Silent => Ok(()),
     }
 }

@@ -1,0 +1,107 @@
+//! Reads the join token and the stack files that the options of a preflight name.
+
+use crate::cli;
+use std::io;
+use std::path::Path;
+use std::sync::OnceLock;
+use swarm_collect::{Secret, StackFile, Target};
+use swarm_os::input;
+use swarm_terminal::error::ExpectedError;
+
+const MAX_STACK_FILES: usize = 32;
+
+/// The swarm to join, with its token from the option, the file or the environment.
+pub(super) fn read_join_target(join: &cli::Join) -> Result<Option<Target>, ExpectedError> {
+    let Some(manager) = join.manager.clone() else {
+        return Ok(None);
+    };
+
+    let token = match (&join.token, &join.token_file) {
+        (Some(token), _) => Some(token.clone()),
+        (None, Some(file)) => {
+            let read = input::TOKEN.text(file);
+            Some(read.map_err(|error| ExpectedError::file("read", file, &error))?)
+        }
+        (None, None) => std::env::var("SWARM_JOIN_TOKEN").ok(),
+    };
+    Ok(Some(Target {
+        manager,
+        token: token.as_deref().map(extract_token).map(Secret),
+    }))
+}
+
+/// The token in a text that may be the whole output of `docker swarm join-token`, and may be wrapped.
+fn extract_token(text: &str) -> String {
+    /// The length of a whole token of version 1.
+    const TOKEN_LENGTH: usize = 85;
+
+    let Some(start) = text.find("SWMTKN-") else {
+        return text.to_owned();
+    };
+
+    let mut token = String::new();
+    for line in text[start..].lines() {
+        let line = line.trim();
+        let end = line.find([' ', '\t', '\u{a0}', '"', '\'']);
+        token += &line[..end.unwrap_or(line.len())];
+        if end.is_some() || token.len() >= TOKEN_LENGTH {
+            break;
+        }
+    }
+    token
+}
+
+/// Reads the files of `--stack`. Later files override the first.
+pub(super) fn read_stack(stack: &cli::Stack) -> Result<Option<StackFile>, ExpectedError> {
+    if stack.files.is_empty() {
+        return Ok(None);
+    }
+    if stack.files.len() > MAX_STACK_FILES {
+        return Err(ExpectedError::usage(format!(
+            "--stack takes at most {MAX_STACK_FILES} files"
+        )));
+    }
+    if stack.files.iter().filter(|path| is_stdin(path)).count() > 1 {
+        return Err(ExpectedError::usage("--stack - can be given only once"));
+    }
+
+    let mut files = Vec::new();
+    for path in &stack.files {
+        let content = if is_stdin(path) {
+            read_stdin_once()
+        } else {
+            input::STACK.bytes(path)
+        };
+        let content = content.map_err(|error| ExpectedError::file("read", path, &error))?;
+        files.push((path.clone(), content));
+    }
+
+    if !input::STACK.allows(files.iter().map(|(_, content)| content.len()).sum()) {
+        return Err(ExpectedError::usage(
+            "the stack files together are larger than 1 MiB",
+        ));
+    }
+
+    let (path, content) = files.remove(0);
+    Ok(Some(StackFile {
+        path,
+        content,
+        overrides: files,
+        name: stack.name.clone(),
+        offline: stack.offline,
+    }))
+}
+
+fn is_stdin(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+/// Keeps standard input, because `--wait` and `--watch` examine the stack repeatedly.
+fn read_stdin_once() -> io::Result<Vec<u8>> {
+    static CONTENT: OnceLock<Vec<u8>> = OnceLock::new();
+    if let Some(content) = CONTENT.get() {
+        return Ok(content.clone());
+    }
+    let content = input::STACK.read(io::stdin())?;
+    Ok(CONTENT.get_or_init(|| content).clone())
+}
