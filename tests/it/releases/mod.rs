@@ -14,7 +14,7 @@ use swarm_harness::sweep;
 use swarm_release::{Interface, entries, promised, sets};
 
 fn doctor(set: &Path, words: &[&str]) -> swarm_harness::Output {
-    let output = crate::isolated::doctor()
+    let output = crate::support::isolated::doctor()
         .args(words)
         .current_dir(set)
         .output()

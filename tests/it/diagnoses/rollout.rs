@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::stories::{errors, judged, path, seen};
+use crate::diagnoses::stories::{errors, judged, path, seen};
 use swarm_diagnosis::Examination;
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::{Deployment, State};

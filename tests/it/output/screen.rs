@@ -1,6 +1,6 @@
 //! The default output fits a terminal of 80 by 24, with no sentence cut.
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 use swarm_doctor::report::{Format as _, Here, Human, Page};
 use swarm_support::{fixtures, scenarios};
 

@@ -5,7 +5,7 @@
     reason = "a file that cannot be written has to stop the test"
 )]
 
-use crate::isolated::{doctor, isolated};
+use crate::support::isolated::{doctor, isolated};
 use serde_json::Value;
 
 /// A pipeline examines a stack file on a host without an engine: what is wrong with that host does not matter.

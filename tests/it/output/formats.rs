@@ -206,7 +206,7 @@ fn bash_completes_the_flags_of_a_subcommand() {
         COMP_WORDS=(swarm-doctor run --fail) COMP_CWORD=2
         _swarm__doctor swarm-doctor --fail run
         echo "${COMPREPLY[@]}""#;
-    let bash = crate::isolated::isolated("bash")
+    let bash = crate::support::isolated::isolated("bash")
         .args(["-c", script, env!("CARGO_BIN_EXE_swarm-doctor")])
         .output();
     assert_eq!(

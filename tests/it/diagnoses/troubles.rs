@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::harm::seen;
+use crate::fixes::harm::seen;
 use swarm_doctor::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_facts::bundle::Bundle;

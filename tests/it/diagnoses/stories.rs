@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 use regex::Regex;
 use swarm_doctor::bundle::{read, write};
 use swarm_doctor::examine::offline;

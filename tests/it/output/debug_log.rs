@@ -1,6 +1,6 @@
 //! `--debug` explains a run on standard error, and leaves the report alone.
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 
 #[test]
 fn the_log_gives_the_ranking_and_the_report_stays_the_same() {

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::isolated::{doctor, isolated};
+use crate::support::isolated::{doctor, isolated};
 use serde_json::Value;
 use std::io::Write as _;
 use std::path::Path;

@@ -17,7 +17,7 @@ const SAMPLES: [(&str, i32, &str); 5] = [
 
 /// Returns the exit code, and the report or else the error.
 pub(crate) fn doctor_in(folder: &Path, arguments: &[&str]) -> (i32, String) {
-    let output = crate::isolated::doctor()
+    let output = crate::support::isolated::doctor()
         .current_dir(folder)
         .env("COLUMNS", "900")
         .args(arguments)

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 use jiff::tz::{TimeZone, offset};
 use serde_json::Value;
 use swarm_doctor::cli::Moment;

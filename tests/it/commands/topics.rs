@@ -219,7 +219,7 @@ fn a_file_with_the_name_of_a_topic_does_not_change_a_gate() {
 
 fn run_on_demo(folder: &Path, arguments: &[&str]) -> (i32, String) {
     let demo = fixtures().join("demo.tar.zst");
-    crate::files::doctor_in(
+    crate::commands::files::doctor_in(
         folder,
         &[&["run", "--bundle", demo.to_str().unwrap()], arguments].concat(),
     )

@@ -224,7 +224,7 @@ fn a_wrong_row_of_a_user_is_refused_with_its_place() {
 
 #[test]
 fn the_example_of_the_manual_is_valid() {
-    let page = include_str!("../../docs/rules/errors.md");
+    let page = include_str!("../../../docs/rules/errors.md");
     let catalogue = loaded(
         page.split("```toml")
             .nth(1)

@@ -23,7 +23,8 @@ fn judge<'c>(
     snapshot: &swarm_facts::Snapshot,
 ) -> (Findings<'c>, BTreeSet<FactGroup>) {
     let mut out = Findings::new(&check.meta);
-    let reads = crate::reads::during(|| check.judge(&CheckContext::new(snapshot), &mut out));
+    let reads =
+        crate::support::reads::during(|| check.judge(&CheckContext::new(snapshot), &mut out));
     (out, reads)
 }
 

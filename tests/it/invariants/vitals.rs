@@ -2,9 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::agreement::{recordings, seeded};
-use crate::isolated::doctor;
-use crate::stories::path;
+use crate::diagnoses::stories::path;
+use crate::invariants::agreement::{recordings, seeded};
+use crate::support::isolated::doctor;
 use fastrand::Rng;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
@@ -377,7 +377,7 @@ fn a_request_that_hangs_over_ipv6_leaves_its_port_undecided_for_a_minute() {
         .1;
     let exit_code = |seconds: u32, ignore: &[&str]| {
         let mut snapshot = Snapshot::from_bundle(&manager);
-        for listener in crate::stories::seen(&mut snapshot.hosts[0].listeners) {
+        for listener in crate::diagnoses::stories::seen(&mut snapshot.hosts[0].listeners) {
             (listener.queued, listener.unread_seconds) = (Some(1), Some(seconds));
         }
         let gate = Gate {

@@ -4,7 +4,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs;

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::harm::seen;
+use crate::fixes::harm::seen;
 use swarm_catalogue::swarm_change::SwarmChange;
 use swarm_checks::forecast::printed::{forecast_steps, review_remedies, ways};
 use swarm_checks::forecast::{Forecast, Impact, Loss, LossKind, Prevention, ServiceUpdate, Site};

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed command has to stop the test")]
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 use swarm_support::fixtures;
 
 fn show(arguments: &[&str]) -> (Option<i32>, String) {

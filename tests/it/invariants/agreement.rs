@@ -344,7 +344,8 @@ fn a_failed_lookup_gets_no_tick() {
                 .unwrap()
                 .id
                 .clone();
-            crate::stories::seen(&mut stopped.tasks).retain(|task| task.service != server);
+            crate::diagnoses::stories::seen(&mut stopped.tasks)
+                .retain(|task| task.service != server);
             let run = swarm_diagnosis::judged(&stopped, &bundle.manifest, &Policy::default());
             for (snapshot, run) in [without_list, (stopped, run)] {
                 let questions = [Asked::Connection("es_master1".into(), "master2".into())].into();

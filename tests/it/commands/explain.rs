@@ -5,7 +5,7 @@
     reason = "a text that is refused has to stop the test"
 )]
 
-use crate::isolated::doctor;
+use crate::support::isolated::doctor;
 use regex::Regex;
 use std::io::Write as _;
 use std::process::Stdio;
@@ -28,7 +28,7 @@ fn is_destructive(text: &str) -> bool {
         let swarm = "drain the node|replace the snap|leave and join|remove the (old |other )?(service|network)";
         Regex::new(&format!("(?i){data}|{swarm}")).unwrap()
     });
-    crate::harm::loses_state(text) || WORDS.is_match(text)
+    crate::fixes::harm::loses_state(text) || WORDS.is_match(text)
 }
 
 #[test]

@@ -1,0 +1,12 @@
+//! Recorded swarms, and the causes that have to be found in them.
+
+mod field;
+mod host_logs;
+mod inquiry;
+mod merged;
+mod reboots;
+mod requests;
+mod rollout;
+mod routes;
+pub(crate) mod stories;
+mod troubles;

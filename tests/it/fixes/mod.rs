@@ -1,0 +1,7 @@
+//! Remedies, what they cost, and how they are applied and undone.
+
+mod forecast;
+pub(crate) mod harm;
+mod remedies;
+mod rollback;
+mod side_effects;

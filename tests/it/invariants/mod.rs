@@ -1,0 +1,11 @@
+//! Properties that hold for every check, fixture or source file.
+
+pub(crate) mod agreement;
+mod catalogue;
+mod conditions;
+mod contract;
+mod imports;
+mod no_engine;
+mod scenarios;
+mod vitals;
+mod wording;
