@@ -43,29 +43,31 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         return Ok(());
     }
-    let node = || host.name.clone();
-    let active = modules
+
+    let is_loaded = modules
         .as_ref()
         .is_ok_and(|modules| modules.is_active("br_netfilter"));
-    let load = Step::LoadModule {
-        node: node().into(),
-        module: "br_netfilter".into(),
-    };
-    let set = Step::set_sysctl(host, KEY, 1);
-    if !active
+    if !is_loaded
         && let Some(line) = since_start(log)
             .iter()
-            .rev()
-            .find(|line| contains(line, REFUSED))
+            .rfind(|line| contains(line, REFUSED))
     {
-        // Somebody may have loaded it since.
+        // The module may have been loaded since, so there is no verdict if the modules cannot be read.
         host.modules.if_collected()?;
+
+        let load = Step::LoadModule {
+            node: host.name.clone().into(),
+            module: "br_netfilter".into(),
+        };
         let summary = "tasks on overlay networks fail on this node because br_netfilter is not loaded and dockerd cannot create docker_gwbridge";
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("host/load-br-netfilter", host).then([load]));
         return Ok(());
     }
-    let (_, info, sysctls) = (modules?, info?, host.sysctls.get()?);
+
+    modules?;
+    let info = info?;
+    let sysctls = host.sysctls.get()?;
     if sysctls.value(KEY) == Some("0") {
         let summary = format!(
             "tasks on this node are not isolated from one another on docker_gwbridge because {KEY} is 0"
@@ -83,6 +85,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         {
             finding.with(Evidence::value(info, warning));
         }
+
+        let set = Step::set_sysctl(host, KEY, 1);
         finding.remedy(remedy!("host/enable-bridge-filtering", host, key = KEY).then([set]));
     }
     Ok(())

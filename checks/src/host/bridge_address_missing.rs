@@ -1,6 +1,7 @@
-use swarm_facts::Host;
-use swarm_facts::host::Address;
+use swarm_facts::host::{Address, Interface};
+use swarm_facts::network::Network;
 use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, Sourced};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::remedies::unmanage::unmanage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
@@ -36,6 +37,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     // Only this bridge matters to the swarm; others may have no gateway on purpose.
     let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else {
         return Ok(());
@@ -50,41 +52,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let has_address = bridge
         .addresses
         .iter()
-        .any(|own| subnets.iter().any(|subnet| subnet.covers(own.addr)));
-    let node = || host.name.clone();
-    let managed = bridge.network_file.as_deref();
+        .any(|address| subnets.iter().any(|subnet| subnet.covers(address.addr)));
+
     if !has_address && !subnets.is_empty() {
-        let summary = format!(
-            "outgoing task traffic and published ports fail because {GATEWAY} on {} has no address in {}",
-            host.name,
-            network.subnets.join(", ")
-        );
-        let finding = out.report(
-            host,
-            summary,
-            Evidence::absent(
-                interfaces,
-                format!("no address of {} on {GATEWAY}", network.subnets.join(", ")),
-            ),
-        );
-        for foreign in bridge
-            .addresses
-            .iter()
-            .filter(|address| address.addr.is_ipv4())
-        {
-            let shown = format!("{GATEWAY} has {}/{}", foreign.addr, foreign.prefix);
-            finding.with(Evidence::value(interfaces, shown));
-        }
-        let mut steps = vec![Step::restart_engine(node())];
-        if let Some(file) = managed {
-            finding.with(Evidence::value(
-                interfaces,
-                format!("systemd-networkd manages {GATEWAY} by {file}"),
-            ));
-            steps.insert(0, unmanage(&host.name, bridge));
-        }
-        finding.remedy(remedy!("host/restore-bridge-address", host, gateway = GATEWAY).then(steps));
-    } else if let Some(file) = managed {
+        report_missing_address(host, network, bridge, interfaces, out);
+    } else if let Some(file) = &bridge.network_file {
         let summary = format!(
             "systemd-networkd on {} manages {GATEWAY} ({file}), so a reload can remove the bridge's address or disable forwarding",
             host.name
@@ -98,4 +70,44 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             );
     }
     Ok(())
+}
+
+fn report_missing_address(
+    host: &Host,
+    network: &Network,
+    bridge: &Interface,
+    interfaces: &Sourced<Vec<Interface>>,
+    out: &mut Findings<'_>,
+) {
+    let summary = format!(
+        "outgoing task traffic and published ports fail because {GATEWAY} on {} has no address in {}",
+        host.name,
+        network.subnets.join(", ")
+    );
+    let finding = out.report(
+        host,
+        summary,
+        Evidence::absent(
+            interfaces,
+            format!("no address of {} on {GATEWAY}", network.subnets.join(", ")),
+        ),
+    );
+    for foreign in bridge
+        .addresses
+        .iter()
+        .filter(|address| address.addr.is_ipv4())
+    {
+        let shown = format!("{GATEWAY} has {}/{}", foreign.addr, foreign.prefix);
+        finding.with(Evidence::value(interfaces, shown));
+    }
+
+    let mut steps = vec![Step::restart_engine(host.name.clone())];
+    if let Some(file) = &bridge.network_file {
+        finding.with(Evidence::value(
+            interfaces,
+            format!("systemd-networkd manages {GATEWAY} by {file}"),
+        ));
+        steps.insert(0, unmanage(&host.name, bridge));
+    }
+    finding.remedy(remedy!("host/restore-bridge-address", host, gateway = GATEWAY).then(steps));
 }

@@ -25,16 +25,17 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let Some((_, own)) = working(host)?.filter(|(bridge, _)| bridge.running) else {
+    let Some((_, address)) = working(host)?.filter(|(bridge, _)| bridge.running) else {
         return Ok(());
     };
     let routes = host.routes.get()?;
-    if routes
+    let has_route = routes
         .iter()
-        .any(|route| route.network.is_ipv4() && route.interface.as_deref() == Some(GATEWAY))
-    {
+        .any(|route| route.network.is_ipv4() && route.interface.as_deref() == Some(GATEWAY));
+    if has_route {
         return Ok(());
     }
+
     let networks = host.networks.get()?;
     let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else {
         return Ok(());
@@ -43,6 +44,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     ensure_set_up(network, networks, ctx)?;
+
     let summary = format!(
         "outgoing task traffic and published ports fail because {} has no route to {subnet} on {GATEWAY}",
         host.name
@@ -54,14 +56,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     )
     .with(Evidence::value(
         host.interfaces.get()?,
-        format!("{GATEWAY} is up with {}/{}", own.addr, own.prefix),
+        format!("{GATEWAY} is up with {}/{}", address.addr, address.prefix),
     ))
     .remedy(remedy!(
         "host/add-route",
         host,
         subnet,
         gateway = GATEWAY,
-        addr = own.addr
+        addr = address.addr
     ));
     Ok(())
 }

@@ -36,6 +36,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if os.in_container && clock.service.is_none() {
         return Err(clock.not_applicable("a container uses the clock of its host"));
     }
+
     let summary = match &clock.service {
         Some(service) => {
             format!("the system clock is not synchronised, although {service} is running")
@@ -46,6 +47,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         "adjtimex: STA_UNSYNC is set, maximum error {} ms",
         clock.max_error_us / 1000
     );
+
     let packages = PackageManager::new(os);
     let unit = if packages == PackageManager::Apt {
         "chrony"
@@ -58,6 +60,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         (None, Some(shell_install)) => remedy!("host/install-chrony", host, shell_install, unit),
         (None, None) => remedy!("host/start-chrony", host),
     };
+
     out.report(host, summary, Evidence::value(clock, shown))
         .remedy(remedy);
     Ok(())

@@ -1,7 +1,6 @@
-use super::kernel_log::recent_kernel;
+use super::kernel_log::recent_kernel_lines;
 use swarm_facts::{Gap, Host};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, freshness};
 
 check! {
     /// The connection tracking table of the kernel (conntrack) is full, and packets of new connections are dropped.
@@ -31,9 +30,9 @@ const FULL_PERCENT: u64 = 98;
 const MIN_RECOMMENDED_LIMIT: u64 = 262_144;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut problem = full_table(host);
+    let mut problem = find_full_table(host);
     if problem.is_none() {
-        problem = logged_drop(host, ctx)?;
+        problem = find_logged_drop(host, ctx)?;
     }
     let Some((summary, evidence)) = problem else {
         // A quiet log alone does not show that the table has room.
@@ -52,7 +51,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("{} packets dropped since boot", conntrack.drop),
         ));
     }
-    let larger = limit(host)
+
+    let larger = table_limit(host)
         .unwrap_or(0)
         .saturating_mul(4)
         .max(MIN_RECOMMENDED_LIMIT);
@@ -61,10 +61,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// Describes a table that is full now. Each network namespace has its own table, and all have the same limit.
-fn full_table(host: &Host) -> Option<(String, Evidence)> {
+fn find_full_table(host: &Host) -> Option<(String, Evidence)> {
     let sysctls = host.sysctls.get().ok()?;
-    let limit = limit(host)?;
-    if let Some(count) = count(host)
+    let limit = table_limit(host)?;
+    if let Some(count) = entry_count(host)
         && is_full(count, limit)
     {
         let used = describe_usage(count, limit);
@@ -78,6 +78,7 @@ fn full_table(host: &Host) -> Option<(String, Evidence)> {
             ),
         ));
     }
+
     for sandbox in host.sandboxes.items() {
         if let Some(count) = sandbox.conntrack_count
             && is_full(count, limit)
@@ -97,13 +98,17 @@ fn full_table(host: &Host) -> Option<(String, Evidence)> {
 }
 
 /// Describes a recent overflow that the kernel has logged.
-fn logged_drop(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<(String, Evidence)>, Gap> {
+fn find_logged_drop(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+) -> Result<Option<(String, Evidence)>, Gap> {
     let log = host.log.get()?;
-    let mut lines = recent_kernel(log, ctx, freshness::RECENT);
+    let mut lines = recent_kernel_lines(log, ctx, freshness::RECENT);
     let Some(line) = lines.find(|line| line.message.contains("table full, dropping packet")) else {
         return Ok(None);
     };
-    let now = match (count(host), limit(host)) {
+
+    let now = match (entry_count(host), table_limit(host)) {
         (Some(count), Some(limit)) => format!(" (now {})", describe_usage(count, limit)),
         _ if host.sysctls.get().is_ok() => " (now size unknown)".to_owned(),
         _ => String::new(),
@@ -112,12 +117,12 @@ fn logged_drop(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<(String, Ev
     Ok(Some((summary, Evidence::log(log, line))))
 }
 
-fn count(host: &Host) -> Option<u64> {
+fn entry_count(host: &Host) -> Option<u64> {
     numeric_sysctl(host, "net.netfilter.nf_conntrack_count")
 }
 
 /// The size of a table, or `None` if it is unknown or unlimited.
-fn limit(host: &Host) -> Option<u64> {
+fn table_limit(host: &Host) -> Option<u64> {
     numeric_sysctl(host, "net.netfilter.nf_conntrack_max").filter(|limit| *limit > 0)
 }
 

@@ -31,6 +31,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     else {
         return Ok(());
     };
+
     let summary = format!(
         "the file system of {} on {} has no d_type support",
         info.data_root, host.name

@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-const NETWORK: [&str; 9] = [
+const NETWORK_FILE_SYSTEMS: [&str; 9] = [
     "nfs",
     "nfs4",
     "cifs",
@@ -35,36 +35,39 @@ const NETWORK: [&str; 9] = [
     "ceph",
     "afs",
 ];
-const MEMORY: [&str; 2] = ["tmpfs", "ramfs"];
+const MEMORY_FILE_SYSTEMS: [&str; 2] = ["tmpfs", "ramfs"];
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
     let Some(kind) = disk.file_system.as_deref() else {
         return Ok(());
     };
-    let network = NETWORK.contains(&kind);
-    if !network && !MEMORY.contains(&kind) {
+    let is_remote = NETWORK_FILE_SYSTEMS.contains(&kind);
+    if !is_remote && !MEMORY_FILE_SYSTEMS.contains(&kind) {
         return Ok(());
     }
+
     let info = host.info.get()?;
     if info.swarm.state == LocalState::Inactive {
         return Ok(());
     }
-    let manager = info.swarm.control_available;
-    let effect = match (network, manager) {
+
+    let is_manager = info.swarm.control_available;
+    let effect = match (is_remote, is_manager) {
         (true, true) => "raft writes wait for the network, and locks may fail",
         (true, false) => "the storage driver and locks may fail",
         (false, true) => "this manager and its raft log are lost at reboot",
         (false, false) => "this node loses its swarm membership at reboot",
     };
     let summary = format!("{effect} because the data root {} is on {kind}", disk.path);
+
     let finding = out.report(
         host,
         summary,
         Evidence::value(disk, format!("{}: file system {kind}", disk.path)),
     );
     finding
-        .severity(if network && manager {
+        .severity(if is_remote && is_manager {
             Severity::Error
         } else {
             Severity::Warning

@@ -26,20 +26,14 @@ check! {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let (routes, interfaces) = (host.routes.get()?, host.interfaces.get()?);
-    let defaults = || {
-        routes
-            .iter()
-            .filter(|route| route.prefix == 0 && route.network.is_ipv4())
-    };
-    let lowest = defaults().map(|route| route.metric).min();
-    let preferred: Vec<&Route> = defaults()
-        .filter(|route| Some(route.metric) == lowest)
-        .collect();
-    // The uplink of a system container is a veth, too, but no port of a bridge.
+    let routes = host.routes.get()?;
+    let interfaces = host.interfaces.get()?;
+    let preferred = preferred_default_routes(routes);
+
+    // The uplink of a system container is a veth too, but it is not attached to a bridge.
     let mut ports = interfaces
         .iter()
-        .filter(|one| one.kind == "veth" && one.master.is_some());
+        .filter(|interface| interface.kind == "veth" && interface.master.is_some());
     let is_used = |name: &str| {
         preferred
             .iter()
@@ -48,6 +42,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let Some(veth) = ports.find(|port| is_used(&port.name)) else {
         return Ok(());
     };
+
     let summary = format!(
         "{} cannot reach other subnets because its default route points to {}, a container's interface",
         host.name, veth.name
@@ -67,4 +62,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .then([unmanage(&host.name, veth)]),
     );
     Ok(())
+}
+
+/// The IPv4 default routes with the lowest metric.
+fn preferred_default_routes(routes: &[Route]) -> Vec<&Route> {
+    let defaults = routes
+        .iter()
+        .filter(|route| route.prefix == 0 && route.network.is_ipv4());
+    let lowest = defaults.clone().map(|route| route.metric).min();
+    defaults
+        .filter(|route| Some(route.metric) == lowest)
+        .collect()
 }

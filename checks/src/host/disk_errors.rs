@@ -1,11 +1,11 @@
-use super::kernel_log::recent_kernel;
+use super::kernel_log::recent_kernel_lines;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::Host;
 use swarm_facts::log::Line;
-use swarm_model::freshness;
 use swarm_model::phrase::counted;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity,
+    freshness,
 };
 
 check! {
@@ -22,7 +22,7 @@ check! {
     /// Drain the node, and replace the disk if it fails.
     ///
     /// ## When it is wrong
-    /// When the errors are of a device that the engine does not use, such as a removable medium. Errors of floppy and optical
+    /// When the errors come from a device that the engine does not use, such as a removable medium. Errors of floppy and optical
     /// drives and of loop and network block devices are ignored.
     ///
     /// Source: Linux `block/blk-core.c`, `fs/ext4/super.c`, `fs/xfs/xfs_fsops.c`, `fs/btrfs/messages.c`, `kernel/hung_task.c`; swarmkit#2939.
@@ -37,30 +37,15 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let failed = |line: &&Line| shows(Kind::DiskError, &line.message);
-    let errors: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE)
-        .filter(failed)
+    let errors: Vec<_> = recent_kernel_lines(log, ctx, freshness::DAMAGE)
+        .filter(|line| shows(Kind::DiskError, &line.message))
         .collect();
-    let hung: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE)
+    let hung: Vec<_> = recent_kernel_lines(log, ctx, freshness::DAMAGE)
         .filter(|line| line.message.contains("blocked for more than"))
         .collect();
-    let device = |line: &Line| -> Option<String> {
-        let at = line
-            .message
-            .find("dev ")
-            .map(|at| at + 4)
-            .or_else(|| line.message.find("(device ").map(|at| at + 8))
-            .or_else(|| line.message.find("XFS (").map(|at| at + 5))?;
-        let rest = line.message.get(at..)?;
-        let end = rest
-            .find(|char: char| !char.is_ascii_alphanumeric() && char != '-')
-            .unwrap_or(rest.len());
-        rest.get(..end)
-            .filter(|name| !name.is_empty())
-            .map(str::to_owned)
-    };
+
     if let Some(first) = errors.first() {
-        let on = device(first)
+        let on = parse_device(first)
             .map(|device| format!(" on {device}"))
             .unwrap_or_default();
         let summary = format!(
@@ -68,6 +53,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             host.name,
             counted(errors.len(), "disk error")
         );
+
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(
             errors
@@ -84,23 +70,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 format!("data root {} ({kind})", disk.path),
             ));
         }
-        finding.remedy(remedy(host));
+        finding.remedy(check_disks(host));
     } else if let Some(first) = hung.first() {
-        let process = first
-            .message
-            .split("task ")
-            .nth(1)
-            .and_then(|rest| rest.split(' ').next())
-            .unwrap_or("a process");
-        let blocked = match hung.len().saturating_sub(1) {
-            0 => format!("{process} was"),
-            1 => format!("{process} and 1 other process were"),
-            others => format!("{process} and {others} other processes were"),
-        };
+        let blocked = describe_blocked(first, hung.len());
         let summary = format!(
             "{blocked} blocked for minutes on {}, which usually means a stalled disk",
             host.name
         );
+
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(
             hung.iter()
@@ -111,12 +88,37 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding
             .severity(Severity::Warning)
             .confidence(Confidence::Medium)
-            .remedy(remedy(host));
+            .remedy(check_disks(host));
         finding.rests_on(Condition::DiskIo);
     }
     Ok(())
 }
 
-fn remedy(host: &Host) -> Remedy {
+/// Reads the device from `dev sda`, `(device sda1)` or `XFS (dm-0)`.
+fn parse_device(line: &Line) -> Option<&str> {
+    let (_, rest) = ["dev ", "(device ", "XFS ("]
+        .iter()
+        .find_map(|prefix| line.message.split_once(prefix))?;
+    let name = rest
+        .split(|char: char| !char.is_ascii_alphanumeric() && char != '-')
+        .next()?;
+    (!name.is_empty()).then_some(name)
+}
+
+fn describe_blocked(first: &Line, count: usize) -> String {
+    let process = first
+        .message
+        .split("task ")
+        .nth(1)
+        .and_then(|rest| rest.split(' ').next())
+        .unwrap_or("a process");
+    match count.saturating_sub(1) {
+        0 => format!("{process} was"),
+        1 => format!("{process} and 1 other process were"),
+        others => format!("{process} and {others} other processes were"),
+    }
+}
+
+fn check_disks(host: &Host) -> Remedy {
     remedy!("host/check-disks", host)
 }

@@ -3,17 +3,17 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::host::{Bulk, ContainerLog, Disk};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Gap, Host};
-use swarm_model::freshness;
 use swarm_model::phrase::mebibytes;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Severity, Target, Thresholds,
+    freshness,
 };
 
 check! {
     /// The file system of the engine's data root has no free space, no free inodes, or is read-only. The file systems of
-    /// /var/lib/containerd, /var/log and /run are checked as well. Of a host of which only the log was copied, the errors of dockerd
-    /// about its own files count.
+    /// /var/lib/containerd, /var/log and /run are checked as well. If only a copy of the log is available, the check looks for
+    /// errors of dockerd about its own files.
     ///
     /// ## Why it matters
     /// Tasks are rejected because images and containers cannot be written. A manager cannot append to the raft log and
@@ -39,31 +39,24 @@ check! {
 const CONTAINERD_ROOT: &str = "/var/lib/containerd";
 
 /// The size of a new segment of the raft log, in bytes.
-const SEGMENT: u64 = 64 << 20;
+const RAFT_SEGMENT_BYTES: u64 = 64 << 20;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = match host.disk.get() {
         Ok(disk) => disk,
-        Err(gap) => return by_log(host, gap, ctx, out),
+        Err(gap) => return report_from_log(host, gap, ctx, out),
     };
-    others(host, ctx, out);
-    let Some((severity, state)) = problem(disk, ctx.thresholds) else {
+    report_other_disks(host, ctx, out);
+    let Some((severity, state)) = assess_disk(disk, ctx.thresholds) else {
         return Ok(());
     };
-    let shown = format!(
-        "{}: {} of {} free, {} of {} inodes free{}",
-        disk.path,
-        mebibytes(disk.available_bytes),
-        mebibytes(disk.size_bytes),
-        disk.inodes_free,
-        disk.inodes,
-        if disk.read_only {
-            ", mounted read-only"
-        } else {
-            ""
-        }
-    );
-    // A log that takes a tenth of the disk.
+
+    let mut shown = describe_usage(disk);
+    if disk.read_only {
+        shown.push_str(", mounted read-only");
+    }
+
+    // A container log is to blame if it takes more than a tenth of the disk.
     let logs = disk
         .largest_logs
         .iter()
@@ -72,7 +65,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let of_log = logs.first().map(|log| {
         format!(
             "; the log of {} takes {}",
-            owner(log, host).0,
+            service_of_log(log, host).unwrap_or(log.container.get(..12).unwrap_or(&log.container)),
             mebibytes(log.bytes)
         )
     });
@@ -87,48 +80,60 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         disk.path,
         of_log.or(of_bulk).unwrap_or_default()
     );
+
     let finding = out.report(host, summary, Evidence::value(disk, shown));
     finding.severity(severity);
-    if !disk.read_only
-        && disk
-            .task_database_bytes
-            .is_some_and(|bytes| bytes > disk.size_bytes / 4)
-    {
+    let has_large_task_database = disk
+        .task_database_bytes
+        .is_some_and(|bytes| bytes > disk.size_bytes / 4);
+    if has_large_task_database && !disk.read_only {
         finding.rests_on(Condition::TaskDatabase);
     }
     if let Ok(log) = host.log.get()
-        && let Some(line) = write_error(log)
+        && let Some(line) = find_write_error(log)
     {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(
-        if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
-            // The journal of a database is a .log too, so the folder has to say the same.
-            if bulk.is_file
-                && !bulk.is_inside
-                && bulk.path.ends_with(".log")
-                && bulk.path.contains("/log/")
-            {
-                remedy!("host/empty-other-log", host, path = bulk.path)
-            } else {
-                remedy!("host/shrink-bulk", host, path = bulk.path)
-            }
-        } else if logs.is_empty() {
-            with_room(remedy(host, &disk.path, disk.read_only), host, disk)
-        } else {
-            limit_logs(host, disk, &logs)
-        },
-    );
+    finding.remedy(choose_remedy(host, disk, &logs, bulk));
     Ok(())
+}
+
+fn describe_usage(disk: &Disk) -> String {
+    format!(
+        "{}: {} of {} free, {} of {} inodes free",
+        disk.path,
+        mebibytes(disk.available_bytes),
+        mebibytes(disk.size_bytes),
+        disk.inodes_free,
+        disk.inodes
+    )
+}
+
+fn choose_remedy(host: &Host, disk: &Disk, logs: &[&ContainerLog], bulk: Option<&Bulk>) -> Remedy {
+    if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
+        // The journal of a database also ends in .log and must not be emptied, so require a log folder too.
+        let is_log_file =
+            bulk.is_file && bulk.path.ends_with(".log") && bulk.path.contains("/log/");
+        if is_log_file && !bulk.is_inside {
+            remedy!("host/empty-other-log", host, path = bulk.path)
+        } else {
+            remedy!("host/shrink-bulk", host, path = bulk.path)
+        }
+    } else if logs.is_empty() {
+        with_step_to_make_room(restore_writes(host, &disk.path, disk.read_only), host, disk)
+    } else {
+        limit_logs(host, disk, logs)
+    }
 }
 
 /// The free space of the data root, if all disks of the host were seen to have room.
 pub(crate) fn free_space(host: &Host, ctx: &CheckContext<'_>) -> Option<Evidence> {
-    let (disk, others) = (host.disk.get().ok()?, host.other_disks.get().ok()?);
+    let disk = host.disk.get().ok()?;
+    let others = host.other_disks.get().ok()?;
     let has_room = others
         .iter()
         .chain([&disk.value])
-        .all(|disk| problem(disk, ctx.thresholds).is_none());
+        .all(|disk| assess_disk(disk, ctx.thresholds).is_none());
     has_room.then(|| {
         Evidence::value(
             disk,
@@ -144,30 +149,26 @@ fn can_be_pruned(bulk: &Bulk) -> bool {
     (bulk.is_inside || is_in_store) && !bulk.path.contains("/volumes/")
 }
 
-/// The service that writes a log, or else its container; and whether it is a service.
-fn owner<'a>(log: &'a ContainerLog, host: &'a Host) -> (&'a str, bool) {
-    let mut containers = host.containers.items().iter();
-    match containers.find(|container| {
+fn service_of_log<'a>(log: &ContainerLog, host: &'a Host) -> Option<&'a str> {
+    let container = host.containers.items().iter().find(|container| {
         container.id.as_str() == log.container && !container.service_name.is_empty()
-    }) {
-        Some(container) => (&container.service_name, true),
-        None => (log.container.get(..12).unwrap_or(&log.container), false),
-    }
+    })?;
+    Some(&container.service_name)
 }
 
-/// Without a free block the engine cannot store that an image is gone, and prunes nothing.
-fn with_room(mut remedy: Remedy, host: &Host, disk: &Disk) -> Remedy {
+/// Without a single free block, the engine cannot record that an image is gone, so room must be made before pruning.
+fn with_step_to_make_room(mut remedy: Remedy, host: &Host, disk: &Disk) -> Remedy {
     if disk.available_bytes == 0 && !disk.read_only {
         let logs = disk.largest_logs.iter().filter(|log| log.bytes > 0).take(1);
         remedy.steps.insert(
             0,
-            step!("host/make-room", host).running(logs.map(|log| emptied(log, disk))),
+            step!("host/make-room", host).running(logs.map(|log| truncate_command(log, disk))),
         );
     }
     remedy
 }
 
-fn emptied(log: &ContainerLog, disk: &Disk) -> String {
+fn truncate_command(log: &ContainerLog, disk: &Disk) -> String {
     format!(
         "truncate -s 0 {}",
         shell_quote(&format!("{}/{}", disk.path, log.path()))
@@ -177,9 +178,7 @@ fn emptied(log: &ContainerLog, disk: &Disk) -> String {
 fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
     let services: BTreeSet<&str> = logs
         .iter()
-        .map(|log| owner(log, host))
-        .filter(|it| it.1)
-        .map(|it| it.0)
+        .filter_map(|log| service_of_log(log, host))
         .collect();
     let limit = |service: &&str| {
         let options = "--log-driver json-file --log-opt max-size=10m --log-opt max-file=3";
@@ -188,8 +187,10 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
             shell_quote(service)
         )
     };
-    let mut steps =
-        vec![step!("host/empty-log", host).running(logs.iter().map(|log| emptied(log, disk)))];
+
+    let mut steps = vec![
+        step!("host/empty-log", host).running(logs.iter().map(|log| truncate_command(log, disk))),
+    ];
     if !services.is_empty() {
         steps.push(
             step!("host/limit-log-size", Target::AnyManager).running(services.iter().map(limit)),
@@ -198,7 +199,7 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
     remedy!("host/empty-largest-log", host, path = disk.path).then(steps)
 }
 
-fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {
+fn restore_writes(host: &Host, folder: &str, read_only: bool) -> Remedy {
     if read_only {
         remedy!("host/make-writable", host, folder)
     } else {
@@ -206,29 +207,38 @@ fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {
     }
 }
 
-/// How often a failed write has to be logged where the file system itself is not visible, and how old the last may be.
-const OFTEN: u32 = 2;
+/// How many failed writes the log must show if the file system itself cannot be inspected.
+const MIN_FAILED_WRITES: u32 = 2;
 
-/// A file system that is not visible, as that of a host whose log was copied: what the running engine could not write there.
-fn by_log(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// If the file system cannot be inspected, as with a copied log, looks for recent failed writes of the engine.
+fn report_from_log(
+    host: &Host,
+    gap: Gap,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let is_present = |line: &&Line| {
+    let is_recent = |line: &&Line| {
         line.at
             .is_none_or(|at| now.duration_since(at) <= freshness::RECENT)
     };
     // The error with which dockerd exits is judged by `engine/unreachable`; it has another level.
     let by_engine = |line: &&Line| line.program == Program::Engine && line.level == Level::Error;
-    let lines = log.lines.iter().filter(by_engine).filter(is_present);
+    let lines = log.lines.iter().filter(by_engine).filter(is_recent);
     let failed: Vec<_> = lines
-        .filter_map(|line| Some((line, own_file(line)?)))
+        .filter_map(|line| Some((line, find_failed_write(line)?)))
         .collect();
-    let Some((last, (folder, read_only))) = failed.last() else {
+    let Some((last, FailedWrite { folder, read_only })) = failed.last() else {
         return Err(gap);
     };
-    if log.shows_less(failed.iter().map(|(line, _)| line.repeated).sum(), OFTEN) {
+    if log.shows_less(
+        failed.iter().map(|(line, _)| line.repeated).sum(),
+        MIN_FAILED_WRITES,
+    ) {
         return Err(gap);
     }
+
     let state = if *read_only {
         "is on a file system that is mounted read-only"
     } else {
@@ -236,53 +246,57 @@ fn by_log(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
     };
     let summary = format!("dockerd cannot write its files because the data root {folder} {state}");
     out.report(host, summary, Evidence::log(log, last))
-        .remedy(remedy(host, folder, *read_only));
+        .remedy(restore_writes(host, folder, *read_only));
     Ok(())
 }
 
-/// The data root in which dockerd could not write a file of its own, and whether that is read-only. Control groups and the paths
-/// that services mount give the same errors.
-fn own_file(line: &Line) -> Option<(&str, bool)> {
-    let of_text = |text: &'_ str| {
-        let read_only = text.contains(": read-only file system");
-        let at = text
-            .find(": no space left on device")
-            .or_else(|| text.find(": read-only file system"))?;
-        let start = text.get(..at)?.rfind(char::is_whitespace)? + 1;
-        let folders = [
-            "/containers/",
-            "/overlay2/",
-            "/image/",
-            "/swarm/",
-            "/network/files/",
-            "/tmp/",
-        ];
-        let path = text.get(start..at)?;
-        let end = folders
-            .iter()
-            .filter_map(|folder| path.find(folder))
-            .min()?;
-        path.get(..end)?
-            .ends_with("docker")
-            .then_some((start..start + end, read_only))
-    };
-    [line.message.as_str(), line.error()]
-        .into_iter()
-        .find_map(|text| {
-            let (range, read_only) = of_text(text)?;
-            Some((text.get(range)?, read_only))
-        })
+struct FailedWrite<'a> {
+    /// The data root.
+    folder: &'a str,
+    read_only: bool,
 }
 
-/// The other file systems that the engine and the host write to. Nothing is judged of what is not visible.
-fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+fn find_failed_write(line: &Line) -> Option<FailedWrite<'_>> {
+    parse_failed_write(&line.message).or_else(|| parse_failed_write(line.error()))
+}
+
+/// Accepts only dockerd's own files, because control groups and paths that services mount cause the same errors.
+fn parse_failed_write(text: &str) -> Option<FailedWrite<'_>> {
+    let read_only = text.contains(": read-only file system");
+    let at = text
+        .find(": no space left on device")
+        .or_else(|| text.find(": read-only file system"))?;
+    let start = text.get(..at)?.rfind(char::is_whitespace)? + 1;
+    let path = text.get(start..at)?;
+
+    let folders = [
+        "/containers/",
+        "/overlay2/",
+        "/image/",
+        "/swarm/",
+        "/network/files/",
+        "/tmp/",
+    ];
+    let end = folders
+        .iter()
+        .filter_map(|folder| path.find(folder))
+        .min()?;
+    let folder = path.get(..end)?;
+    folder
+        .ends_with("docker")
+        .then_some(FailedWrite { folder, read_only })
+}
+
+/// Checks the other file systems that the engine and the host write to, as far as they are visible.
+fn report_other_disks(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let Ok(disks) = host.other_disks.get() else {
         return;
     };
     for disk in disks.iter() {
-        let Some((severity, state)) = problem(disk, ctx.thresholds) else {
+        let Some((severity, state)) = assess_disk(disk, ctx.thresholds) else {
             continue;
         };
+
         let (use_of, severity) = match disk.path.as_str() {
             CONTAINERD_ROOT => ("containerd cannot store images and containers", severity),
             "/run" => ("the engine cannot start containers", severity),
@@ -290,16 +304,9 @@ fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
             _ => ("log lines are lost", Severity::Warning),
         };
         let summary = format!("{} {state}: {use_of}", disk.path);
-        let shown = format!(
-            "{}: {} of {} free, {} of {} inodes free",
-            disk.path,
-            mebibytes(disk.available_bytes),
-            mebibytes(disk.size_bytes),
-            disk.inodes_free,
-            disk.inodes
-        );
+        let shown = describe_usage(disk);
         let remedy = match disk.path.as_str() {
-            CONTAINERD_ROOT => remedy(host, CONTAINERD_ROOT, disk.read_only),
+            CONTAINERD_ROOT => restore_writes(host, CONTAINERD_ROOT, disk.read_only),
             path => remedy!("host/free-disk", host, path),
         };
         out.report(host, summary, Evidence::value(disks, shown))
@@ -309,23 +316,23 @@ fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
 }
 
 /// The severity and the state, as a phrase that follows the path.
-fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
+fn assess_disk(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
     // Small file systems in memory need no segment of the raft log.
     if disk.path == "/run" && !disk.read_only && disk.available_bytes > disk.size_bytes / 50 {
         return None;
     }
     let free = mebibytes(disk.available_bytes);
-    let below = |part: u64, of: u64, whole: u64| whole > 0 && part < whole / of;
+
     if disk.read_only {
         return Some((
             Severity::Error,
             "is on a file system that is mounted read-only".to_owned(),
         ));
     }
-    if disk.size_bytes > 0 && disk.available_bytes < SEGMENT {
+    if disk.size_bytes > 0 && disk.available_bytes < RAFT_SEGMENT_BYTES {
         return Some((Severity::Error, format!("is full: {free} free")));
     }
-    if below(disk.inodes_free, 100, disk.inodes) {
+    if disk.inodes_free < disk.inodes / 100 {
         return Some((
             Severity::Error,
             format!(
@@ -334,9 +341,10 @@ fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
             ),
         ));
     }
+
     let low = match thresholds.disk_free_percent {
         Some(percent) => disk.available_bytes < disk.size_bytes / 100 * u64::from(percent),
-        None => below(disk.available_bytes, 50, disk.size_bytes) && disk.available_bytes < 1 << 30,
+        None => disk.available_bytes < disk.size_bytes / 50 && disk.available_bytes < 1 << 30,
     };
     if low {
         return Some((
@@ -350,11 +358,10 @@ fn problem(disk: &Disk, thresholds: Thresholds) -> Option<(Severity, String)> {
     None
 }
 
-fn write_error(log: &Log) -> Option<&Line> {
+fn find_write_error(log: &Log) -> Option<&Line> {
     log.lines
         .iter()
-        .rev()
-        .find(|line| shows(Kind::WriteRefused, &line.text()))
+        .rfind(|line| shows(Kind::WriteRefused, &line.text()))
 }
 
 #[cfg(test)]
@@ -379,7 +386,7 @@ mod tests {
     #[test]
     fn the_severity_follows_the_free_space() {
         let severity =
-            |disk: &Disk| problem(disk, Thresholds::default()).map(|(severity, _)| severity);
+            |disk: &Disk| assess_disk(disk, Thresholds::default()).map(|(severity, _)| severity);
         assert_eq!(severity(&disk(100_000, 63, 500)), Some(Severity::Error));
         assert_eq!(severity(&disk(100_000, 900, 500)), Some(Severity::Warning));
         assert_eq!(severity(&disk(20_000, 900, 500)), None);
@@ -403,7 +410,7 @@ mod tests {
             ..Thresholds::default()
         };
         let severity =
-            |free| problem(&disk(100_000, free, 500), early).map(|(severity, _)| severity);
+            |free| assess_disk(&disk(100_000, free, 500), early).map(|(severity, _)| severity);
         assert_eq!(
             [severity(9_999), severity(10_001), severity(63)],
             [Some(Severity::Warning), None, Some(Severity::Error)]

@@ -1,8 +1,9 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend};
 use super::firewall::rule_owner::RuleOwner;
-use super::firewall::source_nat::without_nat;
+use super::firewall::source_nat::subnet_without_nat;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
+use swarm_facts::firewall::Ruleset;
 use swarm_facts::host::Address;
 use swarm_facts::swarm::LocalState;
 use swarm_model::engine::tested::{is_newer_than_tested, predates};
@@ -23,7 +24,7 @@ check! {
     /// loads rules at boot before the engine, or restart the engine afterwards.
     ///
     /// ## When it is wrong
-    /// Where the engine keeps no rules in iptables (`"iptables": false`, or the nftables backend) nothing is reported.
+    /// If the engine keeps no rules in iptables (`"iptables": false`, or the nftables backend) nothing is reported.
     /// The ingress rules have a check of their own, host/ingress-rules-missing.
     ///
     /// Source: moby `libnetwork/iptables`, moby#12294, moby#50443, firewalld#503.
@@ -35,8 +36,8 @@ check! {
     for each Host: run
 }
 
-/// The jumps that every engine creates that keeps rules in iptables: table, chain of the kernel, and the chains of Docker,
-/// of which each engine version creates one.
+/// The jumps that an engine creates in iptables, as (table, built-in chain, Docker's chains). Each engine version uses one of
+/// the listed chains.
 const JUMPS: [(&str, &str, &[&str]); 3] = [
     ("filter", "FORWARD", &["DOCKER-USER"]),
     (
@@ -54,34 +55,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     }
     let firewall = host.firewall.get()?;
-    // The chains of the filter table came with 17.06 and 18.06.
-    let known = if predates(host, EngineVersion(18, 6, 0)) {
-        &JUMPS[2..]
-    } else {
-        &JUMPS[..]
-    };
-    let missing: Vec<_> = known
-        .iter()
-        .filter(|(table, from, to)| !jumps(&firewall.value, table, from, to))
-        .collect();
-    let mut phrases: Vec<String> = missing
-        .iter()
-        .map(
-            |(table, from, to)| match to.iter().find(|to| has_chain(&firewall.value, table, to)) {
-                Some(to) => format!("no rule in {table} {from} jumps to {to}"),
-                None => format!("{table} has no chain {}", to.join(" or ")),
-            },
-        )
-        .collect();
-    if phrases.is_empty() {
-        let subnet = without_nat(&host.networks.get()?.value, &firewall.value);
-        phrases.extend(subnet.map(|Address { addr, prefix }| {
-            format!("no rule in nat POSTROUTING does NAT for {GATEWAY} ({addr}/{prefix})")
-        }));
+
+    let mut phrases = describe_missing_jumps(host, firewall);
+    if phrases.is_empty()
+        && let Some(Address { addr, prefix }) =
+            subnet_without_nat(&host.networks.get()?.value, firewall)
+    {
+        phrases.push(format!(
+            "no rule in nat POSTROUTING does NAT for {GATEWAY} ({addr}/{prefix})"
+        ));
     }
     if phrases.is_empty() || rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
+
     let node = host.name.clone();
     let summary = format!(
         "dockerd's firewall rules are missing on {node}: {}",
@@ -92,6 +79,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if is_newer_than_tested(&node, ctx.snapshot) {
         finding.severity(swarm_model::Severity::Warning);
     }
+
     // An engine that was started before firewalld is not notified of its reloads.
     let impact = if RuleOwner::runs_firewalld(&firewall.value) {
         "All tasks on this node restart. firewalld is running: it must also start before the engine at boot."
@@ -100,4 +88,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     finding.remedy(remedy!("host/restore-docker-chains", node.clone(), impact));
     Ok(())
+}
+
+fn describe_missing_jumps(host: &Host, rules: &Ruleset) -> Vec<String> {
+    // The chains of the filter table came with 17.06 and 18.06.
+    let expected = if predates(host, EngineVersion(18, 6, 0)) {
+        &JUMPS[2..]
+    } else {
+        &JUMPS[..]
+    };
+
+    let mut phrases = Vec::new();
+    for (table, from, to) in expected {
+        if !jumps(rules, table, from, to) {
+            phrases.push(match to.iter().find(|to| has_chain(rules, table, to)) {
+                Some(to) => format!("no rule in {table} {from} jumps to {to}"),
+                None => format!("{table} has no chain {}", to.join(" or ")),
+            });
+        }
+    }
+    phrases
 }

@@ -21,7 +21,8 @@ impl<'a> EphemeralPorts<'a> {
     /// `None` if the range was not collected or is malformed.
     pub(super) fn find(sysctls: &'a Sysctls) -> Option<Self> {
         let mut ends = sysctls.value(RANGE)?.split_whitespace().map(str::parse);
-        let (start, end) = (ends.next()?.ok()?, ends.next()?.ok()?);
+        let start = ends.next()?.ok()?;
+        let end = ends.next()?.ok()?;
         Some(Self {
             start,
             end,
@@ -40,11 +41,14 @@ impl<'a> EphemeralPorts<'a> {
 
     /// The number of ports in the range that are not reserved. The kernel lists each reserved port once.
     pub(super) fn usable(&self) -> usize {
-        let inside = |range: RangeInclusive<u16>| {
-            (self.start.max(*range.start())..=self.end.min(*range.end())).len()
-        };
-        self.size()
-            .saturating_sub(self.reserved_ranges().map(inside).sum())
+        let reserved = self.reserved_ranges().map(|range| self.overlap_with(range));
+        self.size().saturating_sub(reserved.sum())
+    }
+
+    fn overlap_with(&self, range: RangeInclusive<u16>) -> usize {
+        let start = self.start.max(*range.start());
+        let end = self.end.min(*range.end());
+        (start..=end).len()
     }
 
     fn reserved_ranges(&self) -> impl Iterator<Item = RangeInclusive<u16>> {

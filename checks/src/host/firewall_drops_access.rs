@@ -28,19 +28,20 @@ check! {
     for each Host: run
 }
 
-const API: [u16; 2] = [2375, 2376];
-const SSH: [u16; 1] = [22];
+const API_PORTS: [u16; 2] = [2375, 2376];
+const SSH_PORTS: [u16; 1] = [22];
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Without a swarm there are no other nodes that could connect.
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     for (ports, severity) in [
-        (API.as_slice(), Severity::Warning),
-        (SSH.as_slice(), Severity::Info),
+        (API_PORTS.as_slice(), Severity::Warning),
+        (SSH_PORTS.as_slice(), Severity::Info),
     ] {
-        let open = listening(host, ports)?;
+        let open = listening_ports(host, ports)?;
         report_blocked(
             host,
             ctx,
@@ -52,17 +53,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The ports of these that a program listens on for remote clients.
-fn listening(host: &Host, ports: &[u16]) -> Result<Vec<u16>, Gap> {
+/// Selects the ports on which a program listens for remote clients.
+fn listening_ports(host: &Host, ports: &[u16]) -> Result<Vec<u16>, Gap> {
     let listeners = host.listeners.get()?;
-    let accepts = |port: u16| {
-        move |one: &Listener| {
-            one.protocol == Protocol::Tcp && one.port == port && !one.addr.is_loopback()
-        }
-    };
     Ok(ports
         .iter()
         .copied()
-        .filter(|port| listeners.iter().any(accepts(*port)))
+        .filter(|port| {
+            listeners
+                .iter()
+                .any(|listener| accepts_remote_clients(listener, *port))
+        })
         .collect())
+}
+
+fn accepts_remote_clients(listener: &Listener, port: u16) -> bool {
+    listener.protocol == Protocol::Tcp && listener.port == port && !listener.addr.is_loopback()
 }

@@ -16,7 +16,7 @@ check! {
     /// becomes Down later. Blocked 4789/udp and ESP leave no line in any log.
     ///
     /// The check reads the rules of nftables (which firewalld, ufw and current iptables also use) and of legacy iptables,
-    /// and evaluates them for each packet in the order that the kernel uses. Where the rules cannot be read, as without root or in
+    /// and evaluates them for each packet in the order that the kernel uses. If the rules cannot be read, as without root or in
     /// a copied log, it reads the packets that the firewall logged.
     ///
     /// ## How to fix it
@@ -37,54 +37,55 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let outside = host
+    let is_outside_swarm = host
         .info
         .get()
         .is_ok_and(|info| info.swarm.state == LocalState::Inactive);
-    // Where the rules cannot be read, the packets that the firewall logged show what it blocks.
-    if host.firewall.get().is_err()
-        && !outside
-        && host
-            .log
-            .get()
-            .is_ok_and(|log| report_logged(host, log, ctx, out))
-    {
-        return Ok(());
-    }
-    if !outside {
+    let are_rules_unreadable = host.firewall.get().is_err();
+
+    if !is_outside_swarm {
+        // Without the rules, the packets that the firewall logged still show what it blocks.
+        if are_rules_unreadable
+            && let Ok(log) = host.log.get()
+            && report_logged(host, log, ctx, out)
+        {
+            return Ok(());
+        }
         report_dropped_arp(host, ctx, out)?;
     }
-    report_blocked(
-        host,
-        ctx,
-        &required_flows(ctx.snapshot, host)?,
-        Severity::Error,
-        out,
-    )?;
+
+    let flows = required_flows(ctx.snapshot, host)?;
+    report_blocked(host, ctx, &flows, Severity::Error, out)?;
+    report_blocked_joins(host, ctx, out)
+}
+
+/// On a manager that is still alone, reports the rules that would keep a new node from joining.
+fn report_blocked_joins(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let joining = joining_flows(ctx.snapshot, host)?;
     if joining.is_empty() {
         return Ok(());
     }
+
     // A swarm without services is being set up; one with services may be meant to have one node.
     let is_in_use = ctx
         .snapshot
         .services
         .get()
         .is_ok_and(|services| !services.is_empty());
-    let before = out.found.len();
-    // No node is known, so a rule that depends on its address leaves nothing open.
-    drop(report_blocked(
-        host,
-        ctx,
-        &joining,
-        if is_in_use {
-            Severity::Info
-        } else {
-            Severity::Warning
-        },
-        out,
-    ));
-    for finding in &mut out.found[before..] {
+    let severity = if is_in_use {
+        Severity::Info
+    } else {
+        Severity::Warning
+    };
+
+    let found_before = out.found.len();
+    // The new node's address is only a guess, so a rule that cannot be evaluated for it does not make the check inconclusive.
+    let _ = report_blocked(host, ctx, &joining, severity, out);
+    for finding in &mut out.found[found_before..] {
         finding
             .also_affects(Subject::Cluster)
             .confidence(Confidence::Medium);

@@ -37,11 +37,13 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     else {
         return Ok(());
     };
+
     let mut rules = table.chains.iter().flat_map(|chain| &chain.rules);
     let bound = rules.find_map(|rule| Some((zone_of_bridge(table, rule)?, rule)));
     let Some((zone, rule)) = bound.filter(|(zone, _)| *zone != "docker") else {
         return Ok(());
     };
+
     let summary = format!(
         "overlay tasks on {} fail after a restart of dockerd, because {GATEWAY} is in the firewalld zone {zone}",
         host.name
@@ -62,10 +64,11 @@ fn zone_of_bridge<'a>(table: &Table, rule: &'a Rule) -> Option<&'a str> {
     let zone = chain
         .strip_prefix("filter_IN_")
         .filter(|zone| !zone.starts_with("policy_"))?;
+
     let (matches, _) = conditions(table, rule);
     let interfaces = matches
         .iter()
-        .find(|asked| asked.field == Field::InInterface && !asked.negated)?;
+        .find(|condition| condition.field == Field::InInterface && !condition.negated)?;
     let is_bridge = interfaces
         .values
         .iter()

@@ -1,17 +1,19 @@
 use super::firewall::forward_remedy::{Obstacle, publish_again};
-use super::firewall::forwarding::{Forwarding, on_bridge};
+use super::firewall::forwarding::{Forwarding, address_on_bridge};
 use super::firewall::policy::is_egress_policy;
 use super::firewall::published::{Block, Published, published_ports};
-use super::firewall::rule_owner::{RuleOwner, render};
-use crate::host::firewall::rule_owner::removal;
+use super::firewall::rule_owner::{RuleOwner, removal, render};
 use std::collections::BTreeSet;
-use swarm_facts::firewall::{Direction, Flow, Outcome, Ruleset, evaluate, evaluate_on_bridge};
+use swarm_facts::firewall::{
+    Direction, Flow, Outcome, Packet, Ruleset, evaluate, evaluate_on_bridge,
+};
 use swarm_facts::{Host, Sourced};
 use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::StatedLoss;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
-use swarm_model::{Effect, Remedy};
+use swarm_model::{
+    CheckContext, CheckResult, Effect, Evidence, Findings, Remedy, Severity, Subject,
+};
 
 check! {
     /// The firewall of this node does not forward outgoing traffic of containers on overlay networks, or the replies.
@@ -23,7 +25,7 @@ check! {
     ///
     /// ## How to fix it
     /// Run the commands of the remedy. They use the tool that owns the rule, and put a new rule in front of it. `--fix` opens a
-    /// published port only after asking you. Where the rules admit only some sources, it offers that only for 80 and 443.
+    /// published port only after asking you. If the rules admit only some sources, it offers that only for 80 and 443.
     ///
     /// ## When it is wrong
     /// When containers must not reach anything outside. Rules that allow some destinations, or only replies, are taken for such a
@@ -47,35 +49,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     let firewall = host.firewall.get()?;
+
     for packet in &forwarding.outward() {
-        let traffic = match packet.flow {
-            Flow::Answer => format!("replies to containers on {GATEWAY}"),
-            Flow::New | Flow::Further => format!("outgoing traffic from containers on {GATEWAY}"),
-        };
-        // Rules for bridges mostly name the ports of virtual machines, so only a certain drop counts.
-        let side = if packet.flow == Flow::Answer {
-            Direction::Out
-        } else {
-            Direction::In
-        };
-        if let Outcome::Blocked { location, .. } = evaluate_on_bridge(&firewall.value, packet, side)
-        {
-            let rule = render(&location);
-            let summary = format!(
-                "a table of the family bridge on {} drops {traffic}: {rule}",
-                host.name
-            );
-            out.report(host, summary, Evidence::value(firewall, rule))
-                .remedy(
-                    Obstacle {
-                        host,
-                        location: &location,
-                        ruleset: firewall,
-                    }
-                    .accept_on_bridge(side),
-                );
+        if report_drop_on_bridge(host, firewall, packet, out) {
             return Ok(());
         }
+
+        let traffic = describe_traffic(packet);
         match evaluate(&firewall.value, packet) {
             Outcome::Passes => {}
             Outcome::Blocked { location, .. }
@@ -90,66 +70,120 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             Outcome::Blocked {
                 location, rejected, ..
             } => {
-                let owner = RuleOwner::on(host, &location);
                 let verb = if rejected.is_some() {
                     "rejects"
                 } else {
                     "drops"
                 };
-                let summary = format!(
-                    "{} on {} {verb} {traffic}: {}",
-                    owner.name(),
-                    host.name,
-                    render(&location)
-                );
-                let shown = Evidence::value(firewall, format!("{traffic}: {}", render(&location)));
                 let obstacle = Obstacle {
                     host,
                     location: &location,
                     ruleset: firewall,
                 };
-                let remedy = obstacle.let_out(packet.flow == Flow::Answer);
-                // That remedy leaves the published ports closed, so they are a problem of their own.
-                let ports = match obstacle.chain() {
-                    Some(_) => inward(host, ctx, &forwarding, firewall, out),
-                    None => Ok(()),
-                };
-                let finding = out.report(host, summary, shown);
-                if packet.flow == Flow::New
-                    && is_egress_policy(firewall, &forwarding, &location)
-                    && !has_failed_outside_connection(host)
-                {
-                    finding
-                        .severity(Severity::Warning)
-                        .remedy(ending_a_policy(remedy, host));
-                } else {
-                    finding.remedy(remedy);
-                }
-                return ports;
+                return report_outgoing_block(&obstacle, verb, packet, &forwarding, ctx, out);
             }
             Outcome::Redirected { location, how } => {
-                let what = format!("`{how}` in {} redirects {traffic}", render(&location));
-                return Err(firewall.undecidable(what));
+                let reason = format!("`{how}` in {} redirects {traffic}", render(&location));
+                return Err(firewall.undecidable(reason));
             }
             Outcome::Undetermined {
                 location,
                 depends_on,
                 ..
             } => {
-                let what = format!(
+                let reason = format!(
                     "whether {traffic} is forwarded depends on {depends_on} in {}",
                     render(&location)
                 );
-                return Err(firewall.undecidable(what));
+                return Err(firewall.undecidable(reason));
             }
         }
     }
-    let tasks = single_tasks(host, &forwarding, firewall, out);
-    inward(host, ctx, &forwarding, firewall, out).and(tasks)
+
+    let tasks = report_single_tasks(host, &forwarding, firewall, out);
+    report_published_ports(host, ctx, &forwarding, firewall, out).and(tasks)
 }
 
-/// The remedy as a choice for a person. While nothing fails, `--fix` has nothing to repair.
-fn ending_a_policy(mut remedy: Remedy, host: &Host) -> Remedy {
+fn report_outgoing_block(
+    obstacle: &Obstacle<'_>,
+    verb: &str,
+    packet: &Packet,
+    forwarding: &Forwarding,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Obstacle { host, location, .. } = *obstacle;
+    let firewall = host.firewall.get()?;
+    let traffic = describe_traffic(packet);
+    let owner = RuleOwner::on(host, location);
+    let rule = render(location);
+    let summary = format!("{} on {} {verb} {traffic}: {rule}", owner.name(), host.name);
+    let shown = Evidence::value(firewall, format!("{traffic}: {rule}"));
+    let remedy = obstacle.let_out(packet.flow);
+
+    // That remedy leaves the published ports closed, so they are a problem of their own.
+    let ports = match obstacle.chain() {
+        Some(_) => report_published_ports(host, ctx, forwarding, firewall, out),
+        None => Ok(()),
+    };
+
+    let finding = out.report(host, summary, shown);
+    let is_harmless_policy = packet.flow == Flow::New
+        && is_egress_policy(firewall, forwarding, location)
+        && !has_failed_outside_connection(host);
+    if is_harmless_policy {
+        finding
+            .severity(Severity::Warning)
+            .remedy(as_policy_change(remedy, host));
+    } else {
+        finding.remedy(remedy);
+    }
+    ports
+}
+
+fn describe_traffic(packet: &Packet) -> String {
+    match packet.flow {
+        Flow::Answer => format!("replies to containers on {GATEWAY}"),
+        Flow::New | Flow::Further => format!("outgoing traffic from containers on {GATEWAY}"),
+    }
+}
+
+/// Returns whether a table of the `bridge` family drops the packet. Such rules mostly name the ports of virtual machines,
+/// so an undetermined outcome is ignored.
+fn report_drop_on_bridge(
+    host: &Host,
+    firewall: &Sourced<Ruleset>,
+    packet: &Packet,
+    out: &mut Findings<'_>,
+) -> bool {
+    let side = if packet.flow == Flow::Answer {
+        Direction::Out
+    } else {
+        Direction::In
+    };
+    let Outcome::Blocked { location, .. } = evaluate_on_bridge(&firewall.value, packet, side)
+    else {
+        return false;
+    };
+
+    let traffic = describe_traffic(packet);
+    let rule = render(&location);
+    let summary = format!(
+        "a table of the family bridge on {} drops {traffic}: {rule}",
+        host.name
+    );
+    let obstacle = Obstacle {
+        host,
+        location: &location,
+        ruleset: firewall,
+    };
+    out.report(host, summary, Evidence::value(firewall, rule))
+        .remedy(obstacle.accept_on_bridge(side));
+    true
+}
+
+/// Leaves the remedy to the operator's choice. As long as nothing fails, `--fix` has nothing to repair.
+fn as_policy_change(mut remedy: Remedy, host: &Host) -> Remedy {
     remedy.steps = remedy
         .steps
         .into_iter()
@@ -169,7 +203,7 @@ fn ending_a_policy(mut remedy: Remedy, host: &Host) -> Remedy {
     remedy
 }
 
-/// Whether a container has failed to connect to a server that is no service.
+/// Whether a container has failed to connect to a server outside the swarm.
 fn has_failed_outside_connection(host: &Host) -> bool {
     let mut dependencies = host
         .clients
@@ -184,8 +218,8 @@ fn has_failed_outside_connection(host: &Host) -> bool {
     })
 }
 
-/// Rules that block the address of a task on the bridge. Only a certain drop counts.
-fn single_tasks(
+/// Reports rules that block the bridge address of a single task, once for each service. Undetermined outcomes are ignored.
+fn report_single_tasks(
     host: &Host,
     forwarding: &Forwarding,
     firewall: &Sourced<Ruleset>,
@@ -197,6 +231,7 @@ fn single_tasks(
     if !forwarding.may_differ(&firewall.value, subnet) {
         return Ok(());
     }
+
     let mut reported = BTreeSet::new();
     for container in host
         .containers
@@ -208,9 +243,10 @@ fn single_tasks(
         let Some(netns) = out.known(container, container.netns.get()) else {
             continue;
         };
-        let Some(addr) = on_bridge(&netns.interfaces, subnet) else {
+        let Some(addr) = address_on_bridge(&netns.interfaces, subnet) else {
             continue;
         };
+
         for packet in &forwarding.with_container(addr).outward() {
             let Outcome::Blocked { location, .. } = evaluate(&firewall.value, packet) else {
                 continue;
@@ -218,7 +254,9 @@ fn single_tasks(
             if !reported.insert(&container.service_name) {
                 break;
             }
-            let (owner, rule) = (RuleOwner::on(host, &location), render(&location));
+
+            let owner = RuleOwner::on(host, &location);
+            let rule = render(&location);
             let summary = format!(
                 "{} on {} blocks traffic between task {} ({addr}) and the outside: {rule}",
                 owner.name(),
@@ -250,8 +288,8 @@ fn single_tasks(
     Ok(())
 }
 
-/// Packets to published ports.
-fn inward(
+/// Reports blocked published ports, with one finding for each rule.
+fn report_published_ports(
     host: &Host,
     ctx: &CheckContext<'_>,
     forwarding: &Forwarding,
@@ -270,71 +308,81 @@ fn inward(
                 None => blocked.push((block, vec![port])),
             },
             Ok(None) => {}
-            Err(what) => drop(undetermined.get_or_insert(what)),
+            Err(reason) => {
+                undetermined.get_or_insert(reason);
+            }
         }
     }
-    for (
-        Block {
-            location,
-            rejects,
-            lacks_engine_rule,
-            for_all,
-            diverts,
-        },
-        ports,
-    ) in blocked
-    {
-        let (owner, rule, node) = (
-            RuleOwner::on(host, &location),
-            render(&location),
-            &host.name,
-        );
-        let listed = joined(ports.iter().map(Published::describe));
-        let verb = match (diverts, rejects) {
-            (true, _) => "diverts",
-            (_, true) => "rejects",
-            _ => "drops",
-        };
-        let summary = if lacks_engine_rule {
-            format!("dockerd's firewall rule for the published port {listed} is missing on {node}")
-        } else {
-            format!(
-                "{} on {node} {verb} packets to the published port {listed}: {rule}",
-                owner.name()
-            )
-        };
-        let obstacle = Obstacle {
-            host,
-            location: &location,
-            ruleset: firewall,
-        };
-        let remedy = if lacks_engine_rule {
-            publish_again(&ports, host)
-        } else if diverts {
-            remedy!("host/remove-redirect", host).running([removal(&location, firewall)])
-        } else {
-            obstacle.let_in(&ports)
-        };
-        let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
-        let severity = if for_all {
-            Severity::Error
-        } else {
-            Severity::Warning
-        };
-        let finding = out
-            .report(host, summary, shown)
-            .severity(severity)
-            .remedy(remedy)
-            .of_object(listed);
-        finding
-            .flows
-            .extend(ports.iter().map(|port| swarm_model::Flow {
-                protocol: port.protocol,
-                port: port.port,
-            }));
+
+    for (block, ports) in blocked {
+        report_block(host, block, &ports, firewall, out);
     }
     match undetermined {
-        Some(what) => Err(firewall.undecidable(what)),
+        Some(reason) => Err(firewall.undecidable(reason)),
         None => Ok(()),
     }
+}
+
+fn report_block(
+    host: &Host,
+    block: Block<'_>,
+    ports: &[Published<'_>],
+    firewall: &Sourced<Ruleset>,
+    out: &mut Findings<'_>,
+) {
+    let Block {
+        location,
+        rejects,
+        lacks_engine_rule,
+        for_all,
+        diverts,
+    } = block;
+    let owner = RuleOwner::on(host, &location);
+    let rule = render(&location);
+    let node = &host.name;
+    let listed = joined(ports.iter().map(Published::describe));
+    let verb = match (diverts, rejects) {
+        (true, _) => "diverts",
+        (_, true) => "rejects",
+        _ => "drops",
+    };
+    let summary = if lacks_engine_rule {
+        format!("dockerd's firewall rule for the published port {listed} is missing on {node}")
+    } else {
+        format!(
+            "{} on {node} {verb} packets to the published port {listed}: {rule}",
+            owner.name()
+        )
+    };
+
+    let obstacle = Obstacle {
+        host,
+        location: &location,
+        ruleset: firewall,
+    };
+    let remedy = if lacks_engine_rule {
+        publish_again(ports, host)
+    } else if diverts {
+        remedy!("host/remove-redirect", host).running([removal(&location, firewall)])
+    } else {
+        obstacle.let_in(ports)
+    };
+
+    let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
+    let severity = if for_all {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+    let finding = out
+        .report(host, summary, shown)
+        .severity(severity)
+        .remedy(remedy)
+        .of_object(listed);
+    finding
+        .flows
+        .extend(ports.iter().map(|port| swarm_model::Flow {
+            protocol: port.protocol,
+            port: port.port,
+        }));
 }

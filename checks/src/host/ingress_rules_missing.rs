@@ -8,13 +8,12 @@ use swarm_facts::firewall::Ruleset;
 use swarm_facts::host::{Listener, Owner};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, Host};
-use swarm_model::Flow;
 use swarm_model::engine::ipvs_family::unknown_family;
 use swarm_model::networks::mesh_ports::{PortInMesh, mesh_ports};
 use swarm_model::phrase::{and_more, join_names, joined};
 use swarm_model::vitals::Outage;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Severity, Step,
+    CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Flow, Remedy, Severity, Step,
 };
 
 check! {
@@ -73,18 +72,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !attached || ports.is_empty() || !has_ipvs(host)? {
         return Ok(());
     }
-    let firewall = host.firewall.get()?;
+    host.firewall.get()?;
     if rule_backend(host)? != RuleBackend::Iptables {
         return Ok(());
     }
     let Some(path) = MeshPath::of(host)? else {
         return Ok(());
     };
+
     let mut broken: Vec<(Cause<'_>, Vec<&PortInMesh<'_>>)> = Vec::new();
     let mut outcome = Ok(());
     for port in &ports {
         let cause = match path.obstacle(port) {
-            Ok(Some(obstacle)) => holder(host, port, &ports).unwrap_or(Cause::Rules(obstacle)),
+            Ok(Some(obstacle)) => {
+                find_port_holder(host, port, &ports).unwrap_or(Cause::Rules(obstacle))
+            }
             Ok(None) => continue,
             Err(gap) => {
                 outcome = Err(gap);
@@ -96,63 +98,77 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             None => broken.push((cause, vec![port])),
         }
     }
+
     for (cause, affected) in broken {
-        let numbers: BTreeSet<_> = affected
-            .iter()
-            .map(|port| (port.published, port.to_string()))
-            .collect();
-        let names: Vec<String> = numbers.into_iter().map(|(_, name)| name).collect();
-        let summary = format!(
-            "{} not work on {} because {}",
-            subject(&names),
-            host.name,
-            cause.reason()
-        );
-        let evidence = match cause {
-            Cause::Held {
-                listener, program, ..
-            } => Evidence::value(
-                host.listeners.get()?,
-                format!("{program} listens on {}:{}", listener.addr, listener.port),
-            ),
-            Cause::Rules(ref obstacle) => Evidence::value(firewall, shown(obstacle, &names[0])),
-        };
-        let finding = out.report(host, summary, evidence);
-        finding.with(Evidence::value(
-            networks,
-            format!("published through ingress: {}", joined(&names)),
-        ));
-        finding.remedy(cause.remedy(host, firewall));
-        for port in &affected {
-            let (node, port) = (
-                host.name.clone(),
-                Flow {
-                    protocol: port.protocol,
-                    port: port.published,
-                },
-            );
-            finding.infers(match cause {
-                Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh {
-                    node,
-                    port: Some(port),
-                },
-                _ => Outage::MeshBypassed { node, port },
-            });
-        }
-        match cause {
-            Cause::Rules(Obstacle::Diverted(location, _))
-                if !is_engine_chain(&location.chain.name) =>
-            {
-                finding.severity(Severity::Warning);
-            }
-            // The engine may be about to publish them.
-            Cause::Rules(_) if affected.iter().all(|port| port.is_unpublished(host)) => {
-                finding.confidence(Confidence::Medium);
-            }
-            _ => {}
-        }
+        report(host, cause, &affected, out)?;
     }
     outcome
+}
+
+fn report(
+    host: &Host,
+    cause: Cause<'_>,
+    affected: &[&PortInMesh<'_>],
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let networks = host.networks.get()?;
+    let firewall = host.firewall.get()?;
+
+    let numbers: BTreeSet<_> = affected
+        .iter()
+        .map(|port| (port.published, port.to_string()))
+        .collect();
+    let names: Vec<String> = numbers.into_iter().map(|(_, name)| name).collect();
+    let summary = format!(
+        "{} not work on {} because {}",
+        summary_start(&names),
+        host.name,
+        cause.reason()
+    );
+    let evidence = match cause {
+        Cause::Held {
+            listener, program, ..
+        } => Evidence::value(
+            host.listeners.get()?,
+            format!("{program} listens on {}:{}", listener.addr, listener.port),
+        ),
+        Cause::Rules(ref obstacle) => {
+            Evidence::value(firewall, describe_obstacle(obstacle, &names[0]))
+        }
+    };
+
+    let finding = out.report(host, summary, evidence);
+    finding.with(Evidence::value(
+        networks,
+        format!("published through ingress: {}", joined(&names)),
+    ));
+    finding.remedy(cause.remedy(host, firewall));
+    for port in affected {
+        let node = host.name.clone();
+        let port = Flow {
+            protocol: port.protocol,
+            port: port.published,
+        };
+        finding.infers(match cause {
+            Cause::Rules(Obstacle::Dropped(_)) => Outage::Mesh {
+                node,
+                port: Some(port),
+            },
+            _ => Outage::MeshBypassed { node, port },
+        });
+    }
+
+    match cause {
+        Cause::Rules(Obstacle::Diverted(location, _)) if !is_engine_chain(&location.chain.name) => {
+            finding.severity(Severity::Warning);
+        }
+        // The engine may be about to publish them.
+        Cause::Rules(_) if affected.iter().all(|port| port.is_unpublished(host)) => {
+            finding.confidence(Confidence::Medium);
+        }
+        _ => {}
+    }
+    Ok(())
 }
 
 /// Without IPVS the engine creates no ingress rules, and host/ipvs-missing reports that.
@@ -166,8 +182,12 @@ fn has_ipvs(host: &Host) -> Result<bool, Gap> {
 }
 
 /// The program that keeps the engine from publishing the ports of a service.
-fn holder<'a>(host: &'a Host, port: &PortInMesh<'_>, all: &[PortInMesh<'_>]) -> Option<Cause<'a>> {
-    let listener = port.held_by(host, all)?;
+fn find_port_holder<'a>(
+    host: &'a Host,
+    port: &PortInMesh<'_>,
+    ports: &[PortInMesh<'_>],
+) -> Option<Cause<'a>> {
+    let listener = port.held_by(host, ports)?;
     let Owner::Process { pid, name } = &listener.owner else {
         return None;
     };
@@ -179,7 +199,7 @@ fn holder<'a>(host: &'a Host, port: &PortInMesh<'_>, all: &[PortInMesh<'_>]) -> 
 }
 
 /// The beginning of a summary, up to "not work".
-fn subject(ports: &[String]) -> String {
+fn summary_start(ports: &[String]) -> String {
     match ports {
         [port] => format!("published port {port} does"),
         _ if ports.len() <= MAX_NAMED => format!("published ports {} do", join_names(ports)),
@@ -193,7 +213,7 @@ fn subject(ports: &[String]) -> String {
     }
 }
 
-fn shown(obstacle: &Obstacle<'_>, port: &str) -> String {
+fn describe_obstacle(obstacle: &Obstacle<'_>, port: &str) -> String {
     match obstacle {
         Obstacle::NoRule => format!("no rule in the table nat redirects a packet to port {port}"),
         Obstacle::RuleNotReached(chain) => {
@@ -214,16 +234,15 @@ impl Cause<'_> {
         use Obstacle::{Diverted, Dropped, NoRule, RuleNotReached};
         match (self, other) {
             (Self::Held { pid, .. }, Self::Held { pid: other, .. }) => pid == other,
-            (Self::Rules(own), Self::Rules(other)) => match (own, other) {
+            (Self::Rules(this), Self::Rules(other)) => match (this, other) {
                 (NoRule, NoRule) | (RuleNotReached(_), RuleNotReached(_)) => true,
-                (Diverted(own, addr), Diverted(other, other_addr)) => {
-                    addr == other_addr
-                        && (own.rule == other.rule
-                            || is_engine_chain(&own.chain.name)
-                                && own.chain.name == other.chain.name)
+                (Diverted(this, addr), Diverted(other, other_addr)) => {
+                    let in_same_engine_chain =
+                        is_engine_chain(&this.chain.name) && this.chain.name == other.chain.name;
+                    addr == other_addr && (this.rule == other.rule || in_same_engine_chain)
                 }
-                (Dropped(own), Dropped(other)) => {
-                    own.rule == other.rule && own.chain.name == other.chain.name
+                (Dropped(this), Dropped(other)) => {
+                    this.rule == other.rule && this.chain.name == other.chain.name
                 }
                 _ => false,
             },
@@ -231,7 +250,7 @@ impl Cause<'_> {
         }
     }
 
-    /// As it follows "because".
+    /// The part of the summary after "because".
     fn reason(&self) -> String {
         match self {
             Self::Held {
@@ -267,6 +286,7 @@ impl Cause<'_> {
             .version
             .peek()
             .and_then(|version| EngineVersion::parse(&version.engine));
+
         match self {
             Self::Held {
                 listener,

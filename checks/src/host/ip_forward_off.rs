@@ -1,4 +1,5 @@
-use swarm_facts::host::{Interface, Sysctls};
+use std::net::IpAddr;
+use swarm_facts::host::{Route, Sysctls};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, GapReason, Host};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
@@ -30,14 +31,14 @@ const KEY: &str = "net.ipv4.ip_forward";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
-    let off = match sysctls.value(KEY) {
+    let disabled = match sysctls.value(KEY) {
         Some("0") => {
             vec![(
                 KEY.to_owned(),
                 "published ports and outgoing container traffic do not work".to_owned(),
             )]
         }
-        Some(_) => interfaces_off(host, sysctls),
+        Some(_) => disabled_on_interfaces(host, sysctls),
         None => {
             let what = format!("{KEY} was not collected");
             return Err(Gap {
@@ -46,21 +47,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             });
         }
     };
-    if off.is_empty() {
+    if disabled.is_empty() {
         return Ok(());
     }
     // Only a swarm member needs forwarding.
-    let member = match host.info.get() {
-        Ok(info) => info.swarm.state != LocalState::Inactive,
-        Err(_) if host.swarm_state.get()?.is_none() => false,
-        // It is off after a boot, until dockerd has started.
-        Err(gap) if has_yet_to_start(host, ctx) => return Err(gap),
-        Err(_) => true,
-    };
-    if !member {
+    if !is_swarm_member(host, ctx)? {
         return Ok(());
     }
-    for (key, effect) in off {
+
+    for (key, effect) in disabled {
         let evidence = Evidence::value(sysctls, format!("{key} = 0"));
         out.report(host, format!("{key} is 0: {effect}"), evidence)
             .remedy(
@@ -68,6 +63,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             );
     }
     Ok(())
+}
+
+fn is_swarm_member(host: &Host, ctx: &CheckContext<'_>) -> Result<bool, Gap> {
+    match host.info.get() {
+        Ok(info) => Ok(info.swarm.state != LocalState::Inactive),
+        Err(_) if host.swarm_state.get()?.is_none() => Ok(false),
+        // After a boot, forwarding is off until dockerd has started, so it is too early to judge.
+        Err(gap) if has_yet_to_start(host, ctx) => Err(gap),
+        Err(_) => Ok(true),
+    }
 }
 
 /// Whether dockerd does not run, or is so young that it may still wait for containerd.
@@ -83,33 +88,37 @@ fn has_yet_to_start(host: &Host, ctx: &CheckContext<'_>) -> bool {
 
 /// The per-interface settings that are 0 on the path between containers and the outside, each with its effect. A packet
 /// is forwarded if the interface that it arrives on allows it.
-fn interfaces_off(host: &Host, sysctls: &Sysctls) -> Vec<(String, String)> {
+fn disabled_on_interfaces(host: &Host, sysctls: &Sysctls) -> Vec<(String, String)> {
     let routes = host.routes.items();
     let node_addr = host.info.get().ok().and_then(|info| info.swarm.node_addr);
-    let uplink = |device: &str| {
-        let holds = |interface: &Interface| {
-            interface.name == device && node_addr.is_some_and(|addr| interface.holds(addr))
-        };
-        host.interfaces.get().is_ok_and(|all| all.iter().any(holds))
-            || routes
-                .iter()
-                .any(|route| route.prefix == 0 && route.interface.as_deref() == Some(device))
-    };
-    let of = |(key, value): (&String, &String)| {
-        let device = key
-            .strip_prefix("net.ipv4.conf.")?
-            .strip_suffix(".forwarding")?;
-        let effect = match device {
-            _ if value != "0" => return None,
-            "docker_gwbridge" => {
+
+    let mut disabled = Vec::new();
+    for (key, _) in sysctls.0.iter().filter(|(_, value)| *value == "0") {
+        let effect = match device_of_forwarding_key(key) {
+            Some("docker_gwbridge") => {
                 "outgoing task traffic and replies from published ports are dropped"
             }
-            _ if uplink(device) => {
+            Some(device) if is_uplink(device, node_addr, routes, host) => {
                 "packets that arrive on it do not reach tasks or published ports"
             }
-            _ => return None,
+            _ => continue,
         };
-        Some((key.clone(), effect.to_owned()))
-    };
-    sysctls.0.iter().filter_map(of).collect()
+        disabled.push((key.clone(), effect.to_owned()));
+    }
+    disabled
+}
+
+fn device_of_forwarding_key(key: &str) -> Option<&str> {
+    key.strip_prefix("net.ipv4.conf.")?
+        .strip_suffix(".forwarding")
+}
+
+fn is_uplink(device: &str, node_addr: Option<IpAddr>, routes: &[Route], host: &Host) -> bool {
+    let has_node_addr = host.interfaces.items().iter().any(|interface| {
+        interface.name == device && node_addr.is_some_and(|addr| interface.holds(addr))
+    });
+    let has_default_route = routes
+        .iter()
+        .any(|route| route.prefix == 0 && route.interface.as_deref() == Some(device));
+    has_node_addr || has_default_route
 }

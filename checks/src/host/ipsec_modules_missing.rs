@@ -1,4 +1,4 @@
-use super::kernel_log::{contains, says};
+use super::kernel_log::{contains, line_shows};
 use super::packages::missing_module_steps;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::Host;
@@ -32,6 +32,13 @@ check! {
 
 const REJECTED: &str = "tasks on encrypted networks are rejected";
 
+/// What a log line says is missing.
+struct Failure {
+    module: &'static str,
+    effect: &'static str,
+    rejects_tasks: bool,
+}
+
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get();
     let listed = networks
@@ -44,36 +51,27 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .map(|network| network.name.as_str())
         .collect();
     let log = host.log.get()?;
-    let failure = |line: &Line| {
-        if line.level < Level::Warning {
-            None
-        } else if says(line, Kind::IpsecMissing) {
-            Some(("xfrm_user", REJECTED, true))
-        } else if contains(line, "could not install mangle rule") {
-            Some((
-                no_match(line)?,
-                "packets of encrypted networks leave this node unencrypted",
-                false,
-            ))
-        } else {
-            shows(Kind::EspMissing, &line.text()).then_some((
-                "esp4",
-                "encrypted networks do not work between nodes",
-                false,
-            ))
-        }
-    };
+
     let found = since_start(log)
         .iter()
         .rev()
-        .find_map(|line| Some((line, failure(line)?)));
-    let Some((line, (module, effect, is_rejected))) = found else {
+        .find_map(|line| Some((line, parse_failure(line)?)));
+    let Some((
+        line,
+        Failure {
+            module,
+            effect,
+            rejects_tasks,
+        },
+    )) = found
+    else {
         return networks.map(drop);
     };
-    // A network that was removed since is no problem; a rejected task leaves the network off the list.
-    if networks.is_ok() && encrypted.is_empty() && !is_rejected {
+    // The error is over if no encrypted network is left. But a network whose task was rejected is never listed.
+    if networks.is_ok() && encrypted.is_empty() && !rejects_tasks {
         return Ok(());
     }
+
     // Newer engines refuse the network when they cannot install the rule (moby#45686).
     let effect = if contains(line, "sandbox join failed") {
         REJECTED
@@ -95,25 +93,58 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             format!("encrypted: {}", encrypted.join(", ")),
         ));
     }
+
     host.os.get()?;
     let mut steps = missing_module_steps(host, module);
-    if !is_rejected {
+    if !rejects_tasks {
         steps.push(Step::restart_engine(&host.name));
     }
     finding.remedy(remedy!("host/install-ipsec-module", host, module).then(steps));
     Ok(())
 }
 
+fn parse_failure(line: &Line) -> Option<Failure> {
+    if line.level < Level::Warning {
+        None
+    } else if line_shows(line, Kind::IpsecMissing) {
+        Some(Failure {
+            module: "xfrm_user",
+            effect: REJECTED,
+            rejects_tasks: true,
+        })
+    } else if contains(line, "could not install mangle rule") {
+        Some(Failure {
+            module: missing_match_module(line)?,
+            effect: "packets of encrypted networks leave this node unencrypted",
+            rejects_tasks: false,
+        })
+    } else if shows(Kind::EspMissing, &line.text()) {
+        Some(Failure {
+            module: "esp4",
+            effect: "encrypted networks do not work between nodes",
+            rejects_tasks: false,
+        })
+    } else {
+        None
+    }
+}
+
 /// The module of the iptables match that could not be loaded.
-fn no_match(line: &Line) -> Option<&'static str> {
-    let names = |name: &str| {
-        ["`", "'", "extension ", "-m "]
-            .iter()
-            .any(|before| contains(line, &format!("{before}{name}")))
-    };
-    let failed = says(line, Kind::NoExtension) || says(line, Kind::NoChain);
-    [("u32", "xt_u32"), ("bpf", "xt_bpf")]
-        .into_iter()
-        .find(|(name, _)| failed && names(name))
-        .map(|(_, module)| module)
+fn missing_match_module(line: &Line) -> Option<&'static str> {
+    let failed = line_shows(line, Kind::NoExtension) || line_shows(line, Kind::NoChain);
+    if !failed {
+        None
+    } else if names_match(line, "u32") {
+        Some("xt_u32")
+    } else if names_match(line, "bpf") {
+        Some("xt_bpf")
+    } else {
+        None
+    }
+}
+
+fn names_match(line: &Line, name: &str) -> bool {
+    ["`", "'", "extension ", "-m "]
+        .iter()
+        .any(|before| contains(line, &format!("{before}{name}")))
 }

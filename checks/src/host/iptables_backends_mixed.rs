@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_facts::firewall::{Chain, Family, Table};
+use swarm_facts::firewall::{Family, Table};
 use swarm_facts::swarm::LocalState;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
@@ -26,37 +26,37 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let firewall = host.firewall.get()?;
-    let of_docker = |chain: &&Chain| chain.name.starts_with("DOCKER") && !chain.rules.is_empty();
-    let chains = |legacy: bool| -> Vec<String> {
-        let tables = firewall
-            .tables
-            .iter()
-            .filter(|table: &&Table| table.legacy == legacy && table.family == Family::Ip);
-        let named = tables.flat_map(|table| {
-            table
-                .chains
-                .iter()
-                .filter(of_docker)
-                .map(move |chain| format!("{} {}", table.name, chain.name))
-        });
-        named.collect()
-    };
-    let (legacy, nft) = (chains(true), chains(false));
+    let legacy = docker_chains(firewall.tables.iter().filter(|table| table.legacy));
+    let nft = docker_chains(firewall.tables.iter().filter(|table| !table.legacy));
     if legacy.is_empty() || nft.is_empty() || host.info.get()?.swarm.state == LocalState::Inactive {
         return Ok(());
     }
+
     let summary = format!(
         "Docker's rules on {} are in both iptables backends ({} chains in legacy, {} in nft)",
         host.name,
         legacy.len(),
         nft.len()
     );
-    let shown = |backend: &str, chains: &[String]| {
+    let list_chains = |backend: &str, chains: &[String]| {
         Evidence::value(firewall, format!("{backend}: {}", chains.join(", ")))
     };
-    out.report(host, summary, shown("iptables-legacy", &legacy))
-        .with(shown("iptables-nft", &nft))
+    out.report(host, summary, list_chains("iptables-legacy", &legacy))
+        .with(list_chains("iptables-nft", &nft))
         .severity(Severity::Warning)
         .remedy(remedy!("host/remove-stale-iptables", host));
     Ok(())
+}
+
+/// Names Docker's IPv4 chains that have rules.
+fn docker_chains<'a>(tables: impl Iterator<Item = &'a Table>) -> Vec<String> {
+    let mut names = Vec::new();
+    for table in tables.filter(|table| table.family == Family::Ip) {
+        for chain in &table.chains {
+            if chain.name.starts_with("DOCKER") && !chain.rules.is_empty() {
+                names.push(format!("{} {}", table.name, chain.name));
+            }
+        }
+    }
+    names
 }

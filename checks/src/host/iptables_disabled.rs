@@ -32,6 +32,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if info.swarm.state == LocalState::Inactive {
         return Ok(());
     }
+
     let process = host.engine.get()?;
     let file = host.daemon_json.get()?;
     if rule_backend(host)? != RuleBackend::Disabled {
@@ -41,7 +42,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if masquerades(&firewall.value) {
         return Ok(());
     }
-    let by_flag = process
+
+    let flag = process
         .running()
         .and_then(|process| process.flag("iptables"));
     let node = || host.name.clone();
@@ -49,11 +51,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         "published ports and outgoing task traffic fail because dockerd on {} runs with iptables disabled and {GATEWAY} has no NAT rule",
         host.name
     );
-    let first = match by_flag {
+    let evidence = match flag {
         Some(value) => Evidence::value(process, format!("--iptables={value}")),
         None => Evidence::value(file, "\"iptables\": false"),
     };
-    let change = match (by_flag, file.value.as_ref()) {
+
+    let change = match (flag, file.value.as_ref()) {
         (None, Some(file)) => Step::EditJson {
             node: node().into(),
             file: file.path.clone(),
@@ -63,7 +66,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         },
         _ => step!("host/remove-iptables-flag", host),
     };
-    out.report(host, summary, first)
+
+    out.report(host, summary, evidence)
         .with(Evidence::absent(
             firewall,
             "no rule masquerades outgoing traffic",

@@ -31,36 +31,41 @@ const FIXED: (u32, u32) = (5, 9);
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let os = host.os.get()?;
-    if version(&os.kernel).is_none_or(|it| it >= FIXED) {
+    if parse_kernel_version(&os.kernel).is_none_or(|version| version >= FIXED) {
         return Ok(());
     }
+
     let sandboxes = host.sandboxes.get()?;
-    let on = sandboxes
+    let affected = sandboxes
         .iter()
-        .filter(|it| it.conn_reuse_mode.is_some_and(|mode| mode != 0));
-    let on: Vec<&str> = on.map(|it| it.name.as_str()).collect();
-    if on.is_empty() || host.info.get()?.swarm.state != LocalState::Active {
+        .filter(|sandbox| sandbox.conn_reuse_mode.is_some_and(|mode| mode != 0));
+    let affected: Vec<&str> = affected.map(|sandbox| sandbox.name.as_str()).collect();
+    if affected.is_empty() || host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     let summary = format!(
         "new connections through VIPs and published ports of {} may stall for 1 s because IPVS conn_reuse_mode is enabled on kernel {}",
         host.name, os.kernel
     );
-    let shown = format!("net.ipv4.vs.conn_reuse_mode is not 0 in {}", on.join(", "));
-    let switch = |name: &&str| {
+    let shown = format!(
+        "net.ipv4.vs.conn_reuse_mode is not 0 in {}",
+        affected.join(", ")
+    );
+    let commands = affected.iter().map(|name| {
         format!(
             "{} sysctl -w net.ipv4.vs.conn_reuse_mode=0",
             nsenter(host, name)
         )
-    };
+    });
     out.report(host, summary, Evidence::value(sandboxes, shown))
         .with(Evidence::value(os, format!("kernel {}", os.kernel)))
-        .remedy(remedy!("host/switch-connection-reuse-off", host).running(on.iter().map(switch)));
+        .remedy(remedy!("host/switch-connection-reuse-off", host).running(commands));
     Ok(())
 }
 
 /// Major and minor version of a kernel release such as `5.4.0-105-generic`.
-fn version(release: &str) -> Option<(u32, u32)> {
+fn parse_kernel_version(release: &str) -> Option<(u32, u32)> {
     let mut numbers = release.split(['.', '-']).map(str::parse);
     Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
 }

@@ -32,7 +32,7 @@ check! {
     for each Host: run
 }
 
-/// Connection tracking of IPVS is a setting of the kernel's build, and no module.
+/// Connection tracking for IPVS is a build option of the kernel, so no module can add it.
 const CONNTRACK: &str = "/proc/sys/net/ipv4/vs/conntrack: no such file";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -44,19 +44,16 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     let failed =
         |line: &&Line| line.level >= Level::Warning && shows(Kind::VipFailed, &line.message);
-    let Some(last) = lines.iter().rev().find(failed) else {
+    let Some(last) = lines.iter().rfind(failed) else {
         return Ok(());
     };
-    let part = lines.iter().rev().find_map(|line| {
-        let about_ipvs = contains(line, "-m ipvs") || contains(line, "sbox");
-        let lacks = |kind| shows(kind, &line.text());
-        (about_ipvs && (lacks(Kind::NoIpvsMatch) || lacks(Kind::NoChain)))
-            .then_some((line, "xt_ipvs"))
-    });
-    let conntrack = lines.iter().rev().find(|line| contains(line, CONNTRACK));
+
+    let missing_match = lines.iter().rfind(|line| shows_missing_match(line));
+    let conntrack = lines.iter().rfind(|line| contains(line, CONNTRACK));
     host.os.get()?;
 
-    let (cause, what, mut steps) = if let Some((line, module)) = part {
+    let (cause, what, mut steps) = if let Some(line) = missing_match {
+        let module = "xt_ipvs";
         (
             line,
             format!("kernel module {module} is not available"),
@@ -82,6 +79,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         )
     };
     steps.push(Step::restart_engine(host));
+
     let summary = format!(
         "VIPs and published ports do not work on {} because {what}",
         host.name
@@ -94,4 +92,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .infers(Outage::of_mesh(&host.name))
         .remedy(remedy!("host/install-ipvs-kernel", host).then(steps));
     Ok(())
+}
+
+fn shows_missing_match(line: &Line) -> bool {
+    let about_ipvs = contains(line, "-m ipvs") || contains(line, "sbox");
+    about_ipvs && (shows(Kind::NoIpvsMatch, &line.text()) || shows(Kind::NoChain, &line.text()))
 }

@@ -13,7 +13,7 @@ check! {
     ///
     /// ## How to fix it
     /// Install the package with the remaining kernel modules of the distribution, load `ip_vs`, and restart the engine; or
-    /// run a kernel that has it. Where the module is installed and the engine could not load it, load it before the
+    /// run a kernel that has it. If the module is installed and the engine could not load it, load it before the
     /// engine starts.
     ///
     /// ## When it is wrong
@@ -32,8 +32,9 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let modules = match host.modules.get() {
         Ok(modules) => modules,
-        Err(gap) => return by_the_log(host, gap, out),
+        Err(gap) => return report_from_log(host, gap, out),
     };
+
     let gap = |what: &str| Gap {
         source: modules.source.clone(),
         why: GapReason::Unreachable {
@@ -45,7 +46,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
     match module.state {
         ModuleState::Loaded | ModuleState::BuiltIn => return Ok(()),
-        ModuleState::Loadable => return not_loaded(host, modules, module, out),
+        ModuleState::Loadable => return report_failed_load(host, modules, module, out),
         ModuleState::Unknown => {
             return Err(gap(&format!(
                 "cannot determine whether ip_vs is installed: {}",
@@ -54,6 +55,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         ModuleState::Missing => {}
     }
+
     let summary = "service VIPs and published ports do not work on this node because kernel module ip_vs is not installed";
     let mut steps = missing_module_steps(host, "ip_vs");
     if steps
@@ -78,12 +80,13 @@ fn load_before_dockerd(host: &Host) -> Remedy {
     ])
 }
 
-/// Where the modules of the kernel are unknown, as for a copied log, the engine's answer decides.
-fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+/// If the kernel's modules are unknown, as with a copied log, the engine's own error decides.
+fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else {
         return Err(gap);
     };
+
     let summary = "service VIPs and published ports do not work on this node because dockerd found no IPVS in the kernel (module ip_vs)";
     out.report(host, summary, Evidence::log(log, line))
         .remedy(load_before_dockerd(host));
@@ -91,7 +94,7 @@ fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// A module that was not needed yet is not a problem. One that the engine failed to load is.
-fn not_loaded(
+fn report_failed_load(
     host: &Host,
     modules: &Sourced<Modules>,
     module: &Module,
@@ -101,6 +104,7 @@ fn not_loaded(
     let Some(line) = unknown_family(log) else {
         return Ok(());
     };
+
     let summary = "service VIPs and published ports do not work on this node because module ip_vs is installed but dockerd failed to load it";
     out.report(host, summary, Evidence::log(log, line))
         .severity(Severity::Error)

@@ -5,8 +5,8 @@ use swarm_facts::SignedDuration;
 use swarm_facts::log::{Line, Log, Program, has_part};
 use swarm_model::CheckContext;
 
-/// The lines of the kernel in the last minutes of the log, the newest first.
-pub(super) fn recent_kernel<'a>(
+/// The kernel's lines that are younger than `max_age`, newest first.
+pub(super) fn recent_kernel_lines<'a>(
     log: &'a Log,
     ctx: &CheckContext<'_>,
     max_age: SignedDuration,
@@ -25,6 +25,6 @@ pub(super) fn contains(line: &Line, text: &str) -> bool {
 }
 
 /// Whether a line or its error field is a sign of this kind.
-pub(super) fn says(line: &Line, kind: Kind) -> bool {
+pub(super) fn line_shows(line: &Line, kind: Kind) -> bool {
     shows(kind, &line.message) || shows(kind, line.error())
 }

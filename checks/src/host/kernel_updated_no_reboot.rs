@@ -1,7 +1,7 @@
-use super::kernel_log::says;
+use super::kernel_log::line_shows;
 use swarm_catalogue::Kind;
 use swarm_facts::Host;
-use swarm_facts::host::ModuleState;
+use swarm_facts::host::{ModuleState, Modules};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::swarm::LocalState;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Target};
@@ -53,25 +53,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     {
         return Ok(());
     }
+
     let modules = host.modules.get()?;
-    let gone = |name: &&str| {
-        modules
-            .0
-            .get(*name)
-            .is_some_and(|module| module.state == ModuleState::Missing)
-    };
-    let gone: Vec<_> = ON_DEMAND.into_iter().filter(|name| gone(name)).collect();
-    if gone.is_empty() {
+    let missing: Vec<_> = ON_DEMAND
+        .into_iter()
+        .filter(|name| is_missing(name, modules))
+        .collect();
+    if missing.is_empty() {
         return Ok(());
     }
+
     let summary = format!(
         "{} cannot be loaded until the host reboots because modules for the running kernel {} are no longer installed",
-        swarm_model::phrase::join_names(&gone),
+        swarm_model::phrase::join_names(&missing),
         os.kernel
     );
-    let first = Evidence::value(os, format!("/lib/modules/{} does not exist", os.kernel));
-    let finding = out.report(host, summary, first);
-    for name in &gone {
+    let evidence = Evidence::value(os, format!("/lib/modules/{} does not exist", os.kernel));
+    let finding = out.report(host, summary, evidence);
+    for name in &missing {
         if let Some(module) = modules.0.get(*name) {
             finding.with(Evidence::value(
                 modules,
@@ -79,10 +78,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ));
         }
     }
+
     let log = host.log.get()?;
     if let Some(line) = since_start(log)
         .iter()
-        .rfind(|line| says(line, Kind::ModuleNeeded))
+        .rfind(|line| line_shows(line, Kind::ModuleNeeded))
     {
         finding
             .with(Evidence::log(log, line))
@@ -94,4 +94,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         other_site = Target::manager(ctx.manager())
     ));
     Ok(())
+}
+
+fn is_missing(name: &str, modules: &Modules) -> bool {
+    modules
+        .0
+        .get(name)
+        .is_some_and(|module| module.state == ModuleState::Missing)
 }

@@ -25,10 +25,13 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let interfaces = host.interfaces.get()?;
-    // A namespace in which nothing is up is that of a sandbox, and not that of a node.
-    if interfaces.iter().any(|one| one.name == "lo" && !one.up)
-        && interfaces.iter().any(|one| one.up)
-    {
+    let is_loopback_down = interfaces
+        .iter()
+        .any(|interface| interface.name == "lo" && !interface.up);
+    // If no interface at all is up, this is the namespace of a sandbox and not of a node.
+    let is_node = interfaces.iter().any(|interface| interface.up);
+
+    if is_loopback_down && is_node {
         let summary = format!(
             "{} cannot connect to its own addresses because interface lo is down",
             host.name

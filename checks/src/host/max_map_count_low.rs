@@ -27,8 +27,6 @@ check! {
 
 const KEY: &str = "vm.max_map_count";
 const REQUIRED: u64 = 262_144;
-/// What both programs log when they exit for it.
-const LOGGED: &str = "vm.max_map_count";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
@@ -41,33 +39,35 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if value >= REQUIRED {
         return Ok(());
     }
+
     let apps = host.apps.get()?;
-    // A single node and an old version run with a low value, so the value alone is no finding.
-    let logged = apps.apps.iter().filter_map(|app| {
-        let line = app
+    // A single-node setup or an old version runs with a low value, so the application must have complained.
+    let mut complaints = BTreeMap::new();
+    for app in &apps.apps {
+        if let Some(line) = app
             .log
             .iter()
-            .rfind(|line| line.contains(LOGGED) && line.contains("too low"))?;
-        Some((app, line))
-    });
-    let lines: BTreeMap<&str, (&str, &String)> = logged
-        .map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line)))
-        .collect();
-    if lines.is_empty() {
+            .rfind(|line| line.contains(KEY) && line.contains("too low"))
+        {
+            complaints.insert(app.service_name.as_str(), (app.name.as_str(), line));
+        }
+    }
+    if complaints.is_empty() {
         return Ok(());
     }
-    let names = joined(lines.keys());
+
+    let names = joined(complaints.keys());
     let summary = format!(
         "{KEY} is {value} on {}, but {names} needs {REQUIRED}",
         host.name
     );
-    let first = Evidence::value(sysctls, format!("{KEY} = {value}"));
-    let finding = out.report(host, summary, first);
-    for (container, line) in lines.values() {
+    let evidence = Evidence::value(sysctls, format!("{KEY} = {value}"));
+    let finding = out.report(host, summary, evidence);
+    for (container, line) in complaints.values() {
         finding.with(Evidence::value(apps, format!("log of {container}: {line}")));
     }
     finding.also_affects_all(
-        lines
+        complaints
             .keys()
             .map(|service| Subject::Service((*service).to_owned())),
     );

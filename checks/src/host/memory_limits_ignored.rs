@@ -1,5 +1,5 @@
-use swarm_facts::TaskState;
-use swarm_facts::service::{Service, Task};
+use swarm_facts::service::Service;
+use swarm_facts::{NodeId, TaskState};
 use swarm_model::phrase::join_names;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -31,22 +31,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         else {
             continue;
         };
+
         let services = ctx.snapshot.services.get()?;
         ctx.snapshot.tasks.get()?;
-        let runs_here = |task: &Task| {
-            task.state == TaskState::Running && task.node.as_ref() == Some(&info.swarm.node_id)
-        };
-        let is_affected = |service: &&Service| {
-            service.limits.memory_bytes > 0 && ctx.tasks_of(service).any(runs_here)
-        };
         let names: Vec<&str> = services
             .iter()
-            .filter(is_affected)
+            .filter(|service| {
+                service.limits.memory_bytes > 0 && runs_on(service, &info.swarm.node_id, ctx)
+            })
             .map(|service| service.name.as_str())
             .collect();
         if names.is_empty() {
             continue;
         }
+
         let summary = format!(
             "{} ignores memory limits because the memory controller of its kernel is off",
             host.name
@@ -59,4 +57,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .remedy(remedy!("host/enable-memory-controller", host));
     }
     Ok(())
+}
+
+fn runs_on(service: &Service, node: &NodeId, ctx: &CheckContext<'_>) -> bool {
+    ctx.tasks_of(service)
+        .any(|task| task.state == TaskState::Running && task.node.as_ref() == Some(node))
 }

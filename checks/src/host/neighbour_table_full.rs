@@ -1,6 +1,7 @@
-use super::kernel_log::{contains, recent_kernel};
+use super::kernel_log::{contains, recent_kernel_lines};
 use swarm_catalogue::{Kind, shows};
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::log::Log;
+use swarm_facts::{Host, SignedDuration, Sourced};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
@@ -38,57 +39,39 @@ const LIMITS: [(&str, u64); 3] = [
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get();
-    let value = |name: &str| {
-        let value = sysctls
-            .as_ref()
-            .ok()?
-            .value(&format!("net.ipv4.neigh.default.{name}"))?;
-        value.trim().parse::<u64>().ok()
-    };
-    let limit = value("gc_thresh3").filter(|limit| *limit > 0);
+    let limit = read_limit(host, "gc_thresh3").filter(|limit| *limit > 0);
     let stats = host.kernel_stats.get().ok();
     let table = stats.and_then(|stats| stats.neighbours);
-    let full = table
+    let is_almost_full = table
         .zip(limit)
-        .filter(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
-    let log = host.log.get();
-    let overflow = log.as_ref().ok().and_then(|log| {
-        recent_kernel(log, ctx, MAX_LINE_AGE)
-            .find(|line| shows(Kind::NeighboursFull, &line.message))
-    });
-    let refused = log.as_ref().ok().and_then(|log| {
-        let now = log.now(ctx.snapshot.taken);
-        log.lines.iter().rev().find(|line| {
-            line.at
-                .is_some_and(|at| now.duration_since(at) < MAX_LINE_AGE)
-                && contains(line, "could not add neighbor entry")
-                && contains(line, "no buffer space available")
-        })
-    });
+        .is_some_and(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
     let size = match (table, limit, &sysctls) {
         (Some(table), Some(limit), _) => format!("{} of {limit} entries used", table.entries),
         (None, Some(limit), _) => format!("gc_thresh3 is {limit}"),
         (_, None, Ok(_)) => "its size is not visible in this network namespace".to_owned(),
         (_, None, Err(_)) => "its size is unknown".to_owned(),
     };
-    let finding = match (overflow.or(refused), &log, full, stats) {
-        (Some(line), Ok(log), ..) => {
-            let summary = format!(
-                "connections to nodes and tasks fail because the kernel's neighbour table overflowed ({size})"
-            );
-            let finding = out.report(host, summary, Evidence::log(log, line));
-            if let (Some(refused), Some(_)) = (refused, overflow) {
-                finding.with(Evidence::log(log, refused));
-            }
-            finding
-        }
-        (_, _, Some(_), Some(stats)) => {
-            let summary = format!("the kernel's neighbour table is almost full ({size})");
-            let finding = out.report(host, summary, Evidence::value(stats, &size));
-            finding.severity(Severity::Warning)
-        }
-        (None, Err(gap), ..) => return Err(gap.clone()),
-        _ => return sysctls.map(drop),
+
+    let log = host.log.get();
+    let mut logged = match &log {
+        Ok(log) => find_logged_overflows(log, ctx),
+        Err(_) => Vec::new(),
+    };
+
+    let finding = if !logged.is_empty() {
+        let summary = format!(
+            "connections to nodes and tasks fail because the kernel's neighbour table overflowed ({size})"
+        );
+        out.report(host, summary, logged.remove(0)).with_all(logged)
+    } else if is_almost_full && let Some(stats) = stats {
+        let summary = format!("the kernel's neighbour table is almost full ({size})");
+        let finding = out.report(host, summary, Evidence::value(stats, &size));
+        finding.severity(Severity::Warning)
+    } else {
+        // The check passes only if both sources were read.
+        log?;
+        sysctls?;
+        return Ok(());
     };
     if let (Some(limit), Ok(sysctls)) = (limit, &sysctls) {
         finding.with(Evidence::value(
@@ -96,28 +79,62 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("net.ipv4.neigh.default.gc_thresh3 = {limit}"),
         ));
     }
-    let raise = |(name, wanted): &(&str, u64)| {
-        let current = value(name)?;
-        // A table that is full with the limits of the engine needs larger ones.
-        let to = if current < *wanted {
-            *wanted
-        } else {
-            current.saturating_mul(2)
-        };
-        Some(Step::set_sysctl(
-            host,
-            &format!("net.ipv4.neigh.default.{name}"),
-            to,
-        ))
-    };
-    let mut steps: Vec<Step> = LIMITS.iter().rev().filter_map(raise).collect();
-    if steps.is_empty() {
-        let set =
-            |(name, to): &(&str, u64)| format!("sysctl -w net.ipv4.neigh.default.{name}={to}");
-        steps.push(
-            step!("host/set-neighbour-limits-on-host", host).running(LIMITS.iter().rev().map(set)),
-        );
-    }
-    finding.remedy(remedy!("host/raise-neighbour-limits", host).then(steps));
+    finding.remedy(remedy!("host/raise-neighbour-limits", host).then(steps_to_raise_limits(host)));
     Ok(())
+}
+
+fn read_limit(host: &Host, name: &str) -> Option<u64> {
+    let value = host
+        .sysctls
+        .get()
+        .ok()?
+        .value(&format!("net.ipv4.neigh.default.{name}"))?;
+    value.trim().parse::<u64>().ok()
+}
+
+/// Quotes the last recent overflow that the kernel logged, and the last entry that the engine could not add.
+fn find_logged_overflows(log: &Sourced<Log>, ctx: &CheckContext<'_>) -> Vec<Evidence> {
+    let overflow = recent_kernel_lines(log, ctx, MAX_LINE_AGE)
+        .find(|line| shows(Kind::NeighboursFull, &line.message));
+    let now = log.now(ctx.snapshot.taken);
+    let refused = log.lines.iter().rfind(|line| {
+        line.at
+            .is_some_and(|at| now.duration_since(at) < MAX_LINE_AGE)
+            && contains(line, "could not add neighbor entry")
+            && contains(line, "no buffer space available")
+    });
+    overflow
+        .into_iter()
+        .chain(refused)
+        .map(|line| Evidence::log(log, line))
+        .collect()
+}
+
+fn steps_to_raise_limits(host: &Host) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for (name, wanted) in LIMITS.iter().rev() {
+        if let Some(current) = read_limit(host, name) {
+            // A table that is full with the limits of the engine needs larger ones.
+            let to = if current < *wanted {
+                *wanted
+            } else {
+                current.saturating_mul(2)
+            };
+            steps.push(Step::set_sysctl(
+                host,
+                &format!("net.ipv4.neigh.default.{name}"),
+                to,
+            ));
+        }
+    }
+
+    // The limits are not visible inside a container, so they have to be set on its host.
+    if steps.is_empty() {
+        let commands = LIMITS
+            .iter()
+            .rev()
+            .map(|(name, to)| format!("sysctl -w net.ipv4.neigh.default.{name}={to}"));
+        steps.push(step!("host/set-neighbour-limits-on-host", host).running(commands));
+    }
+    steps
 }

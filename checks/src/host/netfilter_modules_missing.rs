@@ -1,4 +1,4 @@
-use super::kernel_log::{contains, says};
+use super::kernel_log::{contains, line_shows};
 use super::packages::missing_module_steps;
 use swarm_catalogue::Kind;
 use swarm_facts::Host;
@@ -35,36 +35,36 @@ const BACKENDS: [(Kind, &str, &str); 2] = [
     (Kind::NoNftables, "nf_tables", "/usr/sbin/iptables-legacy"),
 ];
 
+struct MissingModule<'a> {
+    line: &'a Line,
+    module: String,
+    /// The iptables program to switch to, if a whole backend is missing.
+    other_backend: Option<&'static str>,
+}
+
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let engine = host.engine.get()?;
-    // An engine that has started since has its rules.
-    let start = log.lines.iter().rposition(|line| {
-        line.message
-            .starts_with("Daemon has completed initialization")
-    });
-    let lines = log
-        .lines
-        .get(start.map_or(0, |at| at + 1)..)
-        .unwrap_or_default();
+
+    let lines = since_successful_start(&log.lines);
     let found = lines
         .iter()
         .rev()
         .filter(|line| line.program != Program::Kernel)
-        .find_map(|line| {
-            let backend = BACKENDS.into_iter().find(|(kind, ..)| says(line, *kind));
-            let module = backend
-                .map(|(_, module, _)| module.to_owned())
-                .or_else(|| extension(line))?;
-            Some((line, module, backend.map(|(.., program)| program)))
-        });
-    let Some((line, module, other)) = found else {
+        .find_map(parse_missing_module);
+    let Some(MissingModule {
+        line,
+        module,
+        other_backend,
+    }) = found
+    else {
         return Ok(());
     };
     // Only 28.0.0 needs this set, and `engine/unreachable` names the upgrade.
     if contains(line, "docker-ext-bridges") && engine.running().is_none() {
         return Ok(());
     }
+
     let no_backend = lines
         .iter()
         .any(|line| contains(line, "Module ip_tables not found"));
@@ -79,20 +79,49 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         "dockerd exits when it creates its firewall rules"
     };
     let summary = format!("{effect} because kernel module {module} is not available");
-    let node = || host.name.clone();
+
     host.os.get()?;
     let mut steps = missing_module_steps(host, &module);
-    if let Some(program) = other {
+    if let Some(program) = other_backend {
         steps.push(step!(
             "host/switch-iptables-backend",
             host,
             shell_program = program
         ));
     }
-    steps.push(Step::start_engine(node()));
+    steps.push(Step::start_engine(host.name.clone()));
     out.report(host, summary, Evidence::log(log, line))
         .remedy(remedy!("host/install-netfilter-module", host, module).then(steps));
     Ok(())
+}
+
+/// Earlier errors are over, because an engine that has finished starting has its rules.
+fn since_successful_start(lines: &[Line]) -> &[Line] {
+    let start = lines.iter().rposition(|line| {
+        line.message
+            .starts_with("Daemon has completed initialization")
+    });
+    match start {
+        Some(index) => &lines[index + 1..],
+        None => lines,
+    }
+}
+
+fn parse_missing_module(line: &Line) -> Option<MissingModule<'_>> {
+    for (kind, module, program) in BACKENDS {
+        if line_shows(line, kind) {
+            return Some(MissingModule {
+                line,
+                module: module.to_owned(),
+                other_backend: Some(program),
+            });
+        }
+    }
+    Some(MissingModule {
+        line,
+        module: extension_module(line)?,
+        other_backend: None,
+    })
 }
 
 /// Each legacy table has a separate module, which may be missing while `ip_tables` is loaded.
@@ -110,17 +139,18 @@ fn table_module(line: &Line) -> Option<String> {
 
 /// The module of an iptables extension that the kernel does not have:
 /// `Extension addrtype revision 0 not supported, missing kernel module?`
-fn extension(line: &Line) -> Option<String> {
+fn extension_module(line: &Line) -> Option<String> {
     let texts = std::iter::once(&line.message).chain(line.fields.get("error"));
     texts
         .filter(|text| text.contains(" revision 0 "))
-        .find_map(|text| {
-            let (before, _) =
-                text.split_once(" revision 0 not supported, missing kernel module")?;
-            let name = before.rsplit("Extension ").next()?.trim();
-            // The match `ipvs` is a part of IPVS: host/ipvs-incomplete reports it.
-            let plain = !matches!(name, "" | "ipvs")
-                && name.chars().all(|char| char.is_ascii_alphanumeric());
-            plain.then(|| format!("xt_{name}"))
-        })
+        .find_map(|text| parse_extension_module(text))
+}
+
+fn parse_extension_module(text: &str) -> Option<String> {
+    let (before, _) = text.split_once(" revision 0 not supported, missing kernel module")?;
+    let name = before.rsplit("Extension ").next()?.trim();
+    // The match `ipvs` is a part of IPVS: host/ipvs-incomplete reports it.
+    let plain =
+        !matches!(name, "" | "ipvs") && name.chars().all(|char| char.is_ascii_alphanumeric());
+    plain.then(|| format!("xt_{name}"))
 }

@@ -1,4 +1,4 @@
-use super::kernel_log::recent_kernel;
+use super::kernel_log::recent_kernel_lines;
 use std::collections::BTreeMap;
 use swarm_facts::log::Line;
 use swarm_facts::{Host, SignedDuration};
@@ -8,7 +8,7 @@ check! {
     /// An NFS server whose shares this node has mounted does not answer.
     ///
     /// ## Why it matters
-    /// The kernel lets each process wait that reads or writes on the share, without a time limit. Tasks with the volume hang and
+    /// Every process that reads or writes on the share waits in the kernel, without a time limit. Tasks with the volume hang and
     /// cannot be stopped. dockerd waits, too, when it mounts, measures or removes such a volume: then `docker ps` does not answer,
     /// and the node becomes Down.
     ///
@@ -33,14 +33,20 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_hours(2);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
+
     // The newest line of a server decides.
-    let mut last: BTreeMap<&str, (&Line, bool)> = BTreeMap::new();
-    for line in recent_kernel(log, ctx, MAX_LINE_AGE) {
-        if let Some((server, answers)) = state(&line.message) {
-            last.entry(server).or_insert((line, answers));
+    let mut newest: BTreeMap<&str, (&Line, bool)> = BTreeMap::new();
+    for line in recent_kernel_lines(log, ctx, MAX_LINE_AGE) {
+        if let Some((server, answers)) = parse_server_state(&line.message) {
+            newest.entry(server).or_insert((line, answers));
         }
     }
-    for (server, (line, _)) in last.iter().filter(|(_, (_, answers))| !answers) {
+
+    for (server, (line, answers)) in newest {
+        if answers {
+            continue;
+        }
+
         let node = &host.name;
         let summary = format!(
             "processes that use NFS shares hang because the NFS server {server} does not answer {node}"
@@ -52,7 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// The server that a line of the NFS client is about, and whether it answers.
-fn state(message: &str) -> Option<(&str, bool)> {
+fn parse_server_state(message: &str) -> Option<(&str, bool)> {
     let (_, rest) = message.split_once("nfs: server ")?;
     let (server, state) = rest.split_once(' ')?;
     if state.starts_with("not responding") {

@@ -1,10 +1,9 @@
-use super::kernel_log::recent_kernel;
+use super::kernel_log::recent_kernel_lines;
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::log::Line;
-use swarm_model::freshness;
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, freshness};
 
 check! {
     /// The out-of-memory (OOM) killer of the kernel killed dockerd, containerd or another process on this node.
@@ -31,11 +30,19 @@ check! {
     for each Host: run
 }
 
+/// Kills are reported in one finding for each of these.
+#[derive(Clone, Copy, PartialEq)]
+enum KillKind {
+    Engine,
+    HostOutOfMemory,
+    ContainerLimit,
+}
+
 /// A process that was killed.
 struct Killed<'a> {
     pid: &'a str,
     name: &'a str,
-    /// By the limit of a control group, and not because the host had no memory.
+    /// Whether the limit of a control group was reached, as opposed to the memory of the host.
     by_limit: bool,
 }
 
@@ -43,10 +50,9 @@ impl<'a> Killed<'a> {
     /// `Out of memory: Killed process 12 (java) total-vm:...`, `Kill process` before Linux 5.1.
     fn find(line: &'a Line) -> Option<Self> {
         let message = line.message.as_str();
-        let rest = message
+        let (_, rest) = message
             .split_once("Killed process ")
-            .or_else(|| message.split_once("Kill process "))?
-            .1;
+            .or_else(|| message.split_once("Kill process "))?;
         let (pid, rest) = rest.split_once(" (")?;
         let name = rest.split(')').next()?;
         let by_limit = message.contains("Memory cgroup out of memory");
@@ -55,6 +61,16 @@ impl<'a> Killed<'a> {
             name,
             by_limit,
         })
+    }
+
+    fn kind(&self) -> KillKind {
+        if self.is_engine() {
+            KillKind::Engine
+        } else if self.by_limit {
+            KillKind::ContainerLimit
+        } else {
+            KillKind::HostOutOfMemory
+        }
     }
 
     fn is_engine(&self) -> bool {
@@ -75,43 +91,25 @@ pub(crate) fn raise_unit_limit(line: &Line, host: &Host) -> Option<Remedy> {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, ctx, freshness::EVENT)
+    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel_lines(log, ctx, freshness::EVENT)
         .filter_map(|line| Some((line, Killed::find(line)?)))
         .collect();
-    for (engine, by_limit) in [(true, false), (false, false), (false, true)] {
-        let of_kind = |killed: &Killed<'_>| {
-            killed.is_engine() == engine && (engine || killed.by_limit == by_limit)
-        };
-        let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
-        let mut lines = Vec::new();
-        for (line, killed) in kills.iter().filter(|(_, killed)| of_kind(killed)) {
-            *seen.entry(killed.name).or_default() += 1;
-            lines.push((line, killed));
-        }
+
+    for kind in [
+        KillKind::Engine,
+        KillKind::HostOutOfMemory,
+        KillKind::ContainerLimit,
+    ] {
+        let lines: Vec<_> = kills
+            .iter()
+            .filter(|(_, killed)| killed.kind() == kind)
+            .collect();
         let Some((first, newest)) = lines.first() else {
             continue;
         };
-        let names = joined(seen.iter().map(|(name, count)| format!("{name} ({count})")));
-        let summary = match (engine, by_limit) {
-            (true, _) if newest.by_limit => format!(
-                "the OOM killer killed {} on {} at the memory limit of its unit",
-                newest.name, host.name
-            ),
-            (true, _) => {
-                format!(
-                    "the OOM killer killed {} (pid {}) on {}",
-                    newest.name, newest.pid, host.name
-                )
-            }
-            (_, true) => format!(
-                "the OOM killer killed {names} on {} for exceeding a container's memory limit",
-                host.name
-            ),
-            _ => format!(
-                "the OOM killer killed {names} because {} ran out of memory",
-                host.name
-            ),
-        };
+
+        let names = count_by_name(lines.iter().map(|(_, killed)| killed.name));
+        let summary = summarize(newest, &names, host);
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(
             lines
@@ -120,10 +118,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .take(3)
                 .map(|(line, _)| Evidence::log(log, line)),
         );
-        // If the engine stays down, `engine/unreachable` is the error.
-        let mut of_this_boot = recent_kernel(log, ctx, freshness::RECENT)
+
+        // A kill of the engine is an error only while it is recent. If the engine stays down, `engine/unreachable` reports that.
+        let mut of_this_boot = recent_kernel_lines(log, ctx, freshness::RECENT)
             .take_while(|line| !line.message.contains("Linux version "));
-        if engine && of_this_boot.any(|line| line == **first) {
+        if kind == KillKind::Engine && of_this_boot.any(|line| line == *first) {
             finding.severity(Severity::Error);
         }
         if let Ok(memory) = host.memory.get()
@@ -137,13 +136,50 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             );
             finding.with(Evidence::value(memory, shown));
         }
+
         finding.remedy(if let Some(remedy) = raise_unit_limit(first, host) {
             remedy
-        } else if by_limit {
+        } else if kind == KillKind::ContainerLimit {
             remedy!("host/raise-memory-limit", host)
         } else {
             remedy!("host/reserve-memory", host)
         });
     }
     Ok(())
+}
+
+/// Lists each program with its number of kills: `java (2), node (1)`.
+fn count_by_name<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for name in names {
+        *counts.entry(name).or_default() += 1;
+    }
+    joined(
+        counts
+            .iter()
+            .map(|(name, count)| format!("{name} ({count})")),
+    )
+}
+
+fn summarize(newest: &Killed<'_>, names: &str, host: &Host) -> String {
+    match newest.kind() {
+        KillKind::Engine if newest.by_limit => format!(
+            "the OOM killer killed {} on {} at the memory limit of its unit",
+            newest.name, host.name
+        ),
+        KillKind::Engine => {
+            format!(
+                "the OOM killer killed {} (pid {}) on {}",
+                newest.name, newest.pid, host.name
+            )
+        }
+        KillKind::ContainerLimit => format!(
+            "the OOM killer killed {names} on {} for exceeding a container's memory limit",
+            host.name
+        ),
+        KillKind::HostOutOfMemory => format!(
+            "the OOM killer killed {names} because {} ran out of memory",
+            host.name
+        ),
+    }
 }

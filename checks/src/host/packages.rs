@@ -6,7 +6,7 @@ use swarm_facts::host::OsRelease;
 use swarm_model::Step;
 use swarm_model::remedy::shell_quote;
 
-/// The command that installs these packages; none where the package manager is unknown.
+/// The command that installs these packages. Returns `None` if the package manager is unknown.
 pub(super) fn install_command(manager: PackageManager, packages: &[&str]) -> Option<String> {
     let packages: Vec<_> = packages
         .iter()
@@ -21,62 +21,66 @@ pub(super) fn install_command(manager: PackageManager, packages: &[&str]) -> Opt
 
 /// How to get a kernel module that the running kernel does not have.
 pub(super) struct KernelModules {
-    /// The command; none where no package can help.
+    /// `None` if no package can help.
     pub(super) command: Option<String>,
     /// The package brings another kernel, which runs after a reboot.
     pub(super) reboot: bool,
 }
 
+/// No package adds the module, so the user has to boot another kernel.
+const NO_PACKAGE: KernelModules = KernelModules {
+    command: None,
+    reboot: true,
+};
+
 /// The package with the remaining modules for the running kernel. Debian has all of its modules in one package, and only
 /// its cloud kernel leaves some out.
 pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
     let release = os.kernel.as_str();
-    let none = KernelModules {
-        command: None,
-        reboot: true,
-    };
-    let foreign = ["microsoft", "-pve", "linuxkit"]
+    let is_third_party_kernel = ["microsoft", "-pve", "linuxkit"]
         .iter()
         .any(|mark| release.contains(mark));
-    if os.in_container || foreign || release.is_empty() {
-        return none;
+    if os.in_container || is_third_party_kernel || release.is_empty() {
+        return NO_PACKAGE;
     }
+
     let packages = PackageManager::new(os);
-    let ubuntu = std::iter::once(&os.id)
+    let is_ubuntu = std::iter::once(&os.id)
         .chain(&os.id_like)
         .any(|family| family == "ubuntu");
-    let (wanted, reboot): (Vec<String>, bool) = match packages {
-        PackageManager::Apt if ubuntu && has_no_extra_modules(release) => {
-            (vec![format!("linux-modules-{release}")], false)
+    let for_running_kernel = |names: &[&str]| KernelModules {
+        command: install_command(packages, names),
+        reboot: false,
+    };
+    let other_kernel = |name: &str| KernelModules {
+        command: install_command(packages, &[name]),
+        reboot: true,
+    };
+
+    match packages {
+        PackageManager::Apt if is_ubuntu && has_no_extra_modules(release) => {
+            for_running_kernel(&[&format!("linux-modules-{release}")])
         }
-        PackageManager::Apt if ubuntu && release.ends_with("-raspi") => {
-            (vec!["linux-modules-extra-raspi".into()], false)
+        PackageManager::Apt if is_ubuntu && release.ends_with("-raspi") => {
+            for_running_kernel(&["linux-modules-extra-raspi"])
         }
-        PackageManager::Apt if ubuntu => (vec![format!("linux-modules-extra-{release}")], false),
+        PackageManager::Apt if is_ubuntu => {
+            for_running_kernel(&[&format!("linux-modules-extra-{release}")])
+        }
         PackageManager::Apt => match release.split_once("-cloud-") {
-            Some((_, architecture)) => (vec![format!("linux-image-{architecture}")], true),
-            None => return none,
+            Some((_, architecture)) => other_kernel(&format!("linux-image-{architecture}")),
+            None => NO_PACKAGE,
         },
         PackageManager::Dnf if os.id == "amzn" => {
-            (vec![format!("kernel-modules-extra-{release}")], false)
+            for_running_kernel(&[&format!("kernel-modules-extra-{release}")])
         }
-        PackageManager::Dnf => (
-            vec![
-                format!("kernel-modules-{release}"),
-                format!("kernel-modules-extra-{release}"),
-            ],
-            false,
-        ),
-        PackageManager::Zypper if release.ends_with("-default") => {
-            (vec!["kernel-default".into()], true)
-        }
+        PackageManager::Dnf => for_running_kernel(&[
+            &format!("kernel-modules-{release}"),
+            &format!("kernel-modules-extra-{release}"),
+        ]),
+        PackageManager::Zypper if release.ends_with("-default") => other_kernel("kernel-default"),
         // The kernel of release 7 has all its modules in one package.
-        PackageManager::Yum | PackageManager::Zypper | PackageManager::Unknown => return none,
-    };
-    let wanted: Vec<_> = wanted.iter().map(String::as_str).collect();
-    KernelModules {
-        command: install_command(packages, &wanted),
-        reboot,
+        PackageManager::Yum | PackageManager::Zypper | PackageManager::Unknown => NO_PACKAGE,
     }
 }
 
@@ -96,7 +100,6 @@ fn has_no_extra_modules(release: &str) -> bool {
 
 /// The steps that install and load a module which the running kernel does not have.
 pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
-    let node = || host.name.clone();
     let os = host.os.get().ok();
     if os.is_some_and(|os| os.in_container || os.container.is_some()) {
         return vec![step!(
@@ -105,13 +108,8 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
             shell_module = module
         )];
     }
-    let package = os.map_or(
-        KernelModules {
-            command: None,
-            reboot: true,
-        },
-        |os| kernel_modules(os),
-    );
+
+    let package = os.map_or(NO_PACKAGE, |os| kernel_modules(os));
     let install = if package.reboot {
         step!("host/install-kernel-with-module", host, module)
     } else {
@@ -120,7 +118,7 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     let mut steps = vec![install.running(package.command)];
     if !package.reboot {
         steps.push(Step::LoadModule {
-            node: node().into(),
+            node: host.name.clone().into(),
             module: module.into(),
         });
     }

@@ -1,7 +1,7 @@
 use super::firewall::required_flow::{FlowKind, RequiredFlow, required_flows};
 use swarm_facts::Host;
 use swarm_facts::host::{PolicyRule, Protocol};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Flow};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A policy routing rule (`ip rule`) rejects the packets to a port of the swarm.
@@ -31,20 +31,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|rule| rule.is_by_flow() && !rule.kind.leads())
     {
         let mut flows = required_flows(ctx.snapshot, host)?;
-        flows.retain(|flow| flow.kind == FlowKind::OutboundRequest && applies(rule, flow));
+        flows.retain(|flow| flow.kind == FlowKind::OutboundRequest && matches_flow(rule, flow));
         let Some(first) = flows.first() else { continue };
-        let (priority, kind) = (rule.priority, rule.kind.as_str());
+
+        let priority = rule.priority;
+        let kind = rule.kind.as_str();
         let summary = format!(
             "policy rule {priority} on {} ({kind}) keeps {} from leaving the node",
             host.name, first.port
         );
         let shown = format!("ip rule {priority}: {kind} for {}", first.port);
+
         let finding = out.report(host, summary, Evidence::value(rules, shown));
         for flow in &flows {
-            finding.about(Flow {
-                protocol: flow.port.protocol,
-                port: flow.port.number,
-            });
+            finding.about(flow.port.flow());
             finding.between([ctx.name_of_peer(&flow.peer)]);
         }
         finding.remedy(remedy!("host/delete-policy-rule", host, priority, kind));
@@ -52,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn applies(rule: &PolicyRule, flow: &RequiredFlow) -> bool {
+fn matches_flow(rule: &PolicyRule, flow: &RequiredFlow) -> bool {
     let packet = &flow.packet;
     let has_port = |(first, last)| {
         packet.protocol != Protocol::Esp && (first..=last).contains(&flow.port.number)

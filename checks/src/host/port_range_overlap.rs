@@ -40,6 +40,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     let networks = host.networks.get()?;
     let mut ports: BTreeMap<u16, &str> = BTreeMap::new();
     for port in networks
@@ -47,7 +48,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .filter(|network| network.ingress)
         .flat_map(|network| &network.ports)
     {
-        // From the default start on, a port is exposed to the range of every host.
+        // Ports from the default start on are ephemeral on every host, so they are not reported.
         if (start..=end.min(DEFAULT_START - 1)).contains(&port.published)
             && !ephemeral.is_reserved(port.published)
         {
@@ -57,6 +58,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if ports.is_empty() {
         return Ok(());
     }
+
     let listed = joined(
         ports
             .iter()
@@ -67,11 +69,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         host.name
     );
     let numbers: Vec<_> = ports.keys().map(u16::to_string).collect();
-    let all = if reserved.is_empty() {
+    let new_reserved = if reserved.is_empty() {
         numbers.join(",")
     } else {
         format!("{reserved},{}", numbers.join(","))
     };
+
     out.report(
         host,
         summary,
@@ -80,7 +83,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     .with(Evidence::value(networks, format!("published: {listed}")))
     .severity(Severity::Warning)
     .remedy(
-        remedy!("host/reserve-published-ports", host).then([Step::set_sysctl(host, RESERVED, all)]),
+        remedy!("host/reserve-published-ports", host).then([Step::set_sysctl(
+            host,
+            RESERVED,
+            new_reserved,
+        )]),
     );
     Ok(())
 }

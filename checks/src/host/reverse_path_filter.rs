@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 use swarm_facts::host::Route;
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{Host, peers_of};
+use swarm_facts::{Host, NodeName, peers_of};
 use swarm_model::phrase::joined;
 use swarm_model::vitals::{Channel, Outage};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step};
@@ -37,23 +37,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
     let info = host.info.get()?;
+    // The list of peers is built from these two.
     host.networks.get()?;
     host.swarm_state.get()?;
     if info.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     let Some(own) = info.swarm.node_addr else {
         return Ok(());
     };
     let Some(arrival) = interfaces.iter().find(|interface| interface.holds(own)) else {
         return Ok(());
     };
+
     // The kernel uses the larger of both values: 2 (loose) wins over 1 (strict).
-    let value = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.rp_filter"));
-    let effective = value("all").max(value(&arrival.name));
+    let rp_filter = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.rp_filter"));
+    let effective = rp_filter("all").max(rp_filter(&arrival.name));
     if effective != Some(STRICT) {
         return Ok(());
     }
+
     // Old bundles have no counters, and without a dropped packet nothing is wrong.
     let Ok(stats) = host.kernel_stats.get() else {
         return Ok(());
@@ -61,30 +65,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(drops) = stats.reverse_path_drops.filter(|drops| *drops > 0) else {
         return Ok(());
     };
-    let mut affected = BTreeSet::new();
-    let mut leaves = None;
-    for peer in peers_of(ctx.snapshot) {
-        let best = Route::to(peer.addr, routes);
-        let Some(device) = best.and_then(|route| route.interface.as_deref()) else {
-            continue;
-        };
-        if device != arrival.name {
-            affected.insert(ctx.name_of_peer(&peer));
-            leaves.get_or_insert(device);
-        }
-    }
-    let Some(leaves) = leaves else { return Ok(()) };
+
+    let Some((affected, leaves)) = find_peers_routed_elsewhere(&arrival.name, routes, ctx) else {
+        return Ok(());
+    };
+
     let names = joined(affected.iter().map(ToString::to_string));
     let key = format!("net.ipv4.conf.{}.rp_filter", arrival.name);
     let summary = format!(
         "the strict reverse path filter on {} ({own}) drops packets from {names} because the route back uses {leaves} ({drops} drops since boot)",
         arrival.name
     );
-    let first = Evidence::value(
+    let evidence = Evidence::value(
         sysctls,
         format!("effective rp_filter of {} = 1", arrival.name),
     );
-    out.report(host, summary, first)
+
+    out.report(host, summary, evidence)
         .with(Evidence::value(
             stats,
             format!("TcpExt IPReversePathFilter = {drops}"),
@@ -108,4 +105,25 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .then([Step::set_sysctl(host, &key, 2)]),
         );
     Ok(())
+}
+
+/// Finds the peers whose route does not use the interface `arrival`, and the interface that the first of them uses.
+fn find_peers_routed_elsewhere<'a>(
+    arrival: &str,
+    routes: &'a [Route],
+    ctx: &CheckContext<'_>,
+) -> Option<(BTreeSet<NodeName>, &'a str)> {
+    let mut affected = BTreeSet::new();
+    let mut leaves = None;
+    for peer in peers_of(ctx.snapshot) {
+        let best = Route::to(peer.addr, routes);
+        let Some(device) = best.and_then(|route| route.interface.as_deref()) else {
+            continue;
+        };
+        if device != arrival {
+            affected.insert(ctx.name_of_peer(&peer));
+            leaves.get_or_insert(device);
+        }
+    }
+    Some((affected, leaves?))
 }

@@ -5,8 +5,9 @@ use swarm_catalogue::{Kind, first_sign, shows};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Program};
 use swarm_facts::{Host, SignedDuration};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, freshness,
+};
 
 check! {
     /// iptables refuses a rule that dockerd adds for a service.
@@ -60,10 +61,14 @@ struct Refused {
 
 impl Refused {
     fn find(line: &Line) -> Option<Self> {
-        let text = contains(line, "-j ").then(|| line.text())?;
+        if !contains(line, "-j ") {
+            return None;
+        }
+        let text = line.text();
         if line.program != Program::Engine || shows(Kind::RuleElsewhere, &text) {
             return None;
         }
+
         let purposes = [
             Kind::RuleForNames,
             Kind::RuleForPort,
@@ -76,6 +81,7 @@ impl Refused {
             (Kind::RuleForVip, _) => Effect::Vip,
             _ => Effect::Redirect,
         };
+
         let reasons = [
             Kind::NoChain,
             Kind::NoExtension,
@@ -83,7 +89,8 @@ impl Refused {
             Kind::IptablesDenied,
         ];
         let (reason, found) = first_sign(&reasons, &text)?;
-        let module = match value_of(&text, "-j")? {
+
+        let module = match option_value(&text, "-j")? {
             "DNAT" | "SNAT" => Some("xt_nat"),
             "MARK" => Some("xt_mark"),
             "REDIRECT" => Some("xt_REDIRECT"),
@@ -99,7 +106,7 @@ impl Refused {
 }
 
 /// The word after an option of the rule.
-fn value_of<'a>(text: &'a str, option: &str) -> Option<&'a str> {
+fn option_value<'a>(text: &'a str, option: &str) -> Option<&'a str> {
     let mut words = text
         .split_ascii_whitespace()
         .skip_while(|word| *word != option);
@@ -111,8 +118,9 @@ fn value_of<'a>(text: &'a str, option: &str) -> Option<&'a str> {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    // The rules on the host show which of them exist now: `host/ingress-rules-missing` reads them.
+    // If the host's rules can be read, `host/ingress-rules-missing` judges the published ports from their present state.
     let host_rules_known = host.firewall.get().is_ok();
+
     let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
     for line in since_start(log)
         .iter()
@@ -121,13 +129,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(refused) = Refused::find(line) else {
             continue;
         };
-        if !(host_rules_known && matches!(refused.effect, Effect::Port(_))) {
+        let is_checked_elsewhere = host_rules_known && matches!(refused.effect, Effect::Port(_));
+        if !is_checked_elsewhere {
             found.insert(refused.effect.clone(), (refused, line));
         }
     }
     let Some((first, _)) = found.values().next() else {
         return Ok(());
     };
+
     let effects: Vec<String> = found.keys().map(describe).collect();
     let summary = format!(
         "{} because iptables on {} refuses dockerd's rules ({})",

@@ -35,34 +35,37 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if info.swarm.state != LocalState::Active || !modules.is_active("ip_vs") {
         return Ok(());
     }
+
     let sandboxes = host.sandboxes.get()?;
-    let off: Vec<&str> = sandboxes
+    let disabled: Vec<&str> = sandboxes
         .iter()
         .filter(|sandbox| sandbox.ip_forward == Some(false))
         .map(|sandbox| sandbox.name.as_str())
         .collect();
-    if off.is_empty() {
+    if disabled.is_empty() {
         return Ok(());
     }
+
     let container = host.os.get()?.container.clone();
     let summary = format!(
         "VIPs and published ports do not work because net.ipv4.ip_forward is 0 in the namespace {} of {}",
-        off.join(", "),
+        disabled.join(", "),
         host.name
     );
-    let shown = format!("net.ipv4.ip_forward = 0 in {}", off.join(", "));
-    let now = off
+    let shown = format!("net.ipv4.ip_forward = 0 in {}", disabled.join(", "));
+
+    let enable_now = disabled
         .iter()
         .map(|name| format!("{} sysctl -w net.ipv4.ip_forward=1", nsenter(host, name)));
-    let later = match container {
+    let make_permanent = match container {
         Some(kind) => step!("host/enable-forwarding-on-host", host, kind),
         None => step!("host/enable-initial-forwarding", host),
     };
     out.report(host, summary, Evidence::value(sandboxes, shown))
         .remedy(
             remedy!("host/enable-sandbox-forwarding", host)
-                .running(now)
-                .then([later]),
+                .running(enable_now)
+                .then([make_permanent]),
         );
     Ok(())
 }

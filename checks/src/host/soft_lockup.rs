@@ -1,9 +1,8 @@
-use super::kernel_log::recent_kernel;
+use super::kernel_log::recent_kernel_lines;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::Host;
 use swarm_facts::log::Line;
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
 
 check! {
     /// Processors of this node stand still for many seconds at a time.
@@ -29,9 +28,8 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let stuck = |line: &&Line| shows(Kind::CpuStuck, &line.message);
-    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT)
-        .filter(stuck)
+    let lines: Vec<&Line> = recent_kernel_lines(log, ctx, freshness::EVENT)
+        .filter(|line| shows(Kind::CpuStuck, &line.message))
         .collect();
     let [last, others @ ..] = lines.as_slice() else {
         return Ok(());
@@ -39,16 +37,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if log.shows_less(lines.len(), 2) {
         return Ok(());
     }
+
     let node = &host.name;
     let longest = lines
         .iter()
-        .filter_map(|line| seconds(&line.message))
+        .filter_map(|line| parse_stall_seconds(&line.message))
         .max()
         .unwrap_or(20);
     let summary = format!(
         "CPUs on {node} stalled {} in the last hour, for up to {longest} s (soft lockup)",
         swarm_model::phrase::times(lines.len())
     );
+
     let finding = out
         .report(host, summary, Evidence::log(log, last))
         .counts_lines("");
@@ -59,8 +59,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// `CPU#3 stuck for 23s!`
-fn seconds(message: &str) -> Option<u32> {
+/// Reads the duration from `CPU#3 stuck for 23s!`.
+fn parse_stall_seconds(message: &str) -> Option<u32> {
     message
         .split("stuck for ")
         .nth(1)?

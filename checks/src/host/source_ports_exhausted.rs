@@ -39,6 +39,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
         return Ok(());
     };
+
     let sysctls = host.sysctls.get().ok();
     let ports = sysctls.and_then(|sysctls| EphemeralPorts::find(sysctls));
     let (cause, remedy) = match ports {
@@ -63,20 +64,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             remedy!("host/find-port-holder", host),
         ),
     };
+
     let summary = format!(
         "{} cannot get a source port for new connections because {cause}",
         host.name
     );
     let finding = out.report(host, summary, Evidence::value(probes, reach.describe()));
-    if let Some((
-        sysctls,
-        EphemeralPorts {
+    if let (Some(sysctls), Some(ports)) = (sysctls, ports) {
+        let EphemeralPorts {
             start,
             end,
             reserved,
-        },
-    )) = sysctls.zip(ports)
-    {
+        } = ports;
         let reserved = if reserved.is_empty() {
             String::new()
         } else {
@@ -91,12 +90,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// With IPv6 the same error also means that the node has no source address. An answer of the peer excludes that.
+/// With IPv6, the same error can also mean that the node has no source address. An answer from the peer rules that out.
 fn lacks_port(reach: &Reach<'_>) -> bool {
-    reach.outcomes().any(|outcome| {
-        *outcome
-            == Outcome::NotSent {
-                errno: EADDRNOTAVAIL,
-            }
-    }) && (reach.peer.addr.is_ipv4() || reach.host_answers())
+    let no_address = Outcome::NotSent {
+        errno: EADDRNOTAVAIL,
+    };
+    let was_refused = reach.outcomes().any(|outcome| *outcome == no_address);
+    was_refused && (reach.peer.addr.is_ipv4() || reach.host_answers())
 }

@@ -1,8 +1,7 @@
-use super::kernel_log::recent_kernel;
+use super::kernel_log::recent_kernel_lines;
 use swarm_facts::log::Line;
 use swarm_facts::{Host, SignedDuration};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, freshness};
 
 check! {
     /// The kernel cannot remove the network interface of an ended container, and lets the engine wait.
@@ -12,10 +11,10 @@ check! {
     /// container starts or stops on the node, and dockerd hangs with the first one.
     ///
     /// ## How to fix it
-    /// Reboot the node. The cause is a bug of the kernel: install its newest release before.
+    /// Reboot the node. This is a kernel bug, so upgrade the kernel before rebooting.
     ///
     /// ## When it is wrong
-    /// When the kernel logs it for less than a minute: connections of the container end late. That is not reported.
+    /// The kernel may log this briefly while the container's last connections close. Waits of less than a minute are not reported.
     ///
     /// Source: Linux `net/core/dev.c` (`netdev_wait_allrefs_any`); moby#5618.
     "host/unregister-netdevice": Error, "the kernel cannot remove a network interface";
@@ -30,22 +29,23 @@ const MIN_WAIT: SignedDuration = SignedDuration::from_secs(60);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let waits = |line: &&Line| line.message.contains("unregister_netdevice: waiting for ");
-    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT)
-        .filter(waits)
+    let lines: Vec<&Line> = recent_kernel_lines(log, ctx, freshness::EVENT)
+        .filter(|line| line.message.contains("unregister_netdevice: waiting for "))
         .collect();
+    // The newest line comes first.
     let (Some(last), Some(first)) = (lines.first(), lines.last()) else {
         return Ok(());
     };
     let Some((until, since)) = last.at.zip(first.at) else {
         return Ok(());
     };
-    let lasts = until.duration_since(since);
-    if log.now(ctx.snapshot.taken).duration_since(until) > freshness::CONTINUOUS
-        || log.shows_less(lasts, MIN_WAIT)
-    {
+
+    let duration = until.duration_since(since);
+    let is_over = log.now(ctx.snapshot.taken).duration_since(until) > freshness::CONTINUOUS;
+    if is_over || log.shows_less(duration, MIN_WAIT) {
         return Ok(());
     }
+
     let node = &host.name;
     let interface = last
         .message
@@ -55,7 +55,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = format!(
         "containers cannot start or stop on {node} because the kernel has been trying to remove interface {} for {} min",
         interface.unwrap_or("of a container"),
-        lasts.as_mins()
+        duration.as_mins()
     );
     out.report(host, summary, Evidence::log(log, last))
         .counts_lines("no container starts or stops")

@@ -1,7 +1,10 @@
-use swarm_facts::Host;
+use swarm_facts::engine::Info;
 use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::swarm::{LocalState, Node};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_facts::{Host, Sourced};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Subject,
+};
 
 check! {
     /// The engine of this swarm node runs in an environment that does not support overlay networks, or only in part.
@@ -12,7 +15,7 @@ check! {
     ///   fail.
     /// - With `userns-remap` the engine cannot set up overlay networks of some versions between nodes.
     /// - In an LXC or OpenVZ container the engine needs kernel modules and settings of the outer host.
-    /// - Podman answers the Docker API where `podman-docker` is installed, and has no swarm mode.
+    /// - Podman answers the Docker API if `podman-docker` is installed, and has no swarm mode.
     /// - The snap of Docker reads only files below the home directories: bind mounts of other paths are missing on this node.
     ///
     /// The node joins and is Ready in each of them.
@@ -34,28 +37,29 @@ check! {
     for each Host: run
 }
 
-/// Members whose engine runs in Docker Desktop, as a manager lists them.
-fn desktop_members(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let (nodes, probes) = (ctx.snapshot.nodes.get()?, host.probes.get()?);
-    let first = ctx
+/// Reports members in the node list whose engine runs in Docker Desktop.
+fn report_desktop_members(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
+    let probes = host.probes.get()?;
+
+    // All hosts share the node list, so only the first one reports it.
+    let is_first_host = ctx
         .snapshot
         .hosts
         .first()
         .is_some_and(|first| first.name == host.name);
-    let examined = |node: &Node| ctx.snapshot.hosts.iter().any(|host| host.name == node.name);
-    let open = |probe: &Probe| {
-        matches!(probe.attempt, Attempt::Connect { .. }) && probe.outcome == Outcome::Open
-    };
-    let answers = |node: &Node| {
-        probes
-            .iter()
-            .any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && open(probe))
-    };
-    // The VM has this hostname on every computer, and nothing listens on the swarm ports of the computer itself.
-    let is_desktop =
-        |node: &&Node| node.name.as_str() == "docker-desktop" && !examined(node) && !answers(node);
-    if first && nodes.len() > 1 {
-        for node in nodes.iter().filter(is_desktop) {
+    if !is_first_host || nodes.len() <= 1 {
+        return Ok(());
+    }
+
+    for node in nodes.iter() {
+        // The VM has this hostname on every computer, and nothing listens on the swarm ports of the computer itself.
+        let is_desktop = node.name.as_str() == "docker-desktop" && !has_open_port(node, probes);
+        if is_desktop && !was_examined(node, ctx) {
             let summary = format!(
                 "overlay networks do not reach {} because its engine runs in the VM of Docker Desktop, which other nodes cannot reach",
                 node.name
@@ -74,12 +78,33 @@ fn desktop_members(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
     Ok(())
 }
 
-/// Podman at the socket of the engine, which is in no swarm.
-fn podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
+fn was_examined(node: &Node, ctx: &CheckContext<'_>) -> bool {
+    ctx.snapshot.hosts.iter().any(|host| host.name == node.name)
+}
+
+fn has_open_port(node: &Node, probes: &[Probe]) -> bool {
+    probes
+        .iter()
+        .filter(|probe| probe.peer.node_id.as_ref() == Some(&node.id))
+        .any(|probe| {
+            matches!(probe.attempt, Attempt::Connect { .. }) && probe.outcome == Outcome::Open
+        })
+}
+
+/// Options may have further fields after a comma, as in `name=seccomp,profile=builtin`.
+fn has_option(options: &[String], option: &str) -> bool {
+    options
+        .iter()
+        .any(|listed| listed == option || listed.starts_with(&format!("{option},")))
+}
+
+/// Reports Podman if it answers on the engine's socket.
+fn report_podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
     if !version.program.starts_with("Podman") {
         return Ok(());
     }
+
     let summary = format!(
         "Podman {} answers on {} instead of dockerd, and has no swarm mode",
         version.engine, host.name
@@ -94,104 +119,125 @@ fn podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
-        return podman(host, out);
+        return report_podman(host, out);
     }
+
     // A worker has no node list.
-    if let Err(gap) = desktop_members(host, ctx, out)
+    if let Err(gap) = report_desktop_members(host, ctx, out)
         && gap.why.is_inconclusive()
     {
         out.inconclusive(Subject::Cluster, gap);
     }
-    // A swarm of one node needs nothing between nodes.
-    let alone = info.swarm.control_available && info.swarm.node_count == 1;
-    let has = |option: &str| {
-        info.security_options
-            .iter()
-            .any(|one| one == option || one.starts_with(&format!("{option},")))
-    };
-    let subject = || Subject::Node(host.name.clone());
-    let move_engine = || remedy!("host/move-engine", host);
-    if has("name=rootless") {
-        let summary = format!(
-            "dockerd on {} runs in rootless mode, which does not support overlay networks",
-            host.name
-        );
-        let finding = out.report(
-            subject(),
-            summary,
-            Evidence::value(info, "SecurityOptions: name=rootless"),
-        );
-        finding
-            .severity(if alone {
-                Severity::Warning
-            } else {
-                Severity::Error
-            })
-            .remedy(move_engine());
+    report_own_environment(host, out)
+}
+
+fn report_own_environment(host: &Host, out: &mut Findings<'_>) -> CheckResult {
+    let info = host.info.get()?;
+    // A swarm of one node has no traffic between nodes, so most limits do not matter.
+    let is_only_node = info.swarm.control_available && info.swarm.node_count == 1;
+
+    if has_option(&info.security_options, "name=rootless") {
+        let severity = if is_only_node {
+            Severity::Warning
+        } else {
+            Severity::Error
+        };
+        report_rootless(host, info, out).severity(severity);
         return Ok(());
     }
+
     let os = host.os.get()?;
-    let desktop = info.operating_system == "Docker Desktop";
-    if !alone && (desktop || os.kernel.contains("microsoft")) {
-        let name = if desktop { "Docker Desktop" } else { "WSL 2" };
-        let summary = format!(
-            "overlay networks do not work between nodes because dockerd on {} runs in the VM of {name}, which other nodes cannot reach",
-            host.name
-        );
-        let first = if desktop {
-            Evidence::value(info, "OperatingSystem: Docker Desktop")
-        } else {
-            Evidence::value(os, format!("kernel {}", os.kernel))
-        };
-        let severity = if desktop {
-            Severity::Error
-        } else {
-            Severity::Warning
-        };
-        out.report(subject(), summary, first)
-            .severity(severity)
-            .remedy(move_engine());
-    } else if !alone && has("name=userns") {
-        let summary = format!(
-            "overlay networks may not work between nodes because dockerd on {} runs with userns-remap",
-            host.name
-        );
-        out.report(
-            subject(),
-            summary,
-            Evidence::value(info, "SecurityOptions: name=userns"),
-        )
-        .severity(Severity::Info)
-        .confidence(Confidence::Low)
-        .remedy(remedy!("host/test-overlay-networks", host));
+    if !is_only_node && info.operating_system == "Docker Desktop" {
+        let evidence = Evidence::value(info, "OperatingSystem: Docker Desktop");
+        report_hidden_vm(host, "Docker Desktop", evidence, out).severity(Severity::Error);
+    } else if !is_only_node && os.kernel.contains("microsoft") {
+        let evidence = Evidence::value(os, format!("kernel {}", os.kernel));
+        report_hidden_vm(host, "WSL 2", evidence, out).severity(Severity::Warning);
+    } else if !is_only_node && has_option(&info.security_options, "name=userns") {
+        report_userns(host, info, out);
     } else if let Some(kind) = os
         .container
         .as_deref()
         .filter(|kind| ["lxc", "lxc-libvirt", "openvz"].contains(kind))
     {
-        let summary = format!(
-            "dockerd on {} runs in an {kind} container, so the container's host must provide kernel modules and settings",
-            host.name
-        );
-        out.report(
-            subject(),
-            summary,
+        report_system_container(
+            host,
+            kind,
             Evidence::value(os, format!("container={kind}")),
-        )
-        .severity(Severity::Info)
-        .remedy(remedy!("host/provide-kernel-modules", host));
-    } else if !alone && info.is_snap() {
-        let summary = format!(
-            "tasks cannot mount host paths outside the home directories because dockerd on {} is a snap",
-            host.name
+            out,
         );
-        out.report(
-            subject(),
-            summary,
-            Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
-        )
-        .severity(Severity::Info)
-        .remedy(remedy!("host/replace-snap", host));
+    } else if !is_only_node && info.is_snap() {
+        report_snap(host, info, out);
     }
     Ok(())
+}
+
+fn report_rootless<'f>(
+    host: &Host,
+    info: &Sourced<Info>,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let summary = format!(
+        "dockerd on {} runs in rootless mode, which does not support overlay networks",
+        host.name
+    );
+    out.report(
+        host,
+        summary,
+        Evidence::value(info, "SecurityOptions: name=rootless"),
+    )
+    .remedy(remedy!("host/move-engine", host))
+}
+
+fn report_hidden_vm<'f>(
+    host: &Host,
+    name: &str,
+    evidence: Evidence,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let summary = format!(
+        "overlay networks do not work between nodes because dockerd on {} runs in the VM of {name}, which other nodes cannot reach",
+        host.name
+    );
+    out.report(host, summary, evidence)
+        .remedy(remedy!("host/move-engine", host))
+}
+
+fn report_userns(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) {
+    let summary = format!(
+        "overlay networks may not work between nodes because dockerd on {} runs with userns-remap",
+        host.name
+    );
+    out.report(
+        host,
+        summary,
+        Evidence::value(info, "SecurityOptions: name=userns"),
+    )
+    .severity(Severity::Info)
+    .confidence(Confidence::Low)
+    .remedy(remedy!("host/test-overlay-networks", host));
+}
+
+fn report_system_container(host: &Host, kind: &str, evidence: Evidence, out: &mut Findings<'_>) {
+    let summary = format!(
+        "dockerd on {} runs in an {kind} container, so the container's host must provide kernel modules and settings",
+        host.name
+    );
+    out.report(host, summary, evidence)
+        .severity(Severity::Info)
+        .remedy(remedy!("host/provide-kernel-modules", host));
+}
+
+fn report_snap(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) {
+    let summary = format!(
+        "tasks cannot mount host paths outside the home directories because dockerd on {} is a snap",
+        host.name
+    );
+    out.report(
+        host,
+        summary,
+        Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
+    )
+    .severity(Severity::Info)
+    .remedy(remedy!("host/replace-snap", host));
 }

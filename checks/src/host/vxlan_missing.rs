@@ -33,7 +33,7 @@ check! {
 const UNSUPPORTED: &str = "error creating vxlan interface: operation not supported";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // A copied log comes without the modules, and what the kernel refused is in it.
+    // A copied log comes without the list of modules, so neither source is required yet.
     let modules = host.modules.get();
     let module = modules
         .as_ref()
@@ -44,30 +44,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let refused = log.as_ref().ok().and_then(|log| {
         since_start(log)
             .iter()
-            .rev()
-            .find(|line| contains(line, UNSUPPORTED))
+            .rfind(|line| contains(line, UNSUPPORTED))
     });
-    // A module that was loaded after the refusal ended it.
-    let loaded = modules
+
+    // If the module was loaded after the refusal, the problem is over.
+    let is_loaded = modules
         .as_ref()
         .is_ok_and(|modules| modules.is_active("vxlan"));
-    if loaded || missing.is_none() && refused.is_none() {
-        let modules = modules.map_err(|gap| log.clone().err().unwrap_or(gap))?;
-        return match (module, &log) {
-            (Some(module), _) if module.state != ModuleState::Unknown => Ok(()),
-            (_, Err(gap)) => Err(gap.clone()),
-            (Some(module), _) => {
-                let what = format!(
-                    "cannot determine whether vxlan is installed: {}",
-                    module.source
-                );
-                Err(Gap {
-                    source: modules.source.clone(),
-                    why: GapReason::Unreachable { what },
-                })
-            }
-            (None, _) => Ok(()),
-        };
+    if is_loaded || (missing.is_none() && refused.is_none()) {
+        return ensure_module_state_is_known(host);
     }
     if host
         .info
@@ -78,11 +63,11 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     }
     host.modules.if_collected()?;
 
-    let summary = match (missing, refused) {
-        (Some(_), _) => {
+    let summary = match missing {
+        Some(_) => {
             "Kernel module vxlan is not loaded and not installed: overlay networks do not work on this node"
         }
-        _ => "the kernel refuses VXLAN interfaces: overlay networks do not work on this node",
+        None => "the kernel refuses VXLAN interfaces: overlay networks do not work on this node",
     };
     let logged = log
         .ok()
@@ -92,6 +77,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .ok()
         .zip(missing)
         .map(|(modules, module)| Evidence::value(modules, &module.source));
+
     let Some(finding) = out.report_all(host, summary, logged.into_iter().chain(absent)) else {
         return Ok(());
     };
@@ -103,4 +89,28 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         remedy!("host/install-vxlan-module", host).then(missing_module_steps(host, "vxlan")),
     );
     Ok(())
+}
+
+fn ensure_module_state_is_known(host: &Host) -> CheckResult {
+    let modules = host.modules.get();
+    if let Ok(modules) = &modules
+        && let Some(module) = modules.0.get("vxlan")
+        && module.state != ModuleState::Unknown
+    {
+        return Ok(());
+    }
+
+    host.log.get()?;
+    let modules = modules?;
+    let Some(module) = modules.0.get("vxlan") else {
+        return Ok(());
+    };
+    let what = format!(
+        "cannot determine whether vxlan is installed: {}",
+        module.source
+    );
+    Err(Gap {
+        source: modules.source.clone(),
+        why: GapReason::Unreachable { what },
+    })
 }

@@ -7,7 +7,7 @@ use swarm_facts::host::NeighbourState;
 use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 /// The rule or policy that drops ARP packets.
 struct Dropped<'a> {
@@ -31,40 +31,34 @@ pub(in crate::host) fn report_dropped_arp(
     {
         return Ok(());
     }
-    let (probes, neighbours) = (host.probes.get()?, host.neighbours.get()?);
-    let own: Vec<IpAddr> = host
+
+    let probes = host.probes.get()?;
+    let neighbours = host.neighbours.get()?;
+    let local_addresses: Vec<IpAddr> = host
         .interfaces
         .get()?
         .iter()
-        .flat_map(|one| &one.addresses)
+        .flat_map(|interface| &interface.addresses)
         .map(|address| address.addr)
         .collect();
-    let fails = |addr| {
+    let arp_failed = |addr| {
         neighbours
             .iter()
             .any(|neighbour| neighbour.addr == addr && neighbour.state == NeighbourState::Failed)
     };
     let silent: Vec<Reach<'_>> = by_peer(probes)
         .into_iter()
-        .filter(|it| !it.host_answers() && fails(it.peer.addr))
+        .filter(|reach| !reach.host_answers() && arp_failed(reach.peer.addr))
         .collect();
+
     let Some((first, dropped)) = silent.iter().find_map(|reach| {
-        Some((
-            reach,
-            dropped(
-                &firewall.tables,
-                &[own.as_slice(), &[reach.peer.addr]].concat(),
-            )?,
-        ))
+        let addresses = [local_addresses.as_slice(), &[reach.peer.addr]].concat();
+        Some((reach, find_arp_drop(&firewall.tables, &addresses)?))
     }) else {
         return Ok(());
     };
-    let Dropped { table, chain, rule } = dropped;
-    let place = format!("{} {} {}", table.family, table.name, chain.name);
-    let shown = match rule {
-        Some(rule) => format!("{place}: a rule drops packets # handle {}", rule.handle),
-        None => format!("{place}: policy drop"),
-    };
+
+    let shown = dropped.describe();
     let names: Vec<_> = silent
         .iter()
         .map(|reach| ctx.name_of_peer(reach.peer))
@@ -74,6 +68,7 @@ pub(in crate::host) fn report_dropped_arp(
         "the firewall of {} drops ARP packets, and {list} does not answer ARP: {shown}",
         host.name
     );
+
     let finding = out.report(host, summary, Evidence::value(firewall, shown));
     finding
         .with(Evidence::value(
@@ -85,32 +80,55 @@ pub(in crate::host) fn report_dropped_arp(
     finding
         .also_affects_all(names.iter().cloned().map(Subject::Node))
         .between(names);
-    let (table, chain) = (shell_quote(&table.name), shell_quote(&chain.name));
-    let change = match rule {
-        Some(rule) => format!("nft delete rule arp {table} {chain} handle {}", rule.handle),
-        None => format!("nft chain arp {table} {chain} '{{ policy accept; }}'"),
-    };
-    finding.remedy(remedy!("host/let-arp-pass", host, shell_table = table).running([change]));
+    finding.remedy(dropped.remedy(host));
     Ok(())
 }
 
+impl Dropped<'_> {
+    fn describe(&self) -> String {
+        let Self { table, chain, rule } = self;
+        let place = format!("{} {} {}", table.family, table.name, chain.name);
+        match rule {
+            Some(rule) => format!("{place}: a rule drops packets # handle {}", rule.handle),
+            None => format!("{place}: policy drop"),
+        }
+    }
+
+    fn remedy(&self, host: &Host) -> Remedy {
+        let table = shell_quote(&self.table.name);
+        let chain = shell_quote(&self.chain.name);
+        let change = match self.rule {
+            Some(rule) => format!("nft delete rule arp {table} {chain} handle {}", rule.handle),
+            None => format!("nft chain arp {table} {chain} '{{ policy accept; }}'"),
+        };
+        remedy!("host/let-arp-pass", host, shell_table = table).running([change])
+    }
+}
+
 /// The rule or policy that drops ARP packets between these addresses.
-fn dropped<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<Dropped<'a>> {
+fn find_arp_drop<'a>(tables: &'a [Table], between: &[IpAddr]) -> Option<Dropped<'a>> {
     let arp = tables
         .iter()
         .filter(|table| table.family == Family::Arp && !table.dormant);
-    arp.flat_map(|table| table.chains.iter().map(move |chain| (table, chain)))
-        .find_map(|(table, chain)| {
-            let base = chain
-                .base
-                .as_ref()
-                .filter(|base| matches!(base.hook, Hook::Input | Hook::Output))?;
+    for table in arp {
+        for chain in &table.chains {
+            let Some(base) = &chain.base else {
+                continue;
+            };
+            if !matches!(base.hook, Hook::Input | Hook::Output) {
+                continue;
+            }
+
             let rule = chain
                 .rules
                 .iter()
-                .find(|rule| drops(rule) && concerns(rule, between));
-            (rule.is_some() || base.drops).then_some(Dropped { table, chain, rule })
-        })
+                .find(|rule| drops(rule) && applies_to(rule, between));
+            if rule.is_some() || base.drops {
+                return Some(Dropped { table, chain, rule });
+            }
+        }
+    }
+    None
 }
 
 fn drops(rule: &Rule) -> bool {
@@ -124,8 +142,8 @@ fn drops(rule: &Rule) -> bool {
     })
 }
 
-/// Whether each address that the rule compares is one of these. Load balancers drop ARP packets for their own address alone.
-fn concerns(rule: &Rule, between: &[IpAddr]) -> bool {
+/// Whether the rule names no address outside `between`. Load balancers drop ARP for their own address, which is harmless.
+fn applies_to(rule: &Rule, between: &[IpAddr]) -> bool {
     rule.exprs.iter().all(|expr| match expr {
         Expr::Compare { data, .. } => match <[u8; 4]>::try_from(data.0.as_slice()) {
             Ok(octets) => between.contains(&IpAddr::from(octets)),

@@ -6,12 +6,11 @@ use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
-use swarm_facts::host::Address;
-use swarm_facts::host::{NeighbourState, Protocol};
+use swarm_facts::host::{Address, NeighbourState, Protocol};
 use swarm_facts::link::{self, Peer};
 use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
-use swarm_model::links::overlay_echo::{OverlayEcho, by_node};
+use swarm_model::links::overlay_echo::by_node;
 use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::links::senders::Sender;
 use swarm_model::phrase::{counted, joined};
@@ -19,17 +18,17 @@ use swarm_model::remedies::forget_flows::forget_flows;
 use swarm_model::remedy::shell_quote;
 use swarm_model::vitals::{Channel, Outage};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Flow,
-    Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Severity,
+    Step, Subject, Target,
 };
 
 /// What rules do with a flow.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Effect {
     Block,
-    /// They block packets by a match that cannot be evaluated, such as a rate, a size or the TTL, and echoes over the overlays were lost.
+    /// The rule has a match that cannot be evaluated (a rate, a size, the TTL), and some overlay echoes were lost.
     BlockPart,
-    /// They may block them, by something that the doctor does not know, and the peer answers ARP and no probe.
+    /// The rule cannot be evaluated, and the peer answers ARP but no probe.
     BlockSilent,
     Redirect,
 }
@@ -41,12 +40,56 @@ struct Blocked<'a> {
     /// The blocked flows, each with the affected peers.
     flows: BTreeMap<(FlowKind, Port), BTreeSet<&'a Peer>>,
     rejects: bool,
-    /// What was lost, where the rules block a part or may block all.
+    /// Lost echoes or probes, which confirm a rule that cannot be evaluated.
     lost: Vec<Evidence>,
 }
 
+impl<'a> Blocked<'a> {
+    /// Records that a rule stops `flow`. For an inbound request, `sender` is the source that a new rule must admit.
+    fn add(&mut self, flow: &'a RequiredFlow, hit: Hit<'a>, sender: Option<Sender>) {
+        self.rejects |= hit.rejects;
+        // All flows of a peer share the same lost probes.
+        if let Some(lost) = hit.lost
+            && !self.lost.contains(&lost)
+        {
+            self.lost.push(lost);
+        }
+        self.flows
+            .entry((flow.kind, flow.port))
+            .or_default()
+            .insert(&flow.peer);
+
+        let location = hit.location;
+        let inbound = sender.map(|sender| (flow.port, sender));
+        let known = self.rules.iter_mut().find(|known| {
+            known.location.chain == location.chain && known.location.rule == location.rule
+        });
+        match known {
+            Some(blocking) => {
+                blocking.flows.insert((flow.kind, flow.port));
+                blocking.peers.insert(flow.peer.addr);
+                blocking.inbound.extend(inbound);
+            }
+            None => self.rules.push(BlockingRule {
+                location,
+                flows: BTreeSet::from([(flow.kind, flow.port)]),
+                peers: BTreeSet::from([flow.peer.addr]),
+                inbound: inbound.into_iter().collect(),
+            }),
+        }
+    }
+}
+
+/// The rule or policy that stops one flow.
+struct Hit<'a> {
+    location: Location<'a>,
+    effect: Effect,
+    rejects: bool,
+    lost: Option<Evidence>,
+}
+
 /// Whether the rules list or ban single hosts. The remedy then admits the missing node and not its subnet.
-fn tells_hosts_apart(flow: &RequiredFlow, flows: &[RequiredFlow], ruleset: &Ruleset) -> bool {
+fn filters_single_hosts(flow: &RequiredFlow, flows: &[RequiredFlow], ruleset: &Ruleset) -> bool {
     let Sender::Subnet(addr, prefix) = flow.sender else {
         return false;
     };
@@ -68,83 +111,81 @@ pub(in crate::host) fn report_blocked(
         return Ok(());
     }
     let firewall = host.firewall.get()?;
+
     let mut by_owner: BTreeMap<(RuleOwner, Effect), Blocked<'_>> = BTreeMap::new();
     let mut undetermined = None;
+    // Trying single hosts is expensive, so the answer is cached for each port and subnet.
     let mut lists_hosts = BTreeMap::new();
     for flow in flows {
-        let mut lost = None;
-        let (location, rejected, effect) = match evaluate(&firewall.value, &flow.packet) {
+        let hit = match evaluate(&firewall.value, &flow.packet) {
             Outcome::Passes => continue,
+            Outcome::Blocked {
+                location, rejected, ..
+            } => Hit {
+                location,
+                effect: Effect::Block,
+                rejects: rejected.is_some(),
+                lost: None,
+            },
+            Outcome::Redirected { location, .. } => Hit {
+                location,
+                effect: Effect::Redirect,
+                rejects: false,
+                lost: None,
+            },
             Outcome::Undetermined {
                 location,
                 depends_on,
                 blocked_at,
             } => {
-                let part = lost_echo(host, flow, ctx);
-                let effect = if part.is_some() {
-                    Effect::BlockPart
-                } else {
-                    Effect::BlockSilent
+                let Some(hit) = confirm_by_lost_packets(host, flow, blocked_at, ctx) else {
+                    undetermined.get_or_insert_with(|| {
+                        undetermined_gap(firewall, flow, &location, &depends_on)
+                    });
+                    continue;
                 };
-                lost = blocked_at
-                    .as_ref()
-                    .and_then(|_| part.or_else(|| silent_peer(host, flow)));
-                match blocked_at {
-                    Some(location) if lost.is_some() => (location, false, effect),
-                    _ => {
-                        undetermined
-                            .get_or_insert_with(|| unclear(firewall, flow, &location, &depends_on));
-                        continue;
-                    }
-                }
+                hit
             }
-            Outcome::Blocked {
-                location, rejected, ..
-            } => (location, rejected.is_some(), Effect::Block),
-            Outcome::Redirected { location, .. } => (location, false, Effect::Redirect),
         };
-        let blocked = by_owner
-            .entry((RuleOwner::on(host, &location), effect))
-            .or_default();
-        blocked.rejects |= rejected;
-        // The probes of a peer are lost for each of its flows.
-        let lost = lost.filter(|lost| !blocked.lost.contains(lost));
-        blocked.lost.extend(lost);
-        blocked
-            .flows
-            .entry((flow.kind, flow.port))
-            .or_default()
-            .insert(&flow.peer);
-        let inbound = (flow.kind == FlowKind::InboundRequest).then(|| {
+
+        let mut sender = None;
+        if flow.kind == FlowKind::InboundRequest {
             let is_listed = *lists_hosts
                 .entry((flow.port, flow.sender))
-                .or_insert_with(|| tells_hosts_apart(flow, flows, firewall));
-            (
-                flow.port,
-                if is_listed {
-                    Sender::Node(flow.peer.addr)
-                } else {
-                    flow.sender
-                },
-            )
-        });
-        let same = |one: &&mut BlockingRule<'_>| {
-            one.location.chain == location.chain && one.location.rule == location.rule
-        };
-        match blocked.rules.iter_mut().find(same) {
-            Some(one) => {
-                one.flows.insert((flow.kind, flow.port));
-                one.peers.insert(flow.peer.addr);
-                one.inbound.extend(inbound);
-            }
-            None => blocked.rules.push(BlockingRule {
-                location,
-                flows: BTreeSet::from([(flow.kind, flow.port)]),
-                peers: BTreeSet::from([flow.peer.addr]),
-                inbound: inbound.into_iter().collect(),
-            }),
+                .or_insert_with(|| filters_single_hosts(flow, flows, firewall));
+            sender = Some(if is_listed {
+                Sender::Node(flow.peer.addr)
+            } else {
+                flow.sender
+            });
+        }
+
+        let owner = RuleOwner::on(host, &hit.location);
+        by_owner
+            .entry((owner, hit.effect))
+            .or_default()
+            .add(flow, hit, sender);
+    }
+
+    let peer_count = count_peers(flows);
+    for (owner, blocked) in &by_owner {
+        if let Some(finding) = report(host, ctx, firewall, owner, blocked, peer_count, out) {
+            finding.severity(severity);
         }
     }
+
+    match undetermined {
+        Some(gap) => Err(gap),
+        None => {
+            // Only the overlays show whether ESP must pass, so the check cannot pass without them.
+            host.overlays.get()?;
+            Ok(())
+        }
+    }
+}
+
+/// The largest number of peers that any one kind of flow has.
+fn count_peers(flows: &[RequiredFlow]) -> usize {
     let mut peers: BTreeMap<(FlowKind, Port), BTreeSet<&Peer>> = BTreeMap::new();
     for flow in flows {
         peers
@@ -152,34 +193,39 @@ pub(in crate::host) fn report_blocked(
             .or_default()
             .insert(&flow.peer);
     }
-    let all = peers.values().map(BTreeSet::len).max().unwrap_or(0);
-    for (owner, blocked) in &by_owner {
-        if let Some(finding) = report(host, ctx, firewall, owner, blocked, all, out) {
-            finding.severity(severity);
-        }
-    }
-    match undetermined {
-        Some(gap) => Err(gap),
-        // Only the overlays show whether ESP must pass.
-        None => host.overlays.get().map(drop),
-    }
+    peers.values().map(BTreeSet::len).max().unwrap_or(0)
 }
 
-/// An echo over an overlay that got no answer, if the flow carries it and no other node answers all echoes: then the fault is
-/// here.
-fn lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> Option<Evidence> {
+/// Blames a rule that cannot be evaluated, if packets of the flow were really lost.
+fn confirm_by_lost_packets<'a>(
+    host: &Host,
+    flow: &RequiredFlow,
+    suspect: Option<Location<'a>>,
+    ctx: &CheckContext<'_>,
+) -> Option<Hit<'a>> {
+    let echo = find_lost_echo(host, flow, ctx);
+    let location = suspect?;
+    let (effect, lost) = match echo {
+        Some(echo) => (Effect::BlockPart, echo),
+        None => (Effect::BlockSilent, find_lost_probes(host, flow)?),
+    };
+    Some(Hit {
+        location,
+        effect,
+        rejects: false,
+        lost: Some(lost),
+    })
+}
+
+/// Finds a lost overlay echo that this flow carries. Echoes must be lost to every node, or the fault may be the peer's.
+fn find_lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> Option<Evidence> {
     let overlays = host.overlays.get().ok()?;
     let nodes = by_node(overlays);
-    let carried = |echo: &&OverlayEcho<'_>| {
-        flow.port
-            == Port {
-                number: echo.plane.port,
-                protocol: Protocol::Udp,
-            }
-            && echo.is_lossy(ctx.thresholds)
-    };
     let of_peer = nodes.iter().find(|node| node.node == flow.peer.addr)?;
-    let echo = of_peer.over(false).find(carried)?;
+    let echo = of_peer
+        .over(false)
+        .find(|echo| flow.port == Port::udp(echo.plane.port) && echo.is_lossy(ctx.thresholds))?;
+
     let everywhere = nodes
         .iter()
         .all(|node| node.over(false).any(|echo| echo.is_lossy(ctx.thresholds)));
@@ -193,15 +239,17 @@ fn echo_passes(host: &Host) -> bool {
         .is_ok_and(|overlays| by_node(overlays).iter().any(|node| node.answers(false)))
 }
 
-/// The probes of a peer that answered none of them, although it answers ARP: its packets arrive, and are dropped here.
-fn silent_peer(host: &Host, flow: &RequiredFlow) -> Option<Evidence> {
+/// A peer that answers ARP but no probe is connected, so its packets are probably dropped here.
+fn find_lost_probes(host: &Host, flow: &RequiredFlow) -> Option<Evidence> {
     // Of the TCP ports only those of the swarm are probed.
     if flow.port.protocol == Protocol::Tcp
         && ![MANAGER_PORT, GOSSIP_PORT].contains(&flow.port.number)
     {
         return None;
     }
-    let (probes, neighbours) = (host.probes.get().ok()?, host.neighbours.get().ok()?);
+
+    let probes = host.probes.get().ok()?;
+    let neighbours = host.neighbours.get().ok()?;
     let reach = by_peer(probes)
         .into_iter()
         .find(|reach| reach.peer.addr == flow.peer.addr)?;
@@ -212,7 +260,7 @@ fn silent_peer(host: &Host, flow: &RequiredFlow) -> Option<Evidence> {
 }
 
 /// Why the outcome for a packet cannot be determined.
-fn unclear(
+fn undetermined_gap(
     firewall: &Sourced<Ruleset>,
     flow: &RequiredFlow,
     location: &Location<'_>,
@@ -223,13 +271,13 @@ fn unclear(
     } else {
         "to"
     };
-    let what = format!(
+    let reason = format!(
         "whether {} {direction} {} passes depends on {depends_on} in {}",
         flow.port,
         flow.peer.addr,
         render(location)
     );
-    firewall.undecidable(what)
+    firewall.undecidable(reason)
 }
 
 fn report<'out>(
@@ -238,85 +286,41 @@ fn report<'out>(
     firewall: &Sourced<Ruleset>,
     (owner, effect): &(RuleOwner, Effect),
     blocked: &Blocked<'_>,
-    all: usize,
+    peer_count: usize,
     out: &'out mut Findings<'_>,
 ) -> Option<&'out mut Finding> {
     let [first, more @ ..] = blocked.rules.as_slice() else {
         return None;
     };
+
+    let verb = match (effect, blocked.rejects) {
+        (Effect::Redirect, _) => "redirects",
+        (Effect::BlockPart, _) if echo_passes(host) => "drops part of the traffic to",
+        (Effect::BlockPart, _) => "drops all or part of the traffic to",
+        (Effect::Block | Effect::BlockSilent, true) => "rejects",
+        (Effect::Block | Effect::BlockSilent, false) => "drops",
+    };
+    let more_rules = match more.len() {
+        0 => String::new(),
+        more => format!(", and {}", counted(more, "more rule")),
+    };
     let summary = format!(
-        "{} on {} {} {}: {}{}",
+        "{} on {} {verb} {}: {}{more_rules}",
         owner.name(),
         host.name,
-        match (effect, blocked.rejects) {
-            (Effect::Redirect, _) => "redirects",
-            (Effect::BlockPart, _) if echo_passes(host) => "drops part of the traffic to",
-            (Effect::BlockPart, _) => "drops all or part of the traffic to",
-            (Effect::Block | Effect::BlockSilent, true) => "rejects",
-            (Effect::Block | Effect::BlockSilent, false) => "drops",
-        },
-        blocked_flows(ctx, blocked, all),
-        reason(owner, &first.location),
-        match more.len() {
-            0 => String::new(),
-            more => format!(", and {}", counted(more, "more rule")),
-        }
+        describe_blocked_flows(ctx, blocked, peer_count),
+        describe_rule(owner, &first.location)
     );
-    let shown = |one: &BlockingRule<'_>| {
-        let mut kinds: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for (kind, port) in &one.flows {
-            kinds
-                .entry(kind.as_str())
-                .or_default()
-                .push(port.to_string());
-        }
-        let kinds: Vec<_> = kinds
-            .into_iter()
-            .map(|(kind, ports)| format!("{} {kind}", ports.join(", ")))
-            .collect();
-        Evidence::value(
-            firewall,
-            format!("{}: {}", kinds.join("; "), render(&one.location)),
-        )
-    };
-    let finding = out.report(host, summary, shown(first));
-    finding.with_all(more.iter().map(shown));
+
+    let finding = out.report(host, summary, quote_rule(first, firewall));
+    finding.with_all(more.iter().map(|rule| quote_rule(rule, firewall)));
     if matches!(effect, Effect::BlockPart | Effect::BlockSilent) {
-        blocked
-            .lost
-            .iter()
-            .cloned()
-            .fold(&mut *finding, Finding::with)
+        finding
+            .with_all(blocked.lost.iter().cloned())
             .confidence(Confidence::Medium);
     }
-    let peers: BTreeSet<NodeName> = blocked
-        .flows
-        .values()
-        .flatten()
-        .map(|peer| ctx.name_of_peer(peer))
-        .collect();
-    // An echo over an overlay passes the rules of both nodes. No probe from here passes this node's rules for the other ports.
-    let is_data = |port: &Port| {
-        port.protocol == swarm_facts::host::Protocol::Udp && port.number == host.data_path_port()
-    };
-    if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data(port)) {
-        finding
-            .outages
-            .extend(peers.iter().map(|peer| Outage::Link {
-                node: host.name.clone(),
-                peers: vec![peer.clone()],
-                channel: Channel::Overlay,
-            }));
-    }
-    finding
-        .also_affects_all(peers.iter().cloned().map(Subject::Node))
-        .between(peers);
-    for (_, Port { number, protocol }) in blocked.flows.keys() {
-        finding.about(Flow {
-            protocol: *protocol,
-            port: *number,
-        });
-    }
+    add_affected_links(finding, host, *effect, blocked, ctx);
+
     let node = host.name.clone();
     let ports: BTreeSet<String> = blocked
         .flows
@@ -331,19 +335,73 @@ fn report<'out>(
     finding.remedy(if *effect == Effect::Redirect {
         remedy
             .then([remove_redirect(first, node.clone())])
-            .then(end_redirect(blocked, node))
+            .then(forget_redirected_flows(blocked, node))
     } else {
-        let own = firewall_remedy(owner, &blocked.rules, &firewall.value).step(node);
+        let change = firewall_remedy(owner, &blocked.rules, &firewall.value).step(node);
         remedy
-            .then([own])
-            .then(on_other_nodes(host, owner, blocked))
+            .then([change])
+            .then(step_for_other_nodes(host, owner, blocked))
     });
     Some(finding)
 }
 
-/// Opens the ports on the other nodes too, where a default closes them here: the hosts of a swarm are usually set up alike, and
-/// this firewall hides theirs.
-fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Option<Step> {
+fn quote_rule(blocking: &BlockingRule<'_>, firewall: &Sourced<Ruleset>) -> Evidence {
+    let mut kinds: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (kind, port) in &blocking.flows {
+        kinds
+            .entry(kind.as_str())
+            .or_default()
+            .push(port.to_string());
+    }
+    let kinds: Vec<_> = kinds
+        .into_iter()
+        .map(|(kind, ports)| format!("{} {kind}", ports.join(", ")))
+        .collect();
+    Evidence::value(
+        firewall,
+        format!("{}: {}", kinds.join("; "), render(&blocking.location)),
+    )
+}
+
+fn add_affected_links(
+    finding: &mut Finding,
+    host: &Host,
+    effect: Effect,
+    blocked: &Blocked<'_>,
+    ctx: &CheckContext<'_>,
+) {
+    let peers: BTreeSet<NodeName> = blocked
+        .flows
+        .values()
+        .flatten()
+        .map(|peer| ctx.name_of_peer(peer))
+        .collect();
+
+    // Only a blocked data port predicts an outage that can be measured: an overlay echo passes the rules of both nodes,
+    // while no probe from here passes this node's rules for the other ports.
+    let is_data =
+        |port: &Port| port.protocol == Protocol::Udp && port.number == host.data_path_port();
+    if matches!(effect, Effect::Block) && blocked.flows.keys().all(|(_, port)| is_data(port)) {
+        finding
+            .outages
+            .extend(peers.iter().map(|peer| Outage::Link {
+                node: host.name.clone(),
+                peers: vec![peer.clone()],
+                channel: Channel::Overlay,
+            }));
+    }
+
+    finding
+        .also_affects_all(peers.iter().cloned().map(Subject::Node))
+        .between(peers);
+    for (_, port) in blocked.flows.keys() {
+        finding.about(port.flow());
+    }
+}
+
+/// If a default policy closes the ports here, suggests opening them on the other nodes too. The hosts of a swarm are usually
+/// set up alike, and this firewall hides theirs.
+fn step_for_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Option<Step> {
     let is_for_all = |location: &Location<'_>| {
         location
             .rule
@@ -351,16 +409,21 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
     };
     let is_default = matches!(owner, RuleOwner::Firewalld { panic: false, .. })
         || blocked.rules.iter().any(|rule| is_for_all(&rule.location));
+
     let inbound = blocked
         .flows
         .keys()
         .filter(|(kind, _)| *kind == FlowKind::InboundRequest)
         .map(|(_, port)| port);
     let ports: Vec<_> = inbound
-        .filter(|it| it.number == GOSSIP_PORT || it.protocol == Protocol::Udp)
+        .filter(|port| port.number == GOSSIP_PORT || port.protocol == Protocol::Udp)
         .collect();
-    let probes = (is_default && !ports.is_empty()).then(|| host.probes.get().ok())??;
-    // An open port there shows another firewall.
+    if !is_default || ports.is_empty() {
+        return None;
+    }
+
+    let probes = host.probes.get().ok()?;
+    // A peer with an open port must have a different firewall.
     let may_be_closed = |reach: &Reach<'_>| {
         ports.iter().all(|port| {
             port.protocol != Protocol::Tcp || reach.tcp(port.number) != Some(&link::Outcome::Open)
@@ -372,12 +435,13 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
         .then(|| step!("host/open-on-other-nodes", Target::EachOtherNode))
 }
 
-/// A redirect comes before every rule that could accept the packet.
+/// A redirect applies before any rule that could accept the packet, so it has to be deleted.
 fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
     let Location {
         table, chain, rule, ..
     } = &blocking.location;
-    let (name, chain) = (shell_quote(&table.name), shell_quote(&chain.name));
+    let name = shell_quote(&table.name);
+    let chain = shell_quote(&chain.name);
     let list = if table.legacy {
         format!("iptables-legacy -t {name} -S {chain}")
     } else {
@@ -397,8 +461,7 @@ fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
     step!("host/review-rule", node.clone()).running(std::iter::once(list).chain(delete))
 }
 
-/// What ends the redirect of the UDP flows that are open.
-fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
+fn forget_redirected_flows(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
     let udp = blocked
         .flows
         .keys()
@@ -409,7 +472,12 @@ fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
 }
 
 /// What is blocked, and for which peers: `7946/udp from every other node, 2377/tcp to node1`.
-fn blocked_flows(ctx: &CheckContext<'_>, blocked: &Blocked<'_>, all: usize) -> String {
+fn describe_blocked_flows(
+    ctx: &CheckContext<'_>,
+    blocked: &Blocked<'_>,
+    peer_count: usize,
+) -> String {
+    // Ports that are blocked in the same direction and for the same peers share a phrase.
     let mut parts: Vec<(FlowKind, Vec<String>, &BTreeSet<&Peer>)> = Vec::new();
     for ((kind, port), peers) in &blocked.flows {
         match parts
@@ -420,19 +488,20 @@ fn blocked_flows(ctx: &CheckContext<'_>, blocked: &Blocked<'_>, all: usize) -> S
             None => parts.push((*kind, vec![port.to_string()], peers)),
         }
     }
+
     let phrases = parts.into_iter().map(|(kind, ports, peers)| {
         let names: BTreeSet<NodeName> = peers.iter().map(|peer| ctx.name_of_peer(peer)).collect();
         let names: Vec<_> = names.iter().map(NodeName::as_str).collect();
         let names = match names.as_slice() {
-            many if many.len() > 1 && peers.len() == all => "every other node".to_owned(),
+            many if many.len() > 1 && peers.len() == peer_count => "every other node".to_owned(),
             many => many.join(", "),
         };
-        format!("{} {names}", phrase(kind, &ports.join(", ")))
+        format!("{} {names}", describe_direction(kind, &ports.join(", ")))
     });
     phrases.collect::<Vec<_>>().join("; ")
 }
 
-fn phrase(kind: FlowKind, ports: &str) -> String {
+fn describe_direction(kind: FlowKind, ports: &str) -> String {
     match kind {
         FlowKind::InboundRequest => format!("{ports} from"),
         FlowKind::OutboundRequest => format!("{ports} to"),
@@ -442,7 +511,7 @@ fn phrase(kind: FlowKind, ports: &str) -> String {
 }
 
 /// The rule or policy that decides, in the terms of its owner.
-fn reason(owner: &RuleOwner, location: &Location<'_>) -> String {
+fn describe_rule(owner: &RuleOwner, location: &Location<'_>) -> String {
     match (owner, location.rule) {
         (RuleOwner::Firewalld { panic: true, .. }, _) => "firewalld is in panic mode".to_owned(),
         (

@@ -10,32 +10,29 @@ pub(in crate::host) enum RuleBackend {
     Iptables,
     /// nftables (`"firewall-backend": "nftables"`).
     Nftables,
-    /// It keeps no rules (`"iptables": false`).
+    /// The engine writes no rules (`"iptables": false`).
     Disabled,
 }
 
-/// The backend by the arguments of the running engine and by daemon.json.
+/// Reads the backend from dockerd's flags and from daemon.json.
 pub(in crate::host) fn rule_backend(host: &Host) -> Result<RuleBackend, Gap> {
     let process = host.engine.get()?;
-    let flag = |name: &str| {
-        process
-            .running()
-            .and_then(|process| process.flag(name))
-            .map(str::to_owned)
-    };
     let file = host.daemon_options()?;
     let option = |name: &str| {
-        let written = file
-            .and_then(|config| config.get(name))
-            .map(|value| match value.as_str() {
-                Some(text) => text.to_owned(),
-                None => value.to_string(),
-            });
-        flag(name).or(written)
+        if let Some(flag) = process.running().and_then(|process| process.flag(name)) {
+            return Some(flag.to_owned());
+        }
+        let value = file?.get(name)?;
+        Some(
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned),
+        )
     };
-    let off = option("iptables")
+
+    let is_disabled = option("iptables")
         .is_some_and(|value| matches!(value.to_lowercase().as_str(), "false" | "f" | "0"));
-    Ok(if off {
+    Ok(if is_disabled {
         RuleBackend::Disabled
     } else if option("firewall-backend").as_deref() == Some("nftables") {
         RuleBackend::Nftables
@@ -46,12 +43,12 @@ pub(in crate::host) fn rule_backend(host: &Host) -> Result<RuleBackend, Gap> {
 
 /// Whether a table of this name has the chain.
 pub(in crate::host) fn has_chain(rules: &Ruleset, table: &str, chain: &str) -> bool {
-    tables(rules, table).any(|table| table.chains.iter().any(|one| one.name == chain))
+    tables(rules, table).any(|table| table.chains.iter().any(|candidate| candidate.name == chain))
 }
 
 /// Whether a rule of a chain jumps to one of these chains.
 pub(in crate::host) fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&str]) -> bool {
-    let goes = |expr: &Expr| match expr {
+    let is_jump = |expr: &Expr| match expr {
         Expr::Verdict {
             verdict: Verdict::Jump(chain) | Verdict::Goto(chain),
         } => to.contains(&chain.as_str()),
@@ -61,7 +58,7 @@ pub(in crate::host) fn jumps(rules: &Ruleset, table: &str, from: &str, to: &[&st
         .flat_map(|table| &table.chains)
         .filter(|chain| chain.name == from)
         .flat_map(|chain| &chain.rules)
-        .any(|rule| rule.exprs.iter().any(goes))
+        .any(|rule| rule.exprs.iter().any(is_jump))
 }
 
 /// The IPv4 tables of this name in both iptables backends.

@@ -1,21 +1,21 @@
 //! How to let the traffic of containers through a firewall.
 //!
-//! A rule that drops too much also keeps strangers out, so `--fix` deletes none. Unattended, it accepts only what containers send,
-//! and the replies. Opening a published port needs a person.
+//! A rule that drops too much also keeps strangers out, so `--fix` never deletes one. Without confirmation, it only accepts
+//! what containers send and the replies to that. Opening a published port needs the operator's consent.
 
-use super::published::{Published, admits_some};
-use super::remedy::{arguments, iptables_delete, nft_chain};
+use super::published::{Published, filters_by_client};
+use super::remedy::{iptables_delete, nft_chain, split_arguments};
 use super::rule_owner::{BanProgram, RuleOwner};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::Host;
-use swarm_facts::firewall::{Direction, Hook, Location, Ruleset};
+use swarm_facts::firewall::{Direction, Flow, Hook, Location, Ruleset};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::phrase::joined;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{Effect, FirewallChange, Remedy, Repair, RuleChain, ServiceChange, Step, Target};
 
-/// A list of allowed clients is often meant for all ports but these.
+/// These ports are often meant to be public even if the firewall has a list of allowed clients.
 const WEB_PORTS: [u16; 2] = [80, 443];
 
 /// A rule or policy that stops forwarded packets.
@@ -26,11 +26,13 @@ pub(in crate::host) struct Obstacle<'a> {
 }
 
 impl Obstacle<'_> {
-    /// Lets containers connect to the outside. With `only_replies`, their own packets pass already.
-    pub(in crate::host) fn let_out(&self, only_replies: bool) -> Remedy {
+    /// Lets containers connect to the outside. If `blocked` is the reply, their own packets already pass.
+    pub(in crate::host) fn let_out(&self, blocked: Flow) -> Remedy {
+        let only_replies = blocked == Flow::Answer;
         let Some(chain) = self.chain() else {
             return self.ask_owner("ADDRESS");
         };
+
         let rules = match chain {
             RuleChain::Iptables { .. } => [
                 format!("-i {GATEWAY} ! -o {GATEWAY} -j {}", self.iptables_verdict()),
@@ -41,6 +43,7 @@ impl Obstacle<'_> {
                 format!("oifname {GATEWAY} ct state established,related accept"),
             ],
         };
+
         let (what, rules) = if only_replies {
             ("replies", &rules[1..])
         } else {
@@ -52,23 +55,24 @@ impl Obstacle<'_> {
             text,
             rules
                 .iter()
-                .map(|rule| chain.insert(arguments(rule)))
+                .map(|rule| chain.insert(split_arguments(rule)))
                 .collect(),
         );
+
         let deletion = if only_replies {
             None
         } else {
-            self.deletion().map(Step::instead)
+            self.deletion_step().map(Step::instead)
         };
         accept.then(deletion)
     }
 
     /// Ends the block of one task.
     pub(in crate::host) fn let_task_out(&self, task: IpAddr) -> Remedy {
-        match (self.chain(), self.deletion()) {
+        match (self.chain(), self.deletion_step()) {
             (None, _) => self.ask_owner(&task.to_string()),
             (_, Some(deletion)) => remedy!("host/allow-forwarding", self.host).then([deletion]),
-            (_, None) => self.let_out(false).not_automatic(true),
+            (_, None) => self.let_out(Flow::New).not_automatic(true),
         }
     }
 
@@ -80,16 +84,18 @@ impl Obstacle<'_> {
         let Some(chain) = self.chain() else {
             return self.ask_owner("ADDRESS").not_automatic(true);
         };
-        let is_policy = admits_some(self.location);
+
+        let has_allow_list = filters_by_client(self.location);
         let opened = Vec::from_iter(
             ports
                 .iter()
-                .filter(|port| !is_policy || WEB_PORTS.contains(&port.port)),
+                .filter(|port| !has_allow_list || WEB_PORTS.contains(&port.port)),
         );
         if opened.is_empty() {
             return remedy!("host/review-allow-list", self.host);
         }
-        let rule = |port| arguments(&self.accept_rule(&chain, port));
+
+        let rule = |port| split_arguments(&self.accept_rule(&chain, port));
         // The tasks of one service share a rule. With nft, so do all that use the same port inside.
         let distinct = BTreeMap::from_iter(
             opened
@@ -106,6 +112,7 @@ impl Obstacle<'_> {
             chain: chain.clone(),
             rule: rule(port),
         });
+
         let text =
             "accept the connections now, and in the file that the rules are loaded from at boot";
         let step = Step::manual(self.host, Effect::GrantsAccess, text, commands).offering(repairs);
@@ -117,12 +124,10 @@ impl Obstacle<'_> {
         remedy!("host/open-published-ports", self.host, ports).then([step])
     }
 
-    /// In the family bridge the interface of a packet is the port.
+    /// In a table of the `bridge` family, a packet's interface is the bridge port, so the rule matches the veths.
     pub(in crate::host) fn accept_on_bridge(&self, side: Direction) -> Remedy {
-        let (table, chain) = (
-            shell_quote(&self.location.table.name),
-            shell_quote(&self.location.chain.name),
-        );
+        let table = shell_quote(&self.location.table.name);
+        let chain = shell_quote(&self.location.chain.name);
         let port = if side == Direction::In {
             "iifname"
         } else {
@@ -167,19 +172,25 @@ impl Obstacle<'_> {
         }
     }
 
-    fn accept_rule(&self, chain: &RuleChain, port: &Published<'_>) -> String {
+    /// Before routing, a packet still has the published port and no output interface.
+    fn is_after_routing(&self) -> bool {
         let entered = self
             .location
             .table
             .chains
             .iter()
             .find(|chain| self.location.path.first() == Some(&chain.name.as_str()));
-        // Before routing, a packet still has the published port, and no interface to leave by.
-        let is_routed = entered
+        entered
             .and_then(|chain| chain.base.as_ref())
-            .is_none_or(|base| base.hook > Hook::Prerouting);
-        let (protocol, inside, verdict) =
-            (port.protocol, port.forwarded(), self.iptables_verdict());
+            .is_none_or(|base| base.hook > Hook::Prerouting)
+    }
+
+    fn accept_rule(&self, chain: &RuleChain, port: &Published<'_>) -> String {
+        let protocol = port.protocol;
+        let inside = port.forwarded();
+        let verdict = self.iptables_verdict();
+        let is_routed = self.is_after_routing();
+
         match (chain, is_routed) {
             (RuleChain::Iptables { .. }, true) => {
                 let origin = sole_port_opened(chain, port)
@@ -198,7 +209,7 @@ impl Obstacle<'_> {
     }
 
     /// The step by which a person deletes the rule.
-    fn deletion(&self) -> Option<Step> {
+    fn deletion_step(&self) -> Option<Step> {
         let (number, rule) = self.location.rule?;
         let command = match self.chain()? {
             RuleChain::Nft { chain, .. } => FirewallChange::NftDelete {
@@ -208,21 +219,23 @@ impl Obstacle<'_> {
             .command(),
             RuleChain::Iptables { .. } => {
                 let program = self.owner().program(self.ruleset);
-                iptables_delete(program, self.location, (number, rule))
-                    .map_or_else(|command| command, |change| change.command())
+                match iptables_delete(program, self.location, (number, rule)) {
+                    Ok(change) => change.command(),
+                    Err(manual_command) => manual_command,
+                }
             }
         };
         Some(step!("host/delete-blocking-rule", self.host).running([command]))
     }
 
-    /// The remedy where another program writes the rules.
+    /// The remedy for rules that another program writes. `banned` is the address to unban, if that program bans addresses.
     fn ask_owner(&self, banned: &str) -> Remedy {
         match self.owner() {
             RuleOwner::Firewalld { panic: true, .. } => self.by_hand(
                 "firewalld is in panic mode and drops all packets: switch panic mode off",
                 "firewall-cmd --panic-off",
             ),
-            // Where it is strict, firewalld judges forwarded ports before zones.
+            // With StrictForwardPorts, firewalld filters forwarded ports before zones.
             RuleOwner::Firewalld { .. } if self.location.chain.name.ends_with("_dnat") => self.by_hand(
                 "StrictForwardPorts is on, so firewalld accepts only ports that it forwards itself, \
                  and none that Docker publishes; switch it off and restart firewalld",
@@ -246,7 +259,7 @@ impl Obstacle<'_> {
                 "switch off the stateful filtering of Tailscale, which drops new connections of containers",
                 "tailscale set --stateful-filtering=false",
             ),
-            RuleOwner::Iptables { .. } | RuleOwner::Nft => self.let_out(false),
+            RuleOwner::Iptables { .. } | RuleOwner::Nft => self.let_out(Flow::New),
         }
     }
 
@@ -273,12 +286,13 @@ fn sole_port_opened(chain: &RuleChain, port: &Published<'_>) -> Option<u16> {
 /// The engine writes the rules for a port in host mode when it starts the container.
 pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
     let mut containers = host.clients.peek().into_iter().flatten();
-    if let Some(plain) =
+    if let Some(standalone) =
         containers.find(|client| ports.iter().any(|port| port.service == client.name))
     {
-        return remedy!("host/restore-task-rules", host, services = plain.name)
-            .running([format!("docker restart {}", shell_quote(&plain.name))]);
+        return remedy!("host/restore-task-rules", host, services = standalone.name)
+            .running([format!("docker restart {}", shell_quote(&standalone.name))]);
     }
+
     let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
     remedy!(
         "host/restore-task-rules",
@@ -288,7 +302,7 @@ pub(in crate::host) fn publish_again(ports: &[Published<'_>], host: &Host) -> Re
     .running(
         services
             .iter()
-            .map(|it| format!("docker service update --force {}", shell_quote(it))),
+            .map(|service| format!("docker service update --force {}", shell_quote(service))),
     )
     .offering(services.iter().map(|service| Repair::Update {
         service: (*service).to_owned(),

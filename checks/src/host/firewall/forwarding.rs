@@ -18,32 +18,39 @@ pub(crate) struct Forwarding {
 }
 
 impl Forwarding {
-    /// None where the bridge or a route to the outside does not exist.
+    /// Returns `None` if the host has no docker_gwbridge or no route to the outside.
     pub(crate) fn of(host: &Host) -> Result<Option<Self>, Gap> {
         let interfaces = &host.interfaces.get()?.value;
-        let named = |name: &str| interfaces.iter().find(|one| one.name == name && one.up);
-        let v4 = |addr: IpAddr| match addr {
-            IpAddr::V4(addr) => Some(addr),
-            IpAddr::V6(_) => None,
+        let find_interface = |name: &str| {
+            interfaces
+                .iter()
+                .find(|interface| interface.name == name && interface.up)
         };
+
         // The default route, or another route that leaves the node.
         let routes = host.routes.get()?.value.iter().filter_map(|route| {
-            let interface = named(route.interface.as_ref()?).filter(|one| one.kind != "bridge")?;
-            Some((route.prefix, v4(route.network)?, interface))
+            let interface = find_interface(route.interface.as_ref()?)
+                .filter(|interface| interface.kind != "bridge")?;
+            Some((route.prefix, as_ipv4(route.network)?, interface))
         });
-        let (Some(bridge), Some((prefix, network, interface))) = (
-            named(GATEWAY),
-            routes.min_by_key(|(prefix, network, _)| (*prefix, *network)),
-        ) else {
+        let widest_route = routes.min_by_key(|(prefix, network, _)| (*prefix, *network));
+        let (Some(bridge), Some((prefix, network, interface))) =
+            (find_interface(GATEWAY), widest_route)
+        else {
             return Ok(None);
         };
-        let Some(gateway) = bridge.addresses.iter().find_map(|address| v4(address.addr)) else {
+        let Some(gateway) = bridge
+            .addresses
+            .iter()
+            .find_map(|address| as_ipv4(address.addr))
+        else {
             return Ok(None);
         };
+
         let outside = if prefix == 0 {
             OUTSIDE
         } else {
-            after(network).into()
+            next_address(network).into()
         };
         Ok(Some(Self {
             bridge: Link {
@@ -51,7 +58,7 @@ impl Forwarding {
                 index: bridge.index,
             },
             // The first address belongs to the ingress sandbox.
-            container: after(gateway).into(),
+            container: next_address(gateway).into(),
             link: Link {
                 name: interface.name.clone(),
                 index: interface.index,
@@ -70,23 +77,24 @@ impl Forwarding {
         }
     }
 
-    /// Whether a rule may treat single tasks differently: it has a set, or an address of the subnet after the first one.
+    /// Whether the rules may treat tasks differently, because one uses a set or names a task's address in the subnet.
     pub(crate) fn may_differ(&self, ruleset: &Ruleset, subnet: Address) -> bool {
-        let of_task = |addr: IpAddr| addr > self.container && subnet.covers(addr);
+        let is_task_address = |addr: IpAddr| addr > self.container && subnet.covers(addr);
         let rules = ruleset
             .tables
             .iter()
             .flat_map(|table| &table.chains)
             .flat_map(|chain| &chain.rules);
+
         rules.flat_map(|rule| &rule.exprs).any(|expr| match expr {
             Expr::Compare { data, .. } | Expr::Range { from: data, .. } => {
                 <[u8; 4]>::try_from(data.0.as_slice())
-                    .is_ok_and(|octets| of_task(IpAddr::from(octets)))
+                    .is_ok_and(|octets| is_task_address(IpAddr::from(octets)))
             }
             Expr::Match {
                 ask: Xt::Source(net) | Xt::Destination(net),
                 ..
-            } => of_task(net.addr),
+            } => is_task_address(net.addr),
             Expr::Lookup { .. }
             | Expr::Match {
                 ask: Xt::Set { .. } | Xt::AddressRange { .. },
@@ -98,7 +106,7 @@ impl Forwarding {
 
     /// A connection from a container to the outside, packet by packet.
     pub(crate) fn outward(&self) -> [Packet; 3] {
-        let out = |flow| Packet {
+        let outgoing = |flow| Packet {
             flow,
             link: Some(self.bridge.clone()),
             onward: Some(self.link.clone()),
@@ -117,7 +125,7 @@ impl Forwarding {
             redirected: false,
             ..self.inward(Protocol::Tcp, 0)
         };
-        [out(Flow::New), reply, out(Flow::Further)]
+        [outgoing(Flow::New), reply, outgoing(Flow::Further)]
     }
 
     /// The first packet to a published port, on its way to the ingress sandbox.
@@ -143,15 +151,20 @@ impl Forwarding {
         interfaces: &[Interface],
     ) -> Option<Packet> {
         let link = forwarded.link.as_ref()?;
-        let interface = interfaces.iter().find(|one| one.index == link.index)?;
-        let own = interface.addresses.iter().find(|own| own.addr.is_ipv4())?;
+        let interface = interfaces
+            .iter()
+            .find(|interface| interface.index == link.index)?;
+        let address = interface
+            .addresses
+            .iter()
+            .find(|address| address.addr.is_ipv4())?;
         Some(Packet {
             link: Some(link.clone()),
             ..Packet::first(
                 Direction::In,
                 forwarded.protocol,
                 forwarded.source,
-                own.addr,
+                address.addr,
                 Some(port),
             )
         })
@@ -159,14 +172,21 @@ impl Forwarding {
 }
 
 /// The address that a container has in the subnet of the bridge.
-pub(crate) fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
+pub(crate) fn address_on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
     let mut addresses = interfaces
         .iter()
-        .flat_map(|one| &one.addresses)
-        .map(|own| own.addr);
+        .flat_map(|interface| &interface.addresses)
+        .map(|address| address.addr);
     addresses.find(|addr| *addr != subnet.addr && subnet.covers(*addr))
 }
 
-fn after(addr: Ipv4Addr) -> Ipv4Addr {
+fn as_ipv4(addr: IpAddr) -> Option<Ipv4Addr> {
+    match addr {
+        IpAddr::V4(addr) => Some(addr),
+        IpAddr::V6(_) => None,
+    }
+}
+
+fn next_address(addr: Ipv4Addr) -> Ipv4Addr {
     Ipv4Addr::from(addr.to_bits().wrapping_add(1))
 }

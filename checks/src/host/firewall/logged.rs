@@ -6,16 +6,15 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::host::{Address, Protocol};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Host, SignedDuration, Sourced};
-use swarm_model::freshness;
 use swarm_model::links::gossip::gossip_members::joined_addr;
 use swarm_model::links::local_addresses::is_private;
 use swarm_model::links::open_port::{Direction, open_port};
-use swarm_model::{CheckContext, Confidence, Evidence, Findings, Flow, Subject};
+use swarm_model::{CheckContext, Confidence, Evidence, Findings, Flow, Subject, freshness};
 
 /// The last packet must not be older than this: firewalls log a few packets a minute at most.
 const MAX_PACKET_AGE: SignedDuration = freshness::PERIODIC;
-/// How many packets from one node to one port count.
-const PACKETS: u32 = 3;
+/// Fewer packets than this from one node to one port are ignored.
+const MIN_PACKETS: u32 = 3;
 
 /// A packet in the log of the kernel (`nf_log`).
 #[derive(Debug, PartialEq, Eq)]
@@ -28,12 +27,13 @@ struct Packet {
 }
 
 impl Packet {
-    /// An incoming packet to a port of the swarm that was blocked.
+    /// Parses a blocked incoming packet to a swarm port. Returns `None` for any other message.
     fn parse(message: &str) -> Option<Self> {
         let (prefix, fields) = message.split_once("IN=")?;
         if !shows(Kind::PacketBlocked, prefix) {
             return None;
         }
+
         let field = |name: &str| {
             fields
                 .split(' ')
@@ -43,16 +43,18 @@ impl Packet {
         if fields.starts_with(' ') || !field("OUT")?.is_empty() {
             return None;
         }
+
         let protocol = match field("PROTO")? {
             "TCP" => Protocol::Tcp,
             "UDP" => Protocol::Udp,
             _ => return None,
         };
         let port = field("DPT")?.parse().ok()?;
-        let of_swarm = matches!(
+        let is_swarm_port = matches!(
             (port, protocol),
             (2377 | 7946, Protocol::Tcp) | (7946 | 4789, Protocol::Udp)
         );
+
         let from: IpAddr = field("SRC")?.parse().ok()?;
         let to: IpAddr = field("DST")?.parse().ok()?;
         let near = Address {
@@ -60,7 +62,7 @@ impl Packet {
             prefix: if to.is_ipv4() { 24 } else { 64 },
         }
         .covers(from);
-        of_swarm.then_some(Self {
+        is_swarm_port.then_some(Self {
             from,
             port,
             protocol,
@@ -69,39 +71,64 @@ impl Packet {
     }
 }
 
-/// Reports the ports of the swarm that the firewall blocks by its own log, and returns whether there is one.
+/// The logged packets from one sender to one port.
+struct Tally<'a> {
+    packets: u32,
+    last: &'a Line,
+}
+
+/// Counts the packets by sender, port and protocol, and keeps the flows that are still being blocked.
+fn count_blocked_packets<'a>(
+    log: &'a Sourced<Log>,
+    ctx: &CheckContext<'_>,
+) -> BTreeMap<(IpAddr, u16, Protocol), Tally<'a>> {
+    let now = log.now(ctx.snapshot.taken);
+
+    let mut blocked = BTreeMap::new();
+    for line in log
+        .lines
+        .iter()
+        .filter(|line| line.age(now) <= freshness::RECENT.as_secs())
+    {
+        if line.program != Program::Kernel {
+            continue;
+        }
+        let Some(packet) = Packet::parse(&line.message) else {
+            continue;
+        };
+        // Scanners on the Internet try every port, and blocking them is right.
+        if !(packet.near || is_private(packet.from) || is_node(packet.from, log, ctx)) {
+            continue;
+        }
+
+        let tally = blocked
+            .entry((packet.from, packet.port, packet.protocol))
+            .or_insert(Tally {
+                packets: 0,
+                last: line,
+            });
+        tally.packets += line.repeated.max(1);
+        tally.last = line;
+    }
+
+    blocked.retain(|_, tally| {
+        tally.packets >= MIN_PACKETS && tally.last.age(now) <= MAX_PACKET_AGE.as_secs()
+    });
+    blocked
+}
+
+/// Reports the swarm ports that the firewall has logged as blocked. Returns whether there were any.
 pub(in crate::host) fn report_logged(
     host: &Host,
     log: &Sourced<Log>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let now = log.now(ctx.snapshot.taken);
-    let mut blocked: BTreeMap<(IpAddr, u16, Protocol), (u32, &Line)> = BTreeMap::new();
-    for line in log
-        .lines
-        .iter()
-        .filter(|line| line.age(now) <= freshness::RECENT.as_secs())
-    {
-        let packet = Some(line).filter(|line| line.program == Program::Kernel);
-        let Some(packet) = packet.and_then(|line| Packet::parse(&line.message)) else {
-            continue;
-        };
-        // Strangers of the Internet knock at every port.
-        if !(packet.near || is_private(packet.from) || is_node(packet.from, log, ctx)) {
-            continue;
-        }
-        let entry = blocked
-            .entry((packet.from, packet.port, packet.protocol))
-            .or_insert((0, line));
-        *entry = (entry.0 + line.repeated.max(1), line);
-    }
-    blocked.retain(|_, (packets, last)| {
-        *packets >= PACKETS && last.age(now) <= MAX_PACKET_AGE.as_secs()
-    });
-    let Some((_, first)) = blocked.values().next() else {
+    let blocked = count_blocked_packets(log, ctx);
+    let Some(first) = blocked.values().next() else {
         return false;
     };
+
     let peers: BTreeSet<String> = blocked
         .keys()
         .map(|(from, ..)| ctx.name_of(*from).to_string())
@@ -115,20 +142,21 @@ pub(in crate::host) fn report_logged(
         .map(Flow::to_string)
         .collect::<Vec<_>>()
         .join(", ");
-    let packets: u32 = blocked.values().map(|(packets, _)| packets).sum();
+    let packets: u32 = blocked.values().map(|tally| tally.packets).sum();
     let summary = format!(
         "the firewall of {} blocks {} from {} ({packets} packets logged in 10 min)",
         host.name,
         ports,
         peers.into_iter().collect::<Vec<_>>().join(", "),
     );
-    let finding = out.report(host, summary, Evidence::log(log, first));
+
+    let finding = out.report(host, summary, Evidence::log(log, first.last));
     finding.with_all(
         blocked
             .values()
             .skip(1)
             .take(3)
-            .map(|(_, last)| Evidence::log(log, last)),
+            .map(|tally| Evidence::log(log, tally.last)),
     );
     for (from, port, protocol) in blocked.keys() {
         let name = ctx.name_of(*from);
@@ -140,6 +168,7 @@ pub(in crate::host) fn report_logged(
             port: *port,
         });
     }
+
     let steps = flows
         .iter()
         .flat_map(|port| open_port(host.name.clone(), *port, Direction::In, host).steps);

@@ -1,9 +1,9 @@
-//! What a packet from outside meets on its way to the load balancer of the routing mesh.
+//! Follows a packet from outside through the firewall to the load balancer of the routing mesh.
 //!
 //! Up to 29.7 the engine has a chain for these ports, and dockerd reserves them. Later engines publish them like the ports of a
-//! container on docker_gwbridge, with docker-proxy. The packet decides in both cases; the name of a chain only tells who owns a rule.
+//! container on docker_gwbridge, with docker-proxy. Evaluating a packet works for both, so chain names only identify a rule's owner.
 
-use super::forwarding::{Forwarding, on_bridge};
+use super::forwarding::{Forwarding, address_on_bridge};
 use std::net::IpAddr;
 use swarm_facts::firewall::{
     Expr, Family, Field, Location, Outcome, Rule, Ruleset, Table, conditions, evaluate,
@@ -23,7 +23,7 @@ pub(in crate::host) enum Obstacle<'a> {
     RuleNotReached(&'a str),
     /// A rule redirects it to another address.
     Diverted(Location<'a>, IpAddr),
-    /// It is redirected, and then dropped because no rule of the engine accepts it first.
+    /// The packet is redirected, and then dropped because no rule of the engine accepts it first.
     Dropped(Location<'a>),
 }
 
@@ -31,18 +31,19 @@ pub(in crate::host) enum Obstacle<'a> {
 pub(in crate::host) struct MeshPath<'a> {
     host: &'a Host,
     firewall: &'a Sourced<Ruleset>,
-    /// The tables that can redirect. What other tables drop before routing is for `host/forward-drop`.
+    /// The tables that can redirect. `host/forward-drop` reports what other tables drop before routing.
     nat: Ruleset,
     forwarding: Forwarding,
     balancer: Option<IpAddr>,
 }
 
 impl<'a> MeshPath<'a> {
-    /// `None` where the bridge or a route to the outside does not exist.
+    /// Returns `None` if the host has no docker_gwbridge or no route to the outside.
     pub(in crate::host) fn of(host: &'a Host) -> Result<Option<Self>, Gap> {
         let Some(forwarding) = Forwarding::of(host)? else {
             return Ok(None);
         };
+
         let firewall = host.firewall.get()?;
         let tables = firewall
             .tables
@@ -63,16 +64,17 @@ impl<'a> MeshPath<'a> {
         }))
     }
 
-    /// What stops the first packet to a port. A port whose protocol is not known has the one that is redirected.
+    /// Finds what stops the first packet to a port. If the protocol is unknown, the one that has a redirect rule is used.
     pub(in crate::host) fn obstacle(
         &self,
         port: &PortInMesh<'_>,
     ) -> Result<Option<Obstacle<'_>>, Gap> {
         if port.certainty != Certainty::Assumed {
-            return self.follow(port);
+            return self.follow_packet(port);
         }
+
         for protocol in PROTOCOLS {
-            let obstacle = self.follow(&PortInMesh { protocol, ..*port })?;
+            let obstacle = self.follow_packet(&PortInMesh { protocol, ..*port })?;
             if !matches!(obstacle, Some(Obstacle::NoRule)) {
                 return Ok(obstacle);
             }
@@ -80,20 +82,21 @@ impl<'a> MeshPath<'a> {
         Ok(Some(Obstacle::NoRule))
     }
 
-    fn follow(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
+    fn follow_packet(&self, port: &PortInMesh<'_>) -> Result<Option<Obstacle<'_>>, Gap> {
         let mut forwarded = self.forwarding.inward(port.protocol, port.published);
         forwarded.destination = self.balancer.unwrap_or(forwarded.destination);
         let interfaces = self.host.interfaces.listed()?;
         let Some(arrival) = Forwarding::arrival(&forwarded, port.published, interfaces) else {
             return Ok(None);
         };
+
         let location = match evaluate_before_routing(&self.nat, &arrival) {
             Outcome::Redirected { location, .. } => location,
             // `host/forward-drop` names that rule.
             Outcome::Blocked { .. } => return Ok(None),
             Outcome::Undetermined { depends_on, .. } => {
-                let what = format!("whether port {port} is redirected depends on {depends_on}");
-                return Err(self.firewall.undecidable(what));
+                let reason = format!("whether port {port} is redirected depends on {depends_on}");
+                return Err(self.firewall.undecidable(reason));
             }
             Outcome::Passes => {
                 let is_admitted =
@@ -107,11 +110,13 @@ impl<'a> MeshPath<'a> {
                 ));
             }
         };
+
         if let Some(addr) = location.rule.and_then(|(_, rule)| rule.new_destination())
             && self.balancer.is_some_and(|balancer| balancer != addr)
         {
             return Ok(Some(Obstacle::Diverted(location, addr)));
         }
+
         Ok(match evaluate(self.firewall, &forwarded) {
             Outcome::Blocked { location, .. } if is_left_to_engine(&location) => {
                 Some(Obstacle::Dropped(location))
@@ -122,27 +127,29 @@ impl<'a> MeshPath<'a> {
 
     /// Whether docker-proxy has the port. It serves the packets that no rule redirects.
     fn has_proxy(&self, port: &PortInMesh<'_>) -> Result<bool, Gap> {
-        Ok(self.host.listeners.get()?.iter().any(|it| {
-            (it.port, it.protocol) == (port.published, port.protocol)
-                && it.addr.is_ipv4()
-                && PortHolder::of(it) == PortHolder::Proxy
+        Ok(self.host.listeners.get()?.iter().any(|listener| {
+            (listener.port, listener.protocol) == (port.published, port.protocol)
+                && listener.addr.is_ipv4()
+                && PortHolder::of(listener) == PortHolder::Proxy
         }))
     }
 
     fn chain_with_rule(&self, port: &PortInMesh<'_>) -> Option<&str> {
-        self.nat
+        for table in self
+            .nat
             .tables
             .iter()
             .filter(|table| table.family == Family::Ip)
-            .find_map(|table| {
-                let mut chains = table
-                    .chains
-                    .iter()
-                    .filter(|chain| is_engine_chain(&chain.name));
-                let chain = chains
-                    .find(|chain| chain.rules.iter().any(|rule| redirects(table, rule, port)))?;
-                Some(chain.name.as_str())
-            })
+        {
+            for chain in &table.chains {
+                if is_engine_chain(&chain.name)
+                    && chain.rules.iter().any(|rule| redirects(table, rule, port))
+                {
+                    return Some(&chain.name);
+                }
+            }
+        }
+        None
     }
 }
 
@@ -151,7 +158,7 @@ pub(in crate::host) fn balancer_address(host: &Host) -> Result<Option<IpAddr>, G
     let Some((_, subnet)) = working(host)? else {
         return Ok(None);
     };
-    Ok(ingress_sandbox(host).and_then(|sandbox| on_bridge(&sandbox.interfaces, subnet)))
+    Ok(ingress_sandbox(host).and_then(|sandbox| address_on_bridge(&sandbox.interfaces, subnet)))
 }
 
 /// Whether a forwarded packet ends here although the engine's rules could have accepted it before.
@@ -178,15 +185,16 @@ fn does_nat(table: &Table) -> bool {
 }
 
 fn redirects(table: &Table, rule: &Rule, port: &PortInMesh<'_>) -> bool {
-    let (asked, _) = conditions(table, rule);
-    let asks = |field: Field, value: String| {
-        asked.iter().any(|condition| {
+    let (matches, _) = conditions(table, rule);
+    let requires = |field: Field, value: String| {
+        matches.iter().any(|condition| {
             condition.field == field && !condition.negated && condition.values.contains(&value)
         })
     };
+
     rule.exprs
         .iter()
         .any(|expr| matches!(expr, Expr::Redirect { .. }))
-        && asks(Field::Protocol, port.protocol.to_string())
-        && asks(Field::DestinationPort, port.published.to_string())
+        && requires(Field::Protocol, port.protocol.to_string())
+        && requires(Field::DestinationPort, port.published.to_string())
 }

@@ -1,6 +1,6 @@
-//! Tells a firewall that somebody has closed on purpose from one that is merely in the way.
+//! Distinguishes a firewall that was closed on purpose from one that blocks the swarm by accident.
 //!
-//! A list of allowed hosts shows by its effect: a packet with an address from the rules passes, and that of a stranger does not.
+//! An allow list is recognised by its effect: a packet from an address in the rules passes, and one from a stranger does not.
 
 use super::forwarding::Forwarding;
 use super::rule_owner::RuleOwner;
@@ -72,7 +72,7 @@ pub(crate) fn hosts_named(ruleset: &Ruleset, field: &Field, subnet: Address) -> 
     hosts.into_iter().take(MAX_TRIALS).collect()
 }
 
-/// The single hosts of a subnet that a rule which drops packets names, or that a set has.
+/// The single hosts of a subnet that appear in a dropping rule or in any set.
 pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<Item = IpAddr> {
     let bans = all_rules(ruleset).filter(|(table, rule)| super::remedy::turns_away(table, rule));
     let named = bans
@@ -81,39 +81,45 @@ pub(crate) fn banned_hosts(ruleset: &Ruleset, subnet: Address) -> impl Iterator<
     named.filter(move |addr| subnet.covers(*addr) && *addr != subnet.network())
 }
 
-/// A host of the subnet that is none of the known ones, from the end of its range.
+/// Picks an address near the end of the subnet that belongs to no known host.
 pub(crate) fn stranger_in(subnet: Address, known: &BTreeSet<IpAddr>) -> Option<IpAddr> {
-    let prefix = u32::from(subnet.prefix);
-    let from_end = |steps: u32| match subnet.addr {
-        IpAddr::V4(addr) => Some(
-            Ipv4Addr::from((addr.to_bits() | u32::MAX.checked_shr(prefix)?).checked_sub(steps)?)
-                .into(),
-        ),
-        IpAddr::V6(addr) => Some(
-            Ipv6Addr::from(
-                (addr.to_bits() | u128::MAX.checked_shr(prefix)?).checked_sub(steps.into())?,
-            )
-            .into(),
-        ),
-    };
     (1..=256)
-        .filter_map(from_end)
+        .filter_map(|offset| address_before_end(subnet, offset))
         .find(|addr| subnet.covers(*addr) && *addr != subnet.addr && !known.contains(addr))
+}
+
+fn address_before_end(subnet: Address, offset: u32) -> Option<IpAddr> {
+    let prefix = u32::from(subnet.prefix);
+    match subnet.addr {
+        IpAddr::V4(addr) => {
+            let last = addr.to_bits() | u32::MAX.checked_shr(prefix)?;
+            Some(Ipv4Addr::from(last.checked_sub(offset)?).into())
+        }
+        IpAddr::V6(addr) => {
+            let last = addr.to_bits() | u128::MAX.checked_shr(prefix)?;
+            Some(Ipv6Addr::from(last.checked_sub(offset.into())?).into())
+        }
+    }
+}
+
+fn passes(ruleset: &Ruleset, packet: &Packet) -> bool {
+    evaluate(ruleset, packet) == Outcome::Passes
 }
 
 /// Whether the rules admit this incoming packet from some hosts of the subnet, and not from the others.
 pub(crate) fn admits_single_hosts(ruleset: &Ruleset, packet: &Packet, subnet: Address) -> bool {
     let passes_from = |source| {
-        evaluate(
+        passes(
             ruleset,
             &Packet {
                 source,
                 ..packet.clone()
             },
-        ) == Outcome::Passes
+        )
     };
     let named = hosts_named(ruleset, &Field::Source, subnet);
-    !stranger_in(subnet, &named).is_some_and(passes_from) && named.into_iter().any(passes_from)
+    let admits_stranger = stranger_in(subnet, &named).is_some_and(passes_from);
+    !admits_stranger && named.into_iter().any(passes_from)
 }
 
 /// Whether the rules that block the connections of containers to the outside were written to do so.
@@ -122,7 +128,7 @@ pub(crate) fn is_egress_policy(
     forwarding: &Forwarding,
     blocking: &Location<'_>,
 ) -> bool {
-    // Other programs, such as tailscaled, bring rules that nobody has chosen.
+    // Programs such as tailscaled add rules that the operator did not choose.
     if matches!(
         RuleOwner::of(blocking),
         RuleOwner::Tailscale | RuleOwner::Ban(_) | RuleOwner::Firewalld { panic: true, .. }
@@ -138,8 +144,7 @@ pub(crate) fn is_egress_policy(
         redirected: true,
         ..outgoing.clone()
     };
-    let may_only_answer =
-        evaluate(ruleset, &reply) == Outcome::Passes && singles_out_traffic(blocking);
+    let may_only_answer = passes(ruleset, &reply) && singles_out_traffic(blocking);
     may_only_answer || allows_some_destination(ruleset, &outgoing, blocking)
 }
 
@@ -147,7 +152,7 @@ pub(crate) fn is_egress_policy(
 pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
     let is_selective = |rule: &Rule| !conditions(blocking.table, rule).0.is_empty();
     let is_for_containers = blocking.path.last() == Some(&"DOCKER-USER");
-    let leads_here = |rule: &&Rule| {
+    let jumps_to_blocking_chain = |rule: &&Rule| {
         conditions(blocking.table, rule).1.iter().any(|action| {
             action
                 .split_once(' ')
@@ -159,28 +164,31 @@ pub(crate) fn singles_out_traffic(blocking: &Location<'_>) -> bool {
         .chains
         .iter()
         .flat_map(|chain| &chain.rules)
-        .filter(leads_here);
+        .filter(jumps_to_blocking_chain);
 
     blocking
         .rule
         .is_some_and(|(_, rule)| is_for_containers || is_selective(rule) || jumps.any(is_selective))
 }
 
+/// Tries the destinations and ports that the rules on the packet's path name. If one passes, the rules are an allow list.
 fn allows_some_destination(ruleset: &Ruleset, outgoing: &Packet, blocking: &Location<'_>) -> bool {
     let members: Vec<IpAddr> = set_members(ruleset).take(MAX_TRIALS / 8).collect();
-    let passed = blocking
+    let chains_on_path = blocking
         .table
         .chains
         .iter()
         .filter(|chain| blocking.path.contains(&chain.name.as_str()));
 
     let mut trials = BTreeSet::new();
-    for rule in passed.flat_map(|chain| &chain.rules) {
+    for rule in chains_on_path.flat_map(|chain| &chain.rules) {
         let port = named_in(blocking.table, rule, &Field::DestinationPort)
             .pop()
             .or(outgoing.destination_port);
         match named_in::<IpAddr>(blocking.table, rule, &Field::Destination).pop() {
-            Some(addr) => drop(trials.insert((addr, port))),
+            Some(addr) => {
+                trials.insert((addr, port));
+            }
             None => trials.extend(
                 members
                     .iter()
@@ -190,22 +198,22 @@ fn allows_some_destination(ruleset: &Ruleset, outgoing: &Packet, blocking: &Loca
         }
     }
 
-    trials
+    let trials = trials
         .into_iter()
         .filter(|(addr, _)| addr.is_ipv4())
-        .take(MAX_TRIALS)
-        .any(|(destination, destination_port)| {
-            let passes = |protocol| {
-                evaluate(
-                    ruleset,
-                    &Packet {
-                        protocol,
-                        destination,
-                        destination_port,
-                        ..outgoing.clone()
-                    },
-                ) == Outcome::Passes
+        .take(MAX_TRIALS);
+    for (destination, destination_port) in trials {
+        for protocol in [Protocol::Tcp, Protocol::Udp] {
+            let packet = Packet {
+                protocol,
+                destination,
+                destination_port,
+                ..outgoing.clone()
             };
-            passes(Protocol::Tcp) || passes(Protocol::Udp)
-        })
+            if passes(ruleset, &packet) {
+                return true;
+            }
+        }
+    }
+    false
 }

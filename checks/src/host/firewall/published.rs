@@ -1,7 +1,7 @@
 //! The path of a connection to a published port through the firewall of a node.
 
 use super::engine_rules::has_chain;
-use super::forwarding::{Forwarding, on_bridge};
+use super::forwarding::{Forwarding, address_on_bridge};
 use super::mesh::{balancer_address, is_left_to_engine};
 use super::remedy::turns_away;
 use super::rule_owner::render;
@@ -23,9 +23,9 @@ pub(in crate::host) struct Published<'a> {
     pub(in crate::host) service: &'a str,
     pub(in crate::host) port: u16,
     pub(in crate::host) protocol: Protocol,
-    /// The address and port of the task, where the port bypasses the routing mesh.
+    /// The address and port of the task, if the port bypasses the routing mesh.
     task: Option<SocketAddr>,
-    /// The address of the load balancer, where the port is in the routing mesh and the address is known.
+    /// The address of the load balancer, if the port is in the routing mesh and the address is known.
     balancer: Option<IpAddr>,
 }
 
@@ -43,7 +43,7 @@ impl Published<'_> {
         }
     }
 
-    /// Where connections from outside end. The error says what that depends on.
+    /// Finds the rule that stops connections from outside. If the rules cannot be evaluated, the error says why.
     pub(in crate::host) fn blocked<'a>(
         &self,
         host: &Host,
@@ -63,31 +63,16 @@ impl Published<'_> {
         let Some(mut block) = self.follow(&outside, interfaces, rules)? else {
             return Ok(None);
         };
-        // A neighbour on each network of the node, such as a VPN.
-        let networks = interfaces
-            .iter()
-            .filter(|one| one.up && one.name != "lo" && one.kind != "bridge");
-        let mut neighbours = networks
-            .flat_map(|one| one.addresses.iter().map(move |own| (one, own)))
-            .filter_map(|(one, own)| {
-                let IpAddr::V4(addr) = own.addr else {
-                    return None;
-                };
-                let link = Some(Link {
-                    name: one.name.clone(),
-                    index: one.index,
-                });
-                Some(Packet {
-                    source: Ipv4Addr::from(addr.to_bits() ^ 1).into(),
-                    link,
-                    ..outside.clone()
-                })
-            });
+
+        let stops_all_neighbours = || {
+            packets_from_neighbours(&outside, interfaces)
+                .iter()
+                .all(|packet| matches!(self.follow(packet, interfaces, rules), Ok(Some(_))))
+        };
         block.for_all = block.lacks_engine_rule
-            || self.task.is_some()
-                && !admits_some(&block.location)
-                && neighbours
-                    .all(|packet| matches!(self.follow(&packet, interfaces, rules), Ok(Some(_))));
+            || (self.task.is_some()
+                && !filters_by_client(&block.location)
+                && stops_all_neighbours());
         Ok(Some(block))
     }
 
@@ -98,73 +83,49 @@ impl Published<'_> {
         interfaces: &[Interface],
         rules: &'a Ruleset,
     ) -> Result<Option<Block<'a>>, String> {
-        let block = |location, rejected: Option<&str>, lacks_engine_rule| {
-            Ok(Some(Block {
-                location,
-                rejects: rejected.is_some(),
-                lacks_engine_rule,
-                for_all: false,
-                diverts: false,
-            }))
-        };
-        let arrival = Forwarding::arrival(forwarded, self.port, interfaces);
+        let is_host_mode = self.task.is_some();
+
         let mut is_redirected = false;
-        match arrival
-            .as_ref()
-            .map(|packet| (packet, evaluate_before_routing(rules, packet)))
-        {
-            Some((
-                _,
+        if let Some(arrival) = Forwarding::arrival(forwarded, self.port, interfaces) {
+            match evaluate_before_routing(rules, &arrival) {
                 Outcome::Blocked {
                     location, rejected, ..
-                },
-            )) => {
-                return block(location, rejected, false);
+                } => return Ok(Some(Block::new(location, rejected))),
+                Outcome::Redirected { location, .. }
+                    if is_host_mode && !is_of_engine(&location) =>
+                {
+                    return Ok(Some(Block {
+                        diverts: true,
+                        ..Block::new(location, None)
+                    }));
+                }
+                Outcome::Redirected { .. } => is_redirected = true,
+                Outcome::Passes if is_host_mode && has_chain(rules, "nat", "DOCKER") => {
+                    return Ok(self.follow_to_proxy(&arrival, rules));
+                }
+                _ => {}
             }
-            Some((_, Outcome::Redirected { location, .. }))
-                if self.task.is_some() && !is_of_engine(&location) =>
-            {
-                return Ok(Some(Block {
-                    location,
-                    rejects: false,
-                    lacks_engine_rule: false,
-                    for_all: false,
-                    diverts: true,
-                }));
-            }
-            Some((_, Outcome::Redirected { .. })) => is_redirected = true,
-            // Without its DNAT rule, docker-proxy serves the port like any program of the host.
-            Some((packet, Outcome::Passes))
-                if self.task.is_some() && has_chain(rules, "nat", "DOCKER") =>
-            {
-                return match evaluate(rules, packet) {
-                    Outcome::Blocked {
-                        location, rejected, ..
-                    } => block(location, rejected, !has_dnat_rule(rules, self.port)),
-                    _ => Ok(None),
-                };
-            }
-            _ => {}
         }
+
         match evaluate_after_dnat(rules, forwarded, self.port) {
             Outcome::Blocked {
                 location, rejected, ..
             } => {
                 // The policy of another table says nothing about the engine's rules.
                 let is_at_own_policy = location.rule.is_none() && location.chain.name == "FORWARD";
-                let passed_ports = is_at_own_policy || location.path.contains(&"DOCKER");
+                let passed_port_rules = is_at_own_policy || location.path.contains(&"DOCKER");
                 match self.task {
                     // The chain DOCKER accepts each port in host mode.
-                    Some(_) if passed_ports => {
-                        if is_redirected {
-                            block(location, rejected, true)
-                        } else {
-                            Ok(None)
-                        }
+                    Some(_) if passed_port_rules => {
+                        let block = Block {
+                            lacks_engine_rule: true,
+                            ..Block::new(location, rejected)
+                        };
+                        Ok(is_redirected.then_some(block))
                     }
                     // `host/ingress-rules-missing` judges the engine's rules for the routing mesh.
                     None if is_left_to_engine(&location) => Ok(None),
-                    _ => block(location, rejected, false),
+                    _ => Ok(Some(Block::new(location, rejected))),
                 }
             }
             Outcome::Undetermined {
@@ -179,6 +140,45 @@ impl Published<'_> {
             Outcome::Passes | Outcome::Redirected { .. } => Ok(None),
         }
     }
+
+    /// Without a DNAT rule, docker-proxy serves the port like any program on the host.
+    fn follow_to_proxy<'a>(&self, arrival: &Packet, rules: &'a Ruleset) -> Option<Block<'a>> {
+        let Outcome::Blocked {
+            location, rejected, ..
+        } = evaluate(rules, arrival)
+        else {
+            return None;
+        };
+        Some(Block {
+            lacks_engine_rule: !has_dnat_rule(rules, self.port),
+            ..Block::new(location, rejected)
+        })
+    }
+}
+
+/// Copies a packet as if it came from a neighbour on each of the node's networks, such as a VPN.
+fn packets_from_neighbours(outside: &Packet, interfaces: &[Interface]) -> Vec<Packet> {
+    let networks = interfaces
+        .iter()
+        .filter(|interface| interface.up && interface.name != "lo" && interface.kind != "bridge");
+
+    let mut packets = Vec::new();
+    for interface in networks {
+        for address in &interface.addresses {
+            if let IpAddr::V4(addr) = address.addr {
+                let link = Some(Link {
+                    name: interface.name.clone(),
+                    index: interface.index,
+                });
+                packets.push(Packet {
+                    source: Ipv4Addr::from(addr.to_bits() ^ 1).into(),
+                    link,
+                    ..outside.clone()
+                });
+            }
+        }
+    }
+    packets
 }
 
 /// Where the firewall stops connections to a published port.
@@ -193,12 +193,21 @@ pub(in crate::host) struct Block<'a> {
     pub(in crate::host) for_all: bool,
 }
 
-impl Block<'_> {
+impl<'a> Block<'a> {
+    fn new(location: Location<'a>, rejected: Option<&str>) -> Self {
+        Self {
+            location,
+            rejects: rejected.is_some(),
+            diverts: false,
+            lacks_engine_rule: false,
+            for_all: false,
+        }
+    }
+
     /// Whether one finding covers both.
     pub(in crate::host) fn is_like(&self, other: &Self) -> bool {
-        let (own, its) = (&self.location, &other.location);
-        own.rule == its.rule
-            && own.chain == its.chain
+        self.location.rule == other.location.rule
+            && self.location.chain == other.location.chain
             && self.lacks_engine_rule == other.lacks_engine_rule
     }
 }
@@ -223,17 +232,18 @@ fn is_of_engine(location: &Location<'_>) -> bool {
     location.chain.name.starts_with("DOCKER") || location.table.name.starts_with("docker")
 }
 
-/// Whether a rule on the way looks at the client, as a list of allowed addresses does. Another rule that drops admits no one.
-pub(super) fn admits_some(location: &Location<'_>) -> bool {
-    let passed = location
+/// Whether a rule on the packet's path matches the client's address, as an allow list does. Other dropping rules do not count.
+pub(super) fn filters_by_client(location: &Location<'_>) -> bool {
+    let chains_on_path = location
         .table
         .chains
         .iter()
         .filter(|chain| location.path.contains(&chain.name.as_str()));
     let is_blocking = |rule: &Rule| location.rule.is_some_and(|(_, blocking)| blocking == rule);
-    let deciding = passed
+    let deciding = chains_on_path
         .flat_map(|chain| &chain.rules)
         .filter(|rule| is_blocking(rule) || !turns_away(location.table, rule));
+
     deciding
         .flat_map(|rule| &rule.exprs)
         .any(|expr| match expr {
@@ -268,13 +278,15 @@ pub(in crate::host) fn published_ports<'a>(
             balancer,
         });
     let mut ports: BTreeSet<_> = ports.collect();
+
     let Some((_, subnet)) = working(host)? else {
         return Ok(ports);
     };
     let containers = host.containers.listed()?.iter();
     for container in containers.filter(|container| !container.ports.is_empty()) {
         let netns = container.netns.get().ok();
-        let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else {
+        let Some(addr) = netns.and_then(|netns| address_on_bridge(&netns.interfaces, subnet))
+        else {
             continue;
         };
         ports.extend(container.ports.iter().map(|port| Published {
@@ -285,12 +297,13 @@ pub(in crate::host) fn published_ports<'a>(
             balancer: None,
         }));
     }
-    for plain in host.clients.peek().into_iter().flatten() {
-        let Some(addr) = plain.outer_address.filter(|addr| subnet.covers(*addr)) else {
+
+    for standalone in host.clients.peek().into_iter().flatten() {
+        let Some(addr) = standalone.outer_address.filter(|addr| subnet.covers(*addr)) else {
             continue;
         };
-        ports.extend(plain.published.iter().map(|(port, inside)| Published {
-            service: &plain.name,
+        ports.extend(standalone.published.iter().map(|(port, inside)| Published {
+            service: &standalone.name,
             port: *port,
             protocol: Protocol::Tcp,
             task: Some(SocketAddr::new(addr, *inside)),

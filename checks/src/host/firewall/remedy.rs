@@ -17,7 +17,7 @@ pub(in crate::host) struct BlockingRule<'a> {
     pub(in crate::host) flows: BTreeSet<(FlowKind, Port)>,
     /// The addresses of the other nodes.
     pub(in crate::host) peers: BTreeSet<IpAddr>,
-    /// The ports that it closes here, each with who has to reach it.
+    /// The blocked local ports, each with the sender that must reach it.
     pub(in crate::host) inbound: BTreeSet<(Port, Sender)>,
 }
 
@@ -36,6 +36,20 @@ enum Change {
 }
 
 impl Change {
+    fn as_automatic(&self) -> Option<FirewallChange> {
+        match self {
+            Self::Automatic(change) => Some(change.clone()),
+            Self::Manual(_) => None,
+        }
+    }
+
+    fn command(&self) -> String {
+        match self {
+            Self::Automatic(change) => change.command(),
+            Self::Manual(command) => command.clone(),
+        }
+    }
+
     /// A change that accepts packets from a sender, whose address a person may have to fill in.
     fn accepting(sender: Sender, change: FirewallChange) -> Self {
         if sender == Sender::Unknown {
@@ -49,15 +63,7 @@ impl Change {
 impl FirewallRemedy {
     /// One step, which is manual if any of its changes is.
     pub(in crate::host) fn step(self, node: NodeName) -> Step {
-        let automatic = |change: &Change| match change {
-            Change::Automatic(opening) => Some(opening.clone()),
-            Change::Manual(_) => None,
-        };
-        let command = |change: &Change| match change {
-            Change::Automatic(opening) => opening.command(),
-            Change::Manual(command) => command.clone(),
-        };
-        match self.changes.iter().map(automatic).collect() {
+        match self.changes.iter().map(Change::as_automatic).collect() {
             Some(changes) => Step::ChangeFirewall {
                 node: node.into(),
                 text: self.text,
@@ -67,7 +73,7 @@ impl FirewallRemedy {
                 node,
                 Effect::Configures,
                 self.text,
-                self.changes.iter().map(command),
+                self.changes.iter().map(Change::command),
             ),
         }
     }
@@ -84,8 +90,8 @@ pub(in crate::host) fn firewall_remedy(
             text: "firewalld is in panic mode and drops all packets: switch panic mode off".into(),
             changes: vec![Change::Manual("firewall-cmd --panic-off".into())],
         },
-        RuleOwner::Firewalld { zone, .. } => firewalld(zone.as_deref(), blocking),
-        RuleOwner::Ufw => ufw(blocking),
+        RuleOwner::Firewalld { zone, .. } => firewalld_remedy(zone.as_deref(), blocking),
+        RuleOwner::Ufw => ufw_remedy(blocking),
         RuleOwner::Tailscale => return FirewallRemedy {
             text: "tailscaled drops packets from 100.64.0.0/10 that do not come through its tunnel: let the nodes advertise their \
                    Tailscale addresses, or leave the firewall to the host"
@@ -93,20 +99,23 @@ pub(in crate::host) fn firewall_remedy(
             changes: vec![Change::Manual("tailscale set --netfilter-mode=off".into())],
         },
         RuleOwner::Ban(program) => return unban(*program, blocking),
-        RuleOwner::Iptables { .. } => iptables(owner.program(ruleset), blocking),
-        RuleOwner::Nft => nft(blocking),
+        RuleOwner::Iptables { .. } => iptables_remedy(owner.program(ruleset), blocking),
+        RuleOwner::Nft => nft_remedy(blocking),
     };
-    // Several rules can block the same packets.
+
+    // Several rules can block the same packets, so remove duplicate changes.
     for change in std::mem::take(&mut remedy.changes) {
         if !remedy.changes.contains(&change) {
             remedy.changes.push(change);
         }
     }
-    let kept = blocking.iter().filter(|one| !is_specific(one));
-    if kept
-        .flat_map(|one| &one.inbound)
-        .any(|(_, sender)| !sender.is_subnet())
-    {
+
+    let admits_single_nodes = blocking
+        .iter()
+        .filter(|blocker| !is_safe_to_delete(blocker))
+        .flat_map(|blocker| &blocker.inbound)
+        .any(|(_, sender)| !sender.is_subnet());
+    if admits_single_nodes {
         remedy
             .text
             .push_str(". Each further node needs the same rules for its address");
@@ -118,7 +127,7 @@ pub(in crate::host) fn firewall_remedy(
 fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let peers: BTreeSet<IpAddr> = blocking
         .iter()
-        .flat_map(|one| one.peers.iter().copied())
+        .flat_map(|blocker| blocker.peers.iter().copied())
         .collect();
     let (text, command) = match program {
         BanProgram::Fail2ban => (
@@ -143,21 +152,24 @@ fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
 
 /// Each change is made twice, permanent and at run time, so that no reload is needed: on engines before 25.0.13 a reload
 /// of firewalld removes Docker's rules.
-fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
+fn firewalld_remedy(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut text =
         "open the port to the nodes in firewalld, permanently and at run time".to_owned();
     let mut changes = Vec::new();
     let zone = || zone.map(str::to_owned);
-    for one in blocking {
+
+    for blocker in blocking {
         // Rich rules that drop or reject come before those that accept, unless these have a priority.
         let is_denied = ["_deny", "_pre"]
             .iter()
-            .any(|end| one.location.chain.name.ends_with(end));
-        let removed = if one.location.chain.name.ends_with("_deny") && is_specific(one) {
-            rich_rule(&one.location)
-        } else {
-            None
-        };
+            .any(|end| blocker.location.chain.name.ends_with(end));
+        let removed =
+            if blocker.location.chain.name.ends_with("_deny") && is_safe_to_delete(blocker) {
+                rich_rule(&blocker.location)
+            } else {
+                None
+            };
+
         for permanent in [true, false] {
             if let Some(rule) = removed.clone() {
                 text = "remove the rich rule that blocks the port, and open the port to the nodes"
@@ -168,7 +180,7 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
                     permanent,
                 }));
             }
-            for &(port, sender) in &one.inbound {
+            for &(port, sender) in &blocker.inbound {
                 let rule = sender.rich_rule(port.flow(), is_denied && removed.is_none());
                 changes.push(Change::accepting(
                     sender,
@@ -181,6 +193,7 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
             }
         }
     }
+
     if changes.is_empty() {
         text = "find the policy or direct rule of firewalld that blocks outgoing packets, and remove it"
             .to_owned();
@@ -198,12 +211,7 @@ fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemed
 fn rich_rule(location: &Location<'_>) -> Option<String> {
     let (_, rule) = location.rule?;
     let (matches, actions) = conditions(location.table, rule);
-    let value = |field: Field| {
-        matches
-            .iter()
-            .find(|c| c.field == field)
-            .and_then(one_value)
-    };
+    let value = |field| value_of_field(&matches, &field);
     let protocol = value(Field::Protocol)?;
     let port = value(Field::DestinationPort)?;
     let action = if actions.iter().any(|action| action == "drop") {
@@ -216,11 +224,15 @@ fn rich_rule(location: &Location<'_>) -> Option<String> {
     } else {
         "ipv4"
     };
+
     Some(match value(Field::Source) {
         Some(source) => format!(
             "rule family=\"{family}\" source address=\"{source}\" port port=\"{port}\" protocol=\"{protocol}\" {action}"
         ),
-        None if matches.iter().any(|c| c.field == Field::Family) => {
+        None if matches
+            .iter()
+            .any(|condition| condition.field == Field::Family) =>
+        {
             format!(
                 "rule family=\"{family}\" port port=\"{port}\" protocol=\"{protocol}\" {action}"
             )
@@ -229,80 +241,19 @@ fn rich_rule(location: &Location<'_>) -> Option<String> {
     })
 }
 
-fn one_value(condition: &Condition) -> Option<&str> {
+/// The value that a rule requires in a field, if it is exactly one.
+fn value_of_field<'a>(matches: &'a [Condition], field: &Field) -> Option<&'a str> {
+    let condition = matches.iter().find(|condition| condition.field == *field)?;
     match condition.values.as_slice() {
-        [one] if !condition.negated => Some(one),
+        [value] if !condition.negated => Some(value),
         _ => None,
     }
 }
 
-fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
-    let mut changes = Vec::new();
+fn ufw_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
+    let mut changes: Vec<_> = blocking.iter().flat_map(ufw_changes).collect();
     let mut text =
         "allow the port for the nodes in ufw; the rule persists across restarts".to_owned();
-    for one in blocking {
-        let location = &one.location;
-        // ufw appends a new rule behind the one that denies, and ignores it if both match the same packets.
-        let deny = if location.chain.name.contains("user") {
-            location.rule
-        } else {
-            None
-        };
-        let (matches, actions) = deny
-            .map(|(_, rule)| conditions(location.table, rule))
-            .unwrap_or_default();
-        let denied = |field: Field| {
-            matches
-                .iter()
-                .find(|condition| condition.field == field)
-                .and_then(one_value)
-        };
-        let verb = if actions.iter().any(|action| action == "drop") {
-            "deny"
-        } else {
-            "reject"
-        };
-        let first = deny.is_some();
-        for &(port, sender) in &one.inbound {
-            let packets = sender.ufw_match(port.flow());
-            if denied(Field::Source) == Some(sender.to_string().as_str())
-                && denied(Field::DestinationPort).is_some()
-            {
-                changes.push(Change::Manual(format!("ufw delete {verb} {packets}")));
-            }
-            changes.push(Change::accepting(
-                sender,
-                FirewallChange::UfwAllowFrom {
-                    packets: arguments(&packets),
-                    first,
-                },
-            ));
-        }
-        for (_, port) in one
-            .flows
-            .iter()
-            .filter(|(kind, _)| *kind == FlowKind::OutboundRequest)
-        {
-            if !has_number(port) {
-                changes.push(Change::Manual(
-                    "ufw allow out proto esp from any to any".to_owned(),
-                ));
-                continue;
-            }
-            if first {
-                changes.push(Change::Automatic(FirewallChange::UfwDelete {
-                    verb,
-                    port: port.to_string(),
-                    out: true,
-                }));
-            }
-            changes.push(Change::Automatic(FirewallChange::UfwAllow {
-                port: port.to_string(),
-                out: true,
-                first,
-            }));
-        }
-    }
     if changes.is_empty() {
         text = "find the rule before or after those of ufw that blocks replies".to_owned();
         changes.push(Change::Manual(
@@ -312,12 +263,76 @@ fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     FirewallRemedy { text, changes }
 }
 
-fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
+fn ufw_changes(blocker: &BlockingRule<'_>) -> Vec<Change> {
+    let location = &blocker.location;
+    // ufw appends a new rule after the denying one, and ignores it if both match the same packets. So the new rule must go
+    // first, and an identical denying rule must be deleted.
+    let deny = if location.chain.name.contains("user") {
+        location.rule
+    } else {
+        None
+    };
+    let (matches, actions) = deny
+        .map(|(_, rule)| conditions(location.table, rule))
+        .unwrap_or_default();
+    let denied = |field| value_of_field(&matches, &field);
+    let verb = if actions.iter().any(|action| action == "drop") {
+        "deny"
+    } else {
+        "reject"
+    };
+    let first = deny.is_some();
+
     let mut changes = Vec::new();
-    for one in blocking {
-        let location = &one.location;
+    for &(port, sender) in &blocker.inbound {
+        let packets = sender.ufw_match(port.flow());
+        if denied(Field::Source) == Some(sender.to_string().as_str())
+            && denied(Field::DestinationPort).is_some()
+        {
+            changes.push(Change::Manual(format!("ufw delete {verb} {packets}")));
+        }
+        changes.push(Change::accepting(
+            sender,
+            FirewallChange::UfwAllowFrom {
+                packets: split_arguments(&packets),
+                first,
+            },
+        ));
+    }
+
+    for (_, port) in blocker
+        .flows
+        .iter()
+        .filter(|(kind, _)| *kind == FlowKind::OutboundRequest)
+    {
+        if !has_number(port) {
+            changes.push(Change::Manual(
+                "ufw allow out proto esp from any to any".to_owned(),
+            ));
+            continue;
+        }
+        if first {
+            changes.push(Change::Automatic(FirewallChange::UfwDelete {
+                verb,
+                port: port.to_string(),
+                out: true,
+            }));
+        }
+        changes.push(Change::Automatic(FirewallChange::UfwAllow {
+            port: port.to_string(),
+            out: true,
+            first,
+        }));
+    }
+    changes
+}
+
+fn iptables_remedy(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
+    let mut changes = Vec::new();
+    for blocker in blocking {
+        let location = &blocker.location;
         if let Some(rule) = location.rule
-            && is_specific(one)
+            && is_safe_to_delete(blocker)
         {
             changes.push(
                 iptables_delete(program, location, rule)
@@ -325,15 +340,16 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
             );
             continue;
         }
+
         let chain = location.path.first().copied().unwrap_or("INPUT");
         let insert = |rule: &str| iptables_insert(program, location, chain, rule);
-        for &(port, sender) in &one.inbound {
+        for &(port, sender) in &blocker.inbound {
             changes.push(Change::accepting(
                 sender,
                 insert(&format!("-s {sender} {}", iptables_accept(port.flow()))),
             ));
         }
-        for (kind, port) in &one.flows {
+        for (kind, port) in &blocker.flows {
             changes.push(Change::Automatic(match kind {
                 FlowKind::InboundRequest => continue,
                 FlowKind::OutboundRequest => insert(&iptables_accept(port.flow())),
@@ -343,6 +359,7 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
             }));
         }
     }
+
     let text = "change the rule, then save it so that it survives a reboot (`netfilter-persistent save` \
                 on Debian, `service iptables save` on Red Hat)";
     FirewallRemedy {
@@ -351,20 +368,21 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
     }
 }
 
-/// The change that deletes a rule. One with quotes, or with a match that has no iptables syntax here, is left to the operator as a
-/// command.
+/// Builds the change that deletes a rule. If the rule has quotes or cannot be written in iptables syntax, the error is a
+/// command for the operator to review.
 pub(in crate::host) fn iptables_delete(
     program: &'static str,
     location: &Location<'_>,
     (number, rule): (usize, &Rule),
 ) -> Result<FirewallChange, String> {
-    let (table, chain) = (location.table.name.clone(), location.chain.name.clone());
+    let table = location.table.name.clone();
+    let chain = location.chain.name.clone();
     match rule.as_iptables(location.table) {
         Some(written) if !written.contains('"') => Ok(FirewallChange::IptablesDelete {
             program,
             table,
             chain,
-            rule: arguments(&written),
+            rule: split_arguments(&written),
             number,
         }),
         written => {
@@ -389,12 +407,13 @@ fn iptables_insert(
     chain: &str,
     rule: &str,
 ) -> FirewallChange {
-    let (table, chain) = (location.table.name.clone(), chain.to_owned());
+    let table = location.table.name.clone();
+    let chain = chain.to_owned();
     FirewallChange::IptablesInsert {
         program,
         table,
         chain,
-        rule: arguments(rule),
+        rule: split_arguments(rule),
     }
 }
 
@@ -405,7 +424,7 @@ fn nft_insert(location: &Location<'_>, rule: &str) -> FirewallChange {
     FirewallChange::NftInsert {
         chain: nft_chain(location),
         before,
-        rule: arguments(rule),
+        rule: split_arguments(rule),
     }
 }
 
@@ -418,28 +437,29 @@ pub(in crate::host) fn nft_chain(Location { table, chain, .. }: &Location<'_>) -
     ]
 }
 
-fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
+fn nft_remedy(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut changes = Vec::new();
-    for one in blocking {
-        if let Some((_, rule)) = one.location.rule
-            && is_specific(one)
+    for blocker in blocking {
+        if let Some((_, rule)) = blocker.location.rule
+            && is_safe_to_delete(blocker)
         {
-            let chain = nft_chain(&one.location);
+            let chain = nft_chain(&blocker.location);
             changes.push(Change::Automatic(FirewallChange::NftDelete {
                 chain,
                 handle: rule.handle,
             }));
             continue;
         }
-        let insert = |rule: &str| nft_insert(&one.location, rule);
-        for (port, sender) in &one.inbound {
+
+        let insert = |rule: &str| nft_insert(&blocker.location, rule);
+        for (port, sender) in &blocker.inbound {
             let family = if sender.is_ipv6() { "ip6" } else { "ip" };
             changes.push(Change::accepting(
                 *sender,
                 insert(&format!("{family} saddr {sender} {}", nft_accept(port))),
             ));
         }
-        for (kind, port) in &one.flows {
+        for (kind, port) in &blocker.flows {
             changes.push(Change::Automatic(match kind {
                 FlowKind::InboundRequest => continue,
                 FlowKind::OutboundRequest => insert(&nft_accept(port)),
@@ -449,6 +469,7 @@ fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             }));
         }
     }
+
     let text = "change the rule, and do the same in the file that is loaded at boot (/etc/nftables.conf, \
                 /etc/sysconfig/nftables.conf)";
     FirewallRemedy {
@@ -470,61 +491,62 @@ fn has_number(port: &Port) -> bool {
     port.protocol != Protocol::Esp
 }
 
-pub(super) fn arguments(text: &str) -> Vec<String> {
+pub(super) fn split_arguments(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Whether a rule matches nothing but what it must not block, so that it can be deleted: only ports of the swarm, or only
-/// one other node. A rule that also keeps strangers out stays.
-fn is_specific(one: &BlockingRule<'_>) -> bool {
-    let Some((_, rule)) = one.location.rule else {
+/// A rule can be deleted if it matches only swarm ports or only single nodes. A rule that also keeps strangers out must stay.
+fn is_safe_to_delete(blocker: &BlockingRule<'_>) -> bool {
+    let Some((_, rule)) = blocker.location.rule else {
         return false;
     };
-    let (matches, actions) = conditions(one.location.table, rule);
+    let (matches, actions) = conditions(blocker.location.table, rule);
     if actions
         .iter()
         .any(|action| action.starts_with("jump") || action.starts_with("goto"))
     {
         return false;
     }
+
     let is_peer = |addr: &String| {
         addr.parse()
-            .is_ok_and(|addr: IpAddr| one.peers.contains(&addr))
+            .is_ok_and(|addr: IpAddr| blocker.peers.contains(&addr))
     };
-    let names_only_peers =
-        |c: &Condition| c.field == Field::Source && !c.negated && c.values.iter().all(is_peer);
-    if !one.inbound.is_empty() && !matches.iter().any(names_only_peers) {
+    let names_only_peers = |condition: &Condition| {
+        condition.field == Field::Source
+            && !condition.negated
+            && condition.values.iter().all(is_peer)
+    };
+    if !blocker.inbound.is_empty() && !matches.iter().any(names_only_peers) {
         return false;
     }
-    let swarm: Vec<String> = one
+
+    let swarm_ports: Vec<String> = blocker
         .flows
         .iter()
         .map(|(_, port)| port.number.to_string())
         .collect();
-    let plain = |c: &&Condition| !c.negated;
-    let ports = |c: &&Condition| matches!(c.field, Field::DestinationPort | Field::SourcePort);
-    let addresses = |c: &&Condition| matches!(c.field, Field::Source | Field::Destination);
-    let named = matches
-        .iter()
-        .filter(plain)
-        .filter(ports)
-        .flat_map(|c| &c.values)
-        .collect::<Vec<_>>();
-    let nodes = matches
-        .iter()
-        .filter(plain)
-        .filter(addresses)
-        .flat_map(|c| &c.values)
-        .collect::<Vec<_>>();
-    let esp = |c: &Condition| c.field == Field::Protocol && !c.negated && c.values == ["esp"];
-    if !named.is_empty() {
-        return named.iter().all(|port| swarm.contains(port));
+    let ports = required_values(&matches, &[Field::DestinationPort, Field::SourcePort]);
+    if !ports.is_empty() {
+        return ports.iter().all(|port| swarm_ports.contains(port));
     }
-    matches.iter().any(esp)
-        || !nodes.is_empty()
-            && nodes
-                .iter()
-                .all(|addr| addr.parse::<std::net::IpAddr>().is_ok())
+
+    let addresses = required_values(&matches, &[Field::Source, Field::Destination]);
+    let names_single_hosts =
+        !addresses.is_empty() && addresses.iter().all(|addr| addr.parse::<IpAddr>().is_ok());
+    let matches_esp = matches.iter().any(|condition| {
+        condition.field == Field::Protocol && !condition.negated && condition.values == ["esp"]
+    });
+    matches_esp || names_single_hosts
+}
+
+/// The values of all conditions on these fields that are not negated.
+fn required_values<'a>(matches: &'a [Condition], fields: &[Field]) -> Vec<&'a String> {
+    matches
+        .iter()
+        .filter(|condition| !condition.negated && fields.contains(&condition.field))
+        .flat_map(|condition| &condition.values)
+        .collect()
 }
 
 /// Whether a rule drops or rejects the packets that it matches.

@@ -19,6 +19,25 @@ pub(in crate::host) struct Port {
 }
 
 impl Port {
+    const ESP: Self = Self {
+        number: 0,
+        protocol: Protocol::Esp,
+    };
+
+    fn tcp(number: u16) -> Self {
+        Self {
+            number,
+            protocol: Protocol::Tcp,
+        }
+    }
+
+    pub(super) fn udp(number: u16) -> Self {
+        Self {
+            number,
+            protocol: Protocol::Udp,
+        }
+    }
+
     pub(in crate::host) fn flow(self) -> swarm_model::Flow {
         swarm_model::Flow {
             protocol: self.protocol,
@@ -45,6 +64,11 @@ pub(in crate::host) enum FlowKind {
     InboundReply,
 }
 
+const AS_SERVER: [FlowKind; 2] = [FlowKind::InboundRequest, FlowKind::OutboundReply];
+const AS_CLIENT: [FlowKind; 2] = [FlowKind::OutboundRequest, FlowKind::InboundReply];
+/// The datagrams of gossip and of overlays are not replies to one another.
+const DATAGRAMS: [FlowKind; 2] = [FlowKind::InboundRequest, FlowKind::OutboundRequest];
+
 impl FlowKind {
     pub(in crate::host) fn as_str(self) -> &'static str {
         match self {
@@ -66,7 +90,7 @@ impl FlowKind {
         }
     }
 
-    /// Its packets. A rule that accepts the first packet of a connection may still drop the next one.
+    /// The packets to evaluate. A rule that accepts the first packet of a connection may still drop the next one.
     fn packets(self, protocol: Protocol) -> &'static [Flow] {
         match (self.is_request(), protocol) {
             (true, Protocol::Tcp) => &[Flow::New, Flow::Further],
@@ -86,7 +110,7 @@ pub(in crate::host) struct RequiredFlow {
     pub(in crate::host) packet: Packet,
 }
 
-/// Every packet that must pass between this node and the nodes it knows; empty where it is not a swarm member.
+/// Every packet that must pass between this node and the nodes it knows. Empty if the host is not a swarm member.
 pub(in crate::host) fn required_flows(
     snapshot: &Snapshot,
     host: &Host,
@@ -99,56 +123,28 @@ pub(in crate::host) fn required_flows(
         Err(_) if host.swarm_state.get()?.is_none() => return Ok(Vec::new()),
         Err(_) => None,
     };
-    let manager = host.is_manager().unwrap_or(false);
-    let state = host
-        .swarm_state
-        .get()
-        .ok()
-        .and_then(|state| state.value.as_ref());
+
+    let is_manager = host.is_manager().unwrap_or(false);
+    let state = saved_state(host);
     let here = LocalEnd::new(
         host,
         node_addr.or_else(|| state.and_then(|state| saved_ip(&state.advertise_addr))),
     )?;
     let peers = peers_of(snapshot);
-    let own = Port {
-        number: state.map_or(MANAGER_PORT, SwarmState::manager_port),
-        protocol: Protocol::Tcp,
-    };
+    let manager_port = is_manager.then(|| state.map_or(MANAGER_PORT, SwarmState::manager_port));
+
     let mut flows = Vec::new();
     for peer in &peers {
-        let mut add = |kind: FlowKind, number, protocol| {
-            let port = Port { number, protocol };
-            let packets = kind.packets(protocol).iter();
-            flows.extend(packets.filter_map(|flow| here.required_flow(kind, *flow, port, peer)));
-        };
-        if manager {
-            add(FlowKind::InboundRequest, own.number, own.protocol);
-            add(FlowKind::OutboundReply, own.number, own.protocol);
-        }
-        if let Some(port) = peer.manager_port {
-            add(FlowKind::OutboundRequest, port, Protocol::Tcp);
-            add(FlowKind::InboundReply, port, Protocol::Tcp);
-        }
-        for kind in [
-            FlowKind::InboundRequest,
-            FlowKind::OutboundReply,
-            FlowKind::OutboundRequest,
-            FlowKind::InboundReply,
-        ] {
-            add(kind, GOSSIP_PORT, Protocol::Tcp);
-        }
-        // UDP packets of gossip and of overlays are not replies to one another.
-        for kind in [FlowKind::InboundRequest, FlowKind::OutboundRequest] {
-            add(kind, GOSSIP_PORT, Protocol::Udp);
-        }
+        flows.extend(control_flows(&here, peer, manager_port));
     }
+
     let overlays = host.overlays.items();
     // With a separate data-path address, only the overlays know the data-path addresses of the peers.
     let data_path = state
         .and_then(|state| saved_ip(&state.data_path_addr))
         .filter(|addr| Some(*addr) != here.addr);
-    let others: BTreeSet<Peer> = match data_path {
-        Some(_) => planes(overlays)
+    let data_path_peers: BTreeSet<Peer> = match data_path {
+        Some(_) => data_planes(overlays)
             .flat_map(|(_, plane)| plane_peers(plane))
             .collect::<BTreeSet<_>>(),
         None => peers.into_iter().collect::<BTreeSet<_>>(),
@@ -157,48 +153,58 @@ pub(in crate::host) fn required_flows(
         addr: data_path.or(here.addr),
         ..here
     };
-    for peer in &others {
-        let mut add = |port: Port, vni| {
-            let kinds = [FlowKind::InboundRequest, FlowKind::OutboundRequest];
-            let required = kinds
-                .iter()
-                .filter_map(|kind| here.required_flow(*kind, Flow::New, port, peer));
-            flows.extend(required.map(|flow| RequiredFlow {
-                packet: Packet { vni, ..flow.packet },
-                ..flow
-            }));
-        };
-        let on_it = |plane: &DataPlane| plane.peers.iter().any(|other| other.node == peer.addr);
-        // The VNI of an unencrypted overlay that both are on, because the engine drops packets of encrypted overlays that
-        // arrive unencrypted.
-        let clear = planes(overlays).filter(|(overlay, _)| !overlay.encrypted);
-        let vni = clear
-            .filter(|(_, plane)| on_it(plane))
-            .map(|(_, plane)| plane.vni)
-            .next();
-        add(
-            Port {
-                number: host.data_path_port(),
-                protocol: Protocol::Udp,
-            },
-            vni,
-        );
-        if planes(overlays)
-            .any(|(overlay, plane)| overlay.encrypted && unanswered(plane, peer.addr))
-        {
-            add(
-                Port {
-                    number: 0,
-                    protocol: Protocol::Esp,
-                },
-                None,
-            );
-        }
+    for peer in &data_path_peers {
+        flows.extend(overlay_flows(&here, peer, host.data_path_port(), overlays));
     }
     Ok(flows)
 }
 
-fn planes(overlays: &[Overlay]) -> impl Iterator<Item = (&Overlay, &DataPlane)> {
+fn saved_state(host: &Host) -> Option<&SwarmState> {
+    host.swarm_state.get().ok()?.value.as_ref()
+}
+
+/// The manager and gossip traffic with one peer. `manager_port` is this node's port, if it is a manager.
+fn control_flows(here: &LocalEnd<'_>, peer: &Peer, manager_port: Option<u16>) -> Vec<RequiredFlow> {
+    let mut flows = Vec::new();
+    if let Some(port) = manager_port {
+        flows.extend(here.flows(AS_SERVER, Port::tcp(port), peer));
+    }
+    if let Some(port) = peer.manager_port {
+        flows.extend(here.flows(AS_CLIENT, Port::tcp(port), peer));
+    }
+
+    flows.extend(here.flows(AS_SERVER, Port::tcp(GOSSIP_PORT), peer));
+    flows.extend(here.flows(AS_CLIENT, Port::tcp(GOSSIP_PORT), peer));
+    flows.extend(here.flows(DATAGRAMS, Port::udp(GOSSIP_PORT), peer));
+    flows
+}
+
+/// The VXLAN and ESP traffic with one peer.
+fn overlay_flows(
+    here: &LocalEnd<'_>,
+    peer: &Peer,
+    data_path_port: u16,
+    overlays: &[Overlay],
+) -> Vec<RequiredFlow> {
+    // Use the VNI of a shared unencrypted overlay, because the engine drops plain packets of encrypted overlays.
+    let vni = data_planes(overlays)
+        .filter(|(overlay, _)| !overlay.encrypted)
+        .find(|(_, plane)| plane.peers.iter().any(|other| other.node == peer.addr))
+        .map(|(_, plane)| plane.vni);
+    let mut flows = here.flows(DATAGRAMS, Port::udp(data_path_port), peer);
+    for flow in &mut flows {
+        flow.packet.vni = vni;
+    }
+
+    if data_planes(overlays)
+        .any(|(overlay, plane)| overlay.encrypted && has_unanswered_echo(plane, peer.addr))
+    {
+        flows.extend(here.flows(DATAGRAMS, Port::ESP, peer));
+    }
+    flows
+}
+
+fn data_planes(overlays: &[Overlay]) -> impl Iterator<Item = (&Overlay, &DataPlane)> {
     overlays
         .iter()
         .filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?)))
@@ -206,7 +212,7 @@ fn planes(overlays: &[Overlay]) -> impl Iterator<Item = (&Overlay, &DataPlane)> 
 
 /// Whether a node on an overlay did not answer over it. When both nodes send ESP, conntrack takes what arrives for a
 /// reply, so a firewall that accepts only replies does not necessarily block it.
-fn unanswered(plane: &DataPlane, node: IpAddr) -> bool {
+fn has_unanswered_echo(plane: &DataPlane, node: IpAddr) -> bool {
     plane
         .peers
         .iter()
@@ -222,7 +228,7 @@ fn plane_peers(plane: &DataPlane) -> impl Iterator<Item = Peer> {
     })
 }
 
-/// The packets that a further node would send to a manager that is alone, from an address next to its own.
+/// The packets that a new node would send to a manager that is still alone. The new node is assumed at the next address.
 pub(in crate::host) fn joining_flows(
     snapshot: &Snapshot,
     host: &Host,
@@ -232,23 +238,25 @@ pub(in crate::host) fn joining_flows(
         .get()
         .ok()
         .filter(|info| info.swarm.control_available && peers_of(snapshot).is_empty());
-    let Some(IpAddr::V4(own)) = info
+    let Some(IpAddr::V4(local_addr)) = info
         .and_then(|info| info.swarm.node_addr)
-        .filter(|own| !own.is_loopback())
+        .filter(|local_addr| !local_addr.is_loopback())
     else {
         return Ok(Vec::new());
     };
-    let (interfaces, routes) = (&host.interfaces.get()?.value, &host.routes.get()?.value);
+
+    let interfaces = &host.interfaces.get()?.value;
+    let routes = &host.routes.get()?.value;
     let here = LocalEnd {
-        addr: Some(own.into()),
+        addr: Some(local_addr.into()),
         interfaces,
         routes,
         neighbours: &[],
     };
-    let next = if own.octets()[3] < 254 {
-        own.to_bits() + 1
+    let next = if local_addr.octets()[3] < 254 {
+        local_addr.to_bits() + 1
     } else {
-        own.to_bits() - 1
+        local_addr.to_bits() - 1
     };
     let name = Some("a node that joins".into());
     let peer = Peer {
@@ -257,36 +265,24 @@ pub(in crate::host) fn joining_flows(
         node_id: None,
         manager_port: None,
     };
-    let state = host
-        .swarm_state
-        .get()
-        .ok()
-        .and_then(|state| state.value.as_ref());
     let ports = [
-        (
-            state.map_or(MANAGER_PORT, SwarmState::manager_port),
-            Protocol::Tcp,
-        ),
-        (GOSSIP_PORT, Protocol::Tcp),
-        (GOSSIP_PORT, Protocol::Udp),
-        (host.data_path_port(), Protocol::Udp),
+        Port::tcp(saved_state(host).map_or(MANAGER_PORT, SwarmState::manager_port)),
+        Port::tcp(GOSSIP_PORT),
+        Port::udp(GOSSIP_PORT),
+        Port::udp(host.data_path_port()),
     ];
-    let flow = |(number, protocol)| {
-        let flow = here.required_flow(
-            FlowKind::InboundRequest,
-            Flow::New,
-            Port { number, protocol },
-            &peer,
-        )?;
-        // Outside a private subnet, the next address belongs to a stranger.
-        let sender = if flow.sender.is_subnet() {
-            flow.sender
-        } else {
-            Sender::Unknown
-        };
-        Some(RequiredFlow { sender, ..flow })
-    };
-    Ok(ports.into_iter().filter_map(flow).collect())
+
+    let mut flows: Vec<_> = ports
+        .into_iter()
+        .filter_map(|port| here.required_flow(FlowKind::InboundRequest, Flow::New, port, &peer))
+        .collect();
+    for flow in &mut flows {
+        // Outside a private subnet, the next address belongs to a stranger, so the remedy must not admit it.
+        if !flow.sender.is_subnet() {
+            flow.sender = Sender::Unknown;
+        }
+    }
+    Ok(flows)
 }
 
 /// The packets of connections from the other nodes to these TCP ports of this node.
@@ -299,34 +295,27 @@ pub(in crate::host) fn inbound_flows(
     let mut flows = Vec::new();
     for peer in &peers_of(snapshot) {
         for number in ports {
-            let port = Port {
-                number: *number,
-                protocol: Protocol::Tcp,
-            };
-            for kind in [FlowKind::InboundRequest, FlowKind::OutboundReply] {
-                let packets = kind.packets(port.protocol).iter();
-                flows
-                    .extend(packets.filter_map(|flow| here.required_flow(kind, *flow, port, peer)));
-            }
+            flows.extend(here.flows(AS_SERVER, Port::tcp(*number), peer));
         }
     }
     Ok(flows)
 }
 
-fn packet(
+fn build_packet(
     kind: FlowKind,
     flow: Flow,
     port: Port,
-    own: IpAddr,
+    local_addr: IpAddr,
     link: Option<Link>,
     peer: &Peer,
 ) -> Packet {
     let direction = kind.direction();
     let (source, destination) = if direction == Direction::In {
-        (peer.addr, own)
+        (peer.addr, local_addr)
     } else {
-        (own, peer.addr)
+        (local_addr, peer.addr)
     };
+
     // Gossip over UDP uses the same source and destination port; all other clients use an ephemeral port.
     let client_port =
         (port.number == GOSSIP_PORT && port.protocol == Protocol::Udp).then_some(GOSSIP_PORT);
@@ -335,6 +324,7 @@ fn packet(
         Flow::New | Flow::Further => (client_port, Some(port.number)),
         Flow::Answer => (Some(port.number), client_port),
     };
+
     // The engine runs as root and owns the sockets of all flows except VXLAN and ESP.
     let of_engine = port.protocol == Protocol::Tcp || port.number == GOSSIP_PORT;
     Packet {
@@ -355,17 +345,18 @@ fn packet(
 }
 
 /// The addresses, interfaces and routes of this node.
-struct LocalEnd<'a> {
+struct LocalEnd<'address> {
     addr: Option<IpAddr>,
-    interfaces: &'a [Interface],
-    routes: &'a [Route],
-    /// Empty where they are not known.
-    neighbours: &'a [Neighbour],
+    interfaces: &'address [Interface],
+    routes: &'address [Route],
+    /// Empty if the neighbour table is unknown.
+    neighbours: &'address [Neighbour],
 }
 
-impl<'a> LocalEnd<'a> {
-    fn new(host: &'a Host, addr: Option<IpAddr>) -> Result<Self, Gap> {
-        let (interfaces, routes) = (&host.interfaces.get()?.value, &host.routes.get()?.value);
+impl<'address> LocalEnd<'address> {
+    fn new(host: &'address Host, addr: Option<IpAddr>) -> Result<Self, Gap> {
+        let interfaces = &host.interfaces.get()?.value;
+        let routes = &host.routes.get()?.value;
         Ok(Self {
             addr,
             interfaces,
@@ -374,7 +365,17 @@ impl<'a> LocalEnd<'a> {
         })
     }
 
-    /// A packet between this node and a peer; none where there is no route.
+    fn flows(&self, kinds: [FlowKind; 2], port: Port, peer: &Peer) -> Vec<RequiredFlow> {
+        let mut flows = Vec::new();
+        for kind in kinds {
+            for flow in kind.packets(port.protocol) {
+                flows.extend(self.required_flow(kind, *flow, port, peer));
+            }
+        }
+        flows
+    }
+
+    /// Builds one packet between this node and a peer. Returns `None` if there is no route.
     fn required_flow(
         &self,
         kind: FlowKind,
@@ -383,7 +384,7 @@ impl<'a> LocalEnd<'a> {
         peer: &Peer,
     ) -> Option<RequiredFlow> {
         let (addr, link) = self.towards(peer.addr)?;
-        let mut packet = packet(kind, flow, port, addr, link, peer);
+        let mut packet = build_packet(kind, flow, port, addr, link, peer);
         packet.source_mac = if packet.direction == Direction::In {
             self.mac_towards(peer.addr)
         } else {
@@ -409,36 +410,44 @@ impl<'a> LocalEnd<'a> {
         mac_bytes(&entry.mac)
     }
 
-    /// The local address and interface towards another node; the interface where a route names it.
+    /// The local address that packets to another node use, and the interface if it is known.
     fn towards(&self, other: IpAddr) -> Option<(IpAddr, Option<Link>)> {
-        let best = Route::to(other, self.routes);
+        let best_route = Route::to(other, self.routes);
         let direct = || {
+            self.interfaces.iter().find(|interface| {
+                interface.up
+                    && interface
+                        .addresses
+                        .iter()
+                        .any(|address| address.covers(other))
+            })
+        };
+        let interface = best_route
+            .and_then(|route| route.interface.as_ref())
+            .and_then(|name| {
+                self.interfaces
+                    .iter()
+                    .find(|interface| interface.name == *name)
+            })
+            .or_else(direct);
+
+        let same_family = |addr: &IpAddr| addr.is_ipv4() == other.is_ipv4();
+        let advertised = self.addr.filter(same_family).filter(|addr| {
             self.interfaces
                 .iter()
-                .find(|one| one.up && one.addresses.iter().any(|a| a.covers(other)))
-        };
-        let interface = best
-            .and_then(|route| route.interface.as_ref())
-            .and_then(|name| self.interfaces.iter().find(|one| one.name == *name))
-            .or_else(direct);
-        let same_family = |addr: &IpAddr| addr.is_ipv4() == other.is_ipv4();
-        let of_link = || {
-            let addresses = interface
-                .into_iter()
-                .flat_map(|one| &one.addresses)
-                .map(|address| address.addr);
-            best.and_then(|route| route.source)
-                .or_else(|| addresses.into_iter().find(same_family))
-        };
-        let held = |addr: &IpAddr| self.interfaces.iter().any(|one| one.holds(*addr));
-        let addr = self
-            .addr
-            .filter(same_family)
-            .filter(held)
-            .or_else(of_link)?;
-        let link = interface.map(|one| Link {
-            name: one.name.clone(),
-            index: one.index,
+                .any(|interface| interface.holds(*addr))
+        });
+        let addr = advertised.or_else(|| best_route?.source).or_else(|| {
+            interface?
+                .addresses
+                .iter()
+                .map(|address| address.addr)
+                .find(same_family)
+        })?;
+
+        let link = interface.map(|interface| Link {
+            name: interface.name.clone(),
+            index: interface.index,
         });
         Some((addr, link))
     }

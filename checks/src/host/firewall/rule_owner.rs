@@ -8,22 +8,19 @@ use swarm_model::remedy::shell_quote;
 /// The tool that a rule belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::host) enum RuleOwner {
-    /// firewalld.
     Firewalld {
-        /// The zone, where the name of the chain contains it.
+        /// The zone, if the name of the chain contains it.
         zone: Option<String>,
         /// Panic mode (`--panic-on`): all packets are dropped.
         panic: bool,
     },
-    /// ufw.
     Ufw,
     /// tailscaled, which writes its rules again whenever it starts.
     Tailscale,
     /// A program that bans addresses for a time. A rule that is deleted behind its back comes back with the next ban.
     Ban(BanProgram),
-    /// iptables.
     Iptables {
-        /// It is `ip6tables`.
+        /// Whether the program is `ip6tables`.
         v6: bool,
         /// The legacy backend.
         legacy: bool,
@@ -44,7 +41,8 @@ pub(in crate::host) enum BanProgram {
 impl BanProgram {
     /// The program by the names that it gives to its chains and tables.
     fn find(location: &Location<'_>) -> Option<Self> {
-        let (table, chain) = (location.table.name.as_str(), location.chain.name.as_str());
+        let table = location.table.name.as_str();
+        let chain = location.chain.name.as_str();
         let starts = |words: &[&str]| words.iter().any(|word| chain.starts_with(word));
         if table == "f2b-table" || starts(&["f2b-", "fail2ban-"]) {
             return Some(Self::Fail2ban);
@@ -71,30 +69,35 @@ impl RuleOwner {
 
     /// A running firewalld owns the chains that it has named after its zones, and the last rule, which rejects the rest.
     fn claimed_by(firewalld: &Firewalld, location: &Location<'_>) -> Option<Self> {
-        let names = |chain: &str, zone: &str| format!("{chain}_").contains(&format!("_{zone}_"));
+        let is_named_after =
+            |chain: &str, zone: &str| format!("{chain}_").contains(&format!("_{zone}_"));
         let zone = location.path.iter().find_map(|chain| {
-            let named = firewalld.zones.iter().filter(|zone| names(chain, zone));
+            let named = firewalld
+                .zones
+                .iter()
+                .filter(|zone| is_named_after(chain, zone));
             named.max_by_key(|zone| zone.len())
         });
 
-        let has_zone_chains = location
-            .table
-            .chains
-            .iter()
-            .any(|chain| firewalld.zones.iter().any(|zone| names(&chain.name, zone)));
+        let has_zone_chains = location.table.chains.iter().any(|chain| {
+            firewalld
+                .zones
+                .iter()
+                .any(|zone| is_named_after(&chain.name, zone))
+        });
         let is_last_resort = location.rule.is_some_and(|(number, rule)| {
             location.path.len() == 1
                 && number == location.chain.rules.len()
                 && conditions(location.table, rule).0.is_empty()
         });
 
-        (zone.is_some() || has_zone_chains && is_last_resort).then(|| Self::Firewalld {
+        (zone.is_some() || (has_zone_chains && is_last_resort)).then(|| Self::Firewalld {
             zone: zone.cloned(),
             panic: false,
         })
     }
 
-    /// A bundle of an older version has no answer of firewalld.
+    /// Guesses from the chain names, because bundles of older versions did not record firewalld's zones.
     fn looks_like_firewalld(location: &Location<'_>) -> Option<Self> {
         let is_dispatcher = |chain: &&str| ["INPUT_ZONES", "INPUT_dispatch"].contains(chain);
         location
@@ -102,7 +105,7 @@ impl RuleOwner {
             .iter()
             .any(is_dispatcher)
             .then(|| Self::Firewalld {
-                zone: zone(&location.path, "IN_"),
+                zone: find_zone(&location.path, "IN_"),
                 panic: false,
             })
     }
@@ -113,27 +116,31 @@ impl RuleOwner {
         if let Some(program) = BanProgram::find(location) {
             return Self::Ban(program);
         }
-        let any = |wanted: fn(&str) -> bool| location.path.iter().any(|chain| wanted(chain));
         if !table.legacy && table.name.starts_with("firewalld") {
             return Self::Firewalld {
-                zone: zone(&location.path, "filter_IN_"),
+                zone: find_zone(&location.path, "filter_IN_"),
                 panic: table.name != "firewalld",
             };
         }
-        let ip = matches!(table.family, Family::Ip | Family::Ip6);
-        let usual = ["filter", "nat", "mangle", "raw", "security"].contains(&table.name.as_str());
-        let upper_case = location
+
+        let is_ip = matches!(table.family, Family::Ip | Family::Ip6);
+        let has_iptables_name =
+            ["filter", "nat", "mangle", "raw", "security"].contains(&table.name.as_str());
+        let has_builtin_chain = location
             .path
             .first()
             .is_some_and(|chain| chain.bytes().all(|byte| byte.is_ascii_uppercase()));
-        if !(table.legacy || ip && usual && upper_case) {
+        let is_iptables = table.legacy || (is_ip && has_iptables_name && has_builtin_chain);
+        if !is_iptables {
             return Self::Nft;
         }
-        let ufw = |chain: &str| chain.starts_with("ufw-") || chain.starts_with("ufw6-");
-        // A rule that was added beside those of ufw does not belong to ufw.
-        if ufw(&location.chain.name)
-            || location.rule.is_none() && any(|chain| chain.starts_with("ufw"))
-        {
+
+        // A rule that was added beside ufw's chains does not belong to ufw, but the policy after them does.
+        let chain = &location.chain.name;
+        let is_ufw_rule = chain.starts_with("ufw-") || chain.starts_with("ufw6-");
+        let is_ufw_policy =
+            location.rule.is_none() && location.path.iter().any(|chain| chain.starts_with("ufw"));
+        if is_ufw_rule || is_ufw_policy {
             return Self::Ufw;
         }
         if ["ts-input", "ts-forward"].contains(&location.chain.name.as_str()) {
@@ -153,24 +160,23 @@ impl RuleOwner {
             .any(|table| !table.legacy && table.name.starts_with("firewalld"))
     }
 
-    /// The iptables program that changes its rules; the plain name where only one backend has rules.
+    /// The iptables program that changes these rules. The `-legacy` suffix is needed only if both backends have rules.
     pub(in crate::host) fn program(&self, ruleset: &Ruleset) -> &'static str {
-        let both = ruleset.tables.iter().any(|table| !table.legacy);
+        let has_nft_tables = ruleset.tables.iter().any(|table| !table.legacy);
         match self {
             Self::Iptables {
                 v6: false,
                 legacy: true,
-            } if both => "iptables-legacy",
+            } if has_nft_tables => "iptables-legacy",
             Self::Iptables {
                 v6: true,
                 legacy: true,
-            } if both => "ip6tables-legacy",
+            } if has_nft_tables => "ip6tables-legacy",
             Self::Iptables { v6: true, .. } => "ip6tables",
             _ => "iptables",
         }
     }
 
-    /// The name of the tool.
     pub(in crate::host) fn name(&self) -> &'static str {
         match self {
             Self::Firewalld { .. } => "firewalld",
@@ -201,20 +207,23 @@ impl RuleOwner {
 
 /// The rule or policy at a location, in the syntax of its tool.
 pub(crate) fn render(location: &Location<'_>) -> String {
-    let (table, chain) = (location.table, location.chain);
-    let iptables = match RuleOwner::of(location) {
+    let table = location.table;
+    let chain = location.chain;
+    let uses_iptables_syntax = match RuleOwner::of(location) {
         RuleOwner::Nft | RuleOwner::Firewalld { .. } => false,
         RuleOwner::Ban(_) => table.legacy || table.name == "filter",
         _ => true,
     };
     match location.rule {
-        None if iptables => format!("-P {} DROP", chain.name),
+        None if uses_iptables_syntax => format!("-P {} DROP", chain.name),
         None => format!(
             "{} {} {}: policy drop",
             table.family, table.name, chain.name
         ),
         Some((number, rule)) => match rule.as_iptables(table) {
-            Some(written) if iptables => format!("-A {} {written} (rule {number})", chain.name),
+            Some(written) if uses_iptables_syntax => {
+                format!("-A {} {written} (rule {number})", chain.name)
+            }
             _ => {
                 let written = rule.as_nft(table);
                 format!(
@@ -228,11 +237,10 @@ pub(crate) fn render(location: &Location<'_>) -> String {
 
 /// The command that deletes the rule at a location, or makes its policy accept.
 pub(crate) fn removal(location: &Location<'_>, ruleset: &Ruleset) -> String {
-    let (table, chain) = (
-        shell_quote(&location.table.name),
-        shell_quote(&location.chain.name),
-    );
-    let (owner, family) = (RuleOwner::of(location), location.table.family);
+    let table = shell_quote(&location.table.name);
+    let chain = shell_quote(&location.chain.name);
+    let owner = RuleOwner::of(location);
+    let family = location.table.family;
     match (matches!(owner, RuleOwner::Iptables { .. }), location.rule) {
         (true, Some((number, _))) => {
             format!("{} -t {table} -D {chain} {number}", owner.program(ruleset))
@@ -250,7 +258,7 @@ pub(crate) fn removal(location: &Location<'_>, ruleset: &Ruleset) -> String {
 
 /// The zone of the first of these chains. Chains of firewalld policies have similar names. Since firewalld 2 the input of
 /// a zone passes `filter_IN_public_to_HOST`.
-fn zone(path: &[&str], start: &str) -> Option<String> {
+fn find_zone(path: &[&str], start: &str) -> Option<String> {
     let zones = path.iter().filter_map(|chain| chain.strip_prefix(start));
     let zone = zones
         .into_iter()

@@ -6,14 +6,18 @@ use swarm_facts::host::Address;
 use swarm_facts::network::Network;
 use swarm_model::networks::gateway_bridge::GATEWAY;
 
-/// The IPv4 subnet of docker_gwbridge for which no rule does NAT, if the engine creates such a rule.
-pub(in crate::host) fn without_nat(networks: &[Network], rules: &Ruleset) -> Option<Address> {
+/// Returns the IPv4 subnet of docker_gwbridge if it should be masqueraded but no rule does that.
+pub(in crate::host) fn subnet_without_nat(
+    networks: &[Network],
+    rules: &Ruleset,
+) -> Option<Address> {
     let bridge = networks
         .iter()
         .find(|network| network.name == GATEWAY && network.masqueraded)?;
     let mut subnets = bridge.cidrs();
     let subnet = subnets.find(|subnet| subnet.addr.is_ipv4())?;
-    let covered = tables(rules, "nat")
+
+    let has_nat_rule = tables(rules, "nat")
         .flat_map(|table| {
             table
                 .chains
@@ -22,10 +26,10 @@ pub(in crate::host) fn without_nat(networks: &[Network], rules: &Ruleset) -> Opt
                 .map(move |rule| (table, rule))
         })
         .any(|(table, rule)| changes_source(rule) && may_match(table, rule, &subnet));
-    (!covered).then_some(subnet)
+    (!has_nat_rule).then_some(subnet)
 }
 
-/// An unknown target may do so.
+/// An unknown target counts too, because it may do source NAT.
 fn changes_source(rule: &Rule) -> bool {
     rule.exprs
         .iter()
@@ -34,8 +38,8 @@ fn changes_source(rule: &Rule) -> bool {
 
 /// Whether a packet from the subnet that leaves the node may match.
 fn may_match(table: &Table, rule: &Rule, subnet: &Address) -> bool {
-    let (asked, _) = conditions(table, rule);
-    asked
+    let (matches, _) = conditions(table, rule);
+    matches
         .iter()
         .filter(|condition| !condition.negated)
         .all(|condition| match condition.field {

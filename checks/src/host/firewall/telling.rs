@@ -1,18 +1,20 @@
-//! The rules that a reader of `show` needs, out of the hundreds that a node has.
+//! Selects the firewall rules that `show` prints, out of the hundreds that a node has.
 
+use super::mesh::is_engine_chain;
 use super::rule_owner::render;
 use swarm_facts::firewall::{Expr, Family, Location, Ruleset, Verdict};
 
 /// Policies and rules for IPv4 that drop, reject or translate, and after them the operator's own rules that accept.
 pub fn telling_rules(rules: &Ruleset) -> Vec<String> {
-    let (mut stopping, mut accepting) = (Vec::new(), Vec::new());
+    let mut stopping = Vec::new();
+    let mut accepting = Vec::new();
     for table in rules
         .tables
         .iter()
         .filter(|table| table.family != Family::Ip6 && !table.dormant)
     {
         for chain in &table.chains {
-            let shown = |rule| {
+            let render_rule = |rule| {
                 render(&Location {
                     table,
                     chain,
@@ -20,22 +22,20 @@ pub fn telling_rules(rules: &Ruleset) -> Vec<String> {
                     path: Vec::new(),
                 })
             };
-            let is_of_engine = chain.name.starts_with("DOCKER") && chain.name != "DOCKER-USER";
-            stopping.extend(
-                chain
-                    .base
-                    .iter()
-                    .filter(|base| base.drops)
-                    .map(|_| shown(None)),
-            );
+            if chain.base.as_ref().is_some_and(|base| base.drops) {
+                stopping.push(render_rule(None));
+            }
+
+            let is_of_engine = is_engine_chain(&chain.name);
             for (number, rule) in (1..).zip(&chain.rules) {
                 match rule.exprs.last() {
                     Some(Expr::Verdict { .. }) if is_of_engine => {}
                     Some(Expr::Verdict {
                         verdict: Verdict::Accept,
-                    }) => accepting.push(shown(Some((number, rule)))),
+                    }) => accepting.push(render_rule(Some((number, rule)))),
+                    // Jumps and returns decide nothing by themselves.
                     Some(Expr::Verdict { verdict }) if *verdict != Verdict::Drop => {}
-                    _ => stopping.push(shown(Some((number, rule)))),
+                    _ => stopping.push(render_rule(Some((number, rule)))),
                 }
             }
         }
