@@ -7,9 +7,9 @@ check! {
     /// Packets of the swarm do not reach a node that is up, and no other check knows why.
     ///
     /// ## Why it matters
-    /// The doctor probes the swarm ports before it looks for reasons, so a broken link is an error even if its cause is new to it. The
-    /// finding gives way to any that explains the loss. So if you exclude a check, this one reports the loss in its place. To accept it,
-    /// ignore its finding instead.
+    /// The doctor probes the swarm ports before it looks for causes, so a broken link is an error even if the cause is unknown. This
+    /// finding appears only if no other finding explains the loss. If you exclude the check that does, this one reports the loss
+    /// instead. To accept the loss, ignore that check's finding rather than excluding the check.
     ///
     /// ## How to fix it
     /// Capture the packets on both nodes, to see where they end.
@@ -36,6 +36,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             restate(vital, out).remedy(remedy!("network/capture-on-both", to, from = host.name));
         }
     }
+
+    // The check passes only if the links were really probed.
     host.probes.get()?;
-    host.overlays.get().map(drop)
+    host.overlays.get()?;
+    Ok(())
 }

@@ -1,20 +1,21 @@
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::{Kind, shows};
-use swarm_facts::Host;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::Node;
-use swarm_model::freshness;
+use swarm_facts::{Host, Sourced};
 use swarm_model::networks::address_demand::Demand;
 use swarm_model::placement::satisfies;
 use swarm_model::tasks::task_slots::slots;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject, freshness,
+};
 
 check! {
     /// A task is rejected without a network attachment, although the network has free addresses.
     ///
     /// ## Why it matters
     /// The node reports "node is missing network attachments, ip addresses may be exhausted", which names a lack of
-    /// addresses as one possible reason. If the network has free addresses, the reason is another one: engines before 24
+    /// addresses as one possible reason. If the network has free addresses, the cause is different: engines before 24
     /// lose the attachment when a service reserves generic resources, managers with different versions disagree about
     /// attachments, and the leader may count addresses of removed tasks as used.
     ///
@@ -36,7 +37,7 @@ check! {
     for each Host: run
 }
 
-/// The first engine release without the bug of generic resources.
+/// The first engine release that keeps the attachments of tasks with generic resources.
 const FIXED: u16 = 24;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -44,63 +45,33 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
-    let fresh = |task: &&Task| ctx.age_of(task.since) <= freshness::RETRIED;
-    let lacks_address = |task: &Task| shows(Kind::NoAddress, &task.error);
+
     for service in services.iter() {
-        // A slot that runs a task again has recovered.
-        let refused = slots(service, ctx)
-            .into_iter()
-            .flat_map(|slot| slot.refused(ctx));
-        let refused: Vec<&Task> = refused.filter(fresh).collect();
-        let evicted = || {
-            refused
-                .iter()
-                .find(|task| is_evicted_by_bug(task, service, nodes))
-        };
-        let Some(task) = refused
-            .iter()
-            .find(|task| lacks_address(task))
-            .or_else(evicted)
-        else {
+        let Some(task) = find_rejected_task(service, nodes, ctx) else {
             continue;
         };
-        let count = nodes.len() as u64;
-        let overlays = networks
+
+        let demands: Vec<_> = networks
             .iter()
-            .filter(|network| network.driver == "overlay");
-        let demands: Vec<_> = overlays
-            .filter_map(|network| Demand::of(network, services, count))
+            .filter(|network| network.driver == "overlay")
+            .filter_map(|network| Demand::of(network, services, nodes.len() as u64))
+            .filter(|demand| demand.services.iter().any(|user| user.id == service.id))
             .collect();
-        let used =
-            |demand: &&Demand<'_>| demand.services.iter().any(|other| other.id == service.id);
-        let of_service: Vec<_> = demands.iter().filter(used).collect();
-        // A network without free addresses is another finding, and so is one with an unknown number.
-        if of_service.is_empty() || of_service.iter().any(|demand| demand.is_full()) {
+        // Other checks cover networks that are full or whose size is unknown.
+        if demands.is_empty() || demands.iter().any(|demand| demand.is_full()) {
             continue;
         }
+
         let node = task
             .node
             .as_ref()
             .and_then(|id| nodes.iter().find(|node| node.id == *id));
-        let place = node
-            .map(|node| format!(" on {}", node.name))
-            .unwrap_or_default();
         let reason = Reason::of(service, nodes);
-        let summary = if lacks_address(task) {
-            format!(
-                "tasks of {} are rejected{place} without a network attachment, although addresses are free{}",
-                service.name,
-                reason.describe()
-            )
-        } else {
-            format!(
-                "tasks of {} are rejected{place} despite matching constraints because engines before {FIXED} have a bug with generic resources",
-                service.name
-            )
-        };
+        let summary = summarize(service, task, node, &reason);
         let shown = format!("task {} is {}: {}", task.id, task.state, task.error);
         let finding = out.report(service, summary, Evidence::value(tasks, shown));
-        for demand in &of_service {
+
+        for demand in &demands {
             finding.also_affects(Subject::Network(demand.network.name.clone()));
             let config = format!(
                 "{}: IPAM.Config has Subnet {}; {}",
@@ -113,35 +84,90 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if let Some(node) = node {
             finding.also_affects(node);
         }
-        match &reason {
-            Reason::GenericResources { kinds, engines } => {
-                let shown = format!(
-                    "{} reserves the generic resource {}",
-                    service.name,
-                    kinds.join(", ")
-                );
-                finding.with(Evidence::value(services, shown));
-                finding.with(Evidence::value(
-                    nodes,
-                    format!("engines: {}", engines.join(", ")),
-                ));
-            }
-            Reason::MixedVersions(engines) => {
-                finding.with(Evidence::value(
-                    nodes,
-                    format!("engines: {}", engines.join(", ")),
-                ));
-                finding.confidence(Confidence::Medium);
-            }
-            Reason::Unknown => drop(finding.confidence(Confidence::Medium)),
-        }
+
+        add_reason(finding, &reason, service, services, nodes);
         finding.remedy(remedy(host, service, &reason));
     }
     Ok(())
 }
 
-/// Whether a manager rejected the task from a node that fits it. An attachment updates the node, and the constraint enforcer of old
-/// engines then takes the generic resources of the task for missing (swarmkit#3082).
+fn add_reason(
+    finding: &mut Finding,
+    reason: &Reason,
+    service: &Service,
+    services: &Sourced<Vec<Service>>,
+    nodes: &Sourced<Vec<Node>>,
+) {
+    match reason {
+        Reason::GenericResources { kinds, engines } => {
+            let shown = format!(
+                "{} reserves the generic resource {}",
+                service.name,
+                kinds.join(", ")
+            );
+            finding.with(Evidence::value(services, shown));
+            finding.with(Evidence::value(
+                nodes,
+                format!("engines: {}", engines.join(", ")),
+            ));
+        }
+        Reason::MixedVersions(engines) => {
+            finding.with(Evidence::value(
+                nodes,
+                format!("engines: {}", engines.join(", ")),
+            ));
+            finding.confidence(Confidence::Medium);
+        }
+        Reason::Unknown => {
+            finding.confidence(Confidence::Medium);
+        }
+    }
+}
+
+/// Finds a task that was recently rejected for lack of an attachment. Slots that run a task again have recovered and are ignored.
+fn find_rejected_task<'a>(
+    service: &'a Service,
+    nodes: &[Node],
+    ctx: &'a CheckContext<'_>,
+) -> Option<&'a Task> {
+    let rejected: Vec<&Task> = slots(service, ctx)
+        .into_iter()
+        .flat_map(|slot| slot.refused(ctx))
+        .filter(|task| ctx.age_of(task.since) <= freshness::RETRIED)
+        .collect();
+
+    if let Some(task) = rejected.iter().find(|task| lacks_address(task)) {
+        return Some(task);
+    }
+    rejected
+        .into_iter()
+        .find(|task| is_evicted_by_bug(task, service, nodes))
+}
+
+fn lacks_address(task: &Task) -> bool {
+    shows(Kind::NoAddress, &task.error)
+}
+
+fn summarize(service: &Service, task: &Task, node: Option<&Node>, reason: &Reason) -> String {
+    let place = node
+        .map(|node| format!(" on {}", node.name))
+        .unwrap_or_default();
+    if lacks_address(task) {
+        format!(
+            "tasks of {} are rejected{place} without a network attachment, although addresses are free{}",
+            service.name,
+            reason.describe()
+        )
+    } else {
+        format!(
+            "tasks of {} are rejected{place} despite matching constraints because engines before {FIXED} have a bug with generic resources",
+            service.name
+        )
+    }
+}
+
+/// Whether a manager rejected the task from a node that fits it. Adding an attachment updates the node, and the constraint
+/// enforcer of old engines then wrongly concludes that the task's generic resources are missing (swarmkit#3082).
 fn is_evicted_by_bug(task: &Task, service: &Service, nodes: &[Node]) -> bool {
     let fits = |node: &Node| {
         task.node.as_ref() == Some(&node.id) && satisfies(&service.placement.constraints, node)
@@ -169,16 +195,21 @@ impl Reason {
         let mut engines: Vec<String> = nodes.iter().map(|node| node.engine.clone()).collect();
         engines.sort();
         engines.dedup();
-        let old = engines
+
+        let has_affected_engine = engines
             .iter()
-            .any(|engine| major(engine).is_some_and(|major| major < FIXED));
-        if old && !service.reserved_kinds.is_empty() {
+            .any(|engine| major_version(engine).is_some_and(|major| major < FIXED));
+        if has_affected_engine && !service.reserved_kinds.is_empty() {
             return Self::GenericResources {
                 kinds: service.reserved_kinds.keys().cloned().collect(),
                 engines,
             };
         }
-        let mut majors: Vec<_> = engines.iter().filter_map(|engine| major(engine)).collect();
+
+        let mut majors: Vec<_> = engines
+            .iter()
+            .filter_map(|engine| major_version(engine))
+            .collect();
         majors.dedup();
         if majors.len() > 1 {
             Self::MixedVersions(engines)
@@ -206,7 +237,7 @@ impl Reason {
     }
 }
 
-fn major(version: &str) -> Option<u16> {
+fn major_version(version: &str) -> Option<u16> {
     EngineVersion::parse(version).map(|version| version.0)
 }
 

@@ -1,7 +1,7 @@
-use swarm_facts::{Availability, Host};
-use swarm_model::freshness;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Availability, Host, Sourced};
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target, freshness};
 
 check! {
     /// A container outside of a service got no address on an overlay network in time.
@@ -35,26 +35,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         request.reason.contains(TIMED_OUT) && is_no_older(request.at, now, freshness::RECENT)
     });
     let Some(failed) = failed else { return Ok(()) };
-    let node = host.info.get().ok().map(|info| &info.swarm.node_id);
-    // A worker has no node list; then the availability is one cause of several.
-    let closed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
-        let own = nodes
-            .iter()
-            .find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
-        Some((nodes, own))
-    });
-    let why = closed.map(|(_, own)| format!(": the node's availability is {}", own.availability));
+
+    let inactive = find_inactive_entry(host, ctx);
+    let why =
+        inactive.map(|(_, node)| format!(": the node's availability is {}", node.availability));
     let summary = format!(
         "a container on {} got no address on its overlay network within 20 s{}",
         host.name,
         why.unwrap_or_default()
     );
     let finding = out.report(host, summary, Evidence::log(log, failed.line));
+
     let name = &host.name;
-    let steps = if let Some((nodes, own)) = closed {
+    let steps = if let Some((nodes, node)) = inactive {
         finding.with(Evidence::value(
             nodes,
-            format!("{}: Spec.Availability {}", own.name, own.availability),
+            format!("{}: Spec.Availability {}", node.name, node.availability),
         ));
         vec![step!("network/activate-node", Target::AnyManager, name)]
     } else {
@@ -66,4 +62,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     };
     finding.remedy(remedy!("network/assign-addresses", host).then(steps));
     Ok(())
+}
+
+/// Returns the node list and this host's entry, if the node is drained or paused. A worker has no node list to check.
+fn find_inactive_entry<'a>(
+    host: &Host,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a Sourced<Vec<Node>>, &'a Node)> {
+    let node_id = host.info.get().ok().map(|info| &info.swarm.node_id);
+    let nodes = ctx.snapshot.nodes.get().ok()?;
+    let node = nodes
+        .iter()
+        .find(|node| Some(&node.id) == node_id && node.availability != Availability::Active)?;
+    Some((nodes, node))
 }

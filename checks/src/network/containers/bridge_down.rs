@@ -30,6 +30,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let interfaces = host.interfaces.get()?;
+
     for network in &networks.value {
         let Some(bridge) = &network.bridge else {
             continue;
@@ -37,16 +38,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let interface = interfaces
             .iter()
             .find(|interface| interface.name == *bridge);
-        let gone = match interface {
-            Some(interface) if interface.up => continue,
-            Some(_) => false,
-            None => true,
-        };
+        if interface.is_some_and(|interface| interface.up) {
+            continue;
+        }
         if let Err(gap) = ensure_set_up(network, networks, ctx) {
             out.inconclusive(host, gap);
             continue;
         }
-        let state = if gone { "is missing" } else { "is down" };
+
+        let is_missing = interface.is_none();
+        let state = if is_missing { "is missing" } else { "is down" };
         let effect = match network.name.as_str() {
             GATEWAY => "overlay tasks cannot reach the outside, and published ports do not answer",
             _ => "its containers are cut off",
@@ -55,12 +56,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "bridge {bridge} of the network {} {state} on {}, so {effect}",
             network.name, host.name
         );
-        let first = if gone {
+        let evidence = if is_missing {
             Evidence::absent(interfaces, format!("no interface {bridge}"))
         } else {
             Evidence::value(interfaces, format!("{bridge}: state DOWN"))
         };
-        let finding = out.report(host, summary, first);
+
+        let finding = out.report(host, summary, evidence);
         finding.with(Evidence::value(
             networks,
             format!("{}: bridge {bridge}", network.name),
@@ -69,7 +71,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if network.name != GATEWAY && network.endpoints.is_empty() {
             finding.severity(Severity::Warning);
         }
-        finding.remedy(if gone {
+        finding.remedy(if is_missing {
             remedy!("network/restore-bridge", host, bridge)
         } else {
             remedy!("network/bring-bridge-up", host, bridge)

@@ -31,77 +31,21 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
-    // A container on the network of the host has the interfaces and routes of the host.
-    let on_host = |container: &Container| {
-        container
-            .attachments
-            .iter()
-            .any(|attachment| attachment.name == "host")
-    };
-    for container in containers
-        .iter()
-        .filter(|container| container.pid != 0 && !on_host(container))
-    {
-        let (name, service) = (&container.name, &container.service_name);
+
+    for container in containers.iter() {
+        // A container on the host network has no interfaces or routes of its own.
+        if container.pid == 0 || uses_host_network(container) {
+            continue;
+        }
         let Some(netns) = out.known(container, container.netns.get()) else {
             continue;
         };
-        let down = netns
-            .interfaces
-            .iter()
-            .find(|interface| interface.kind == "veth" && !interface.up);
-        let (state, shown) = if let Some(interface) = down {
-            let on = network_of(interface, container, networks).unwrap_or("its network");
-            (
-                format!("interface {} on {on} is down", interface.name),
-                format!("{} is down", interface.name),
-            )
-        } else if let Some(interface) = netns
-            .interfaces
-            .iter()
-            .find(|one| one.kind == "veth" && one.no_arp)
-        {
-            let (name, on) = (
-                &interface.name,
-                network_of(interface, container, networks).unwrap_or("its network"),
-            );
-            (
-                format!("ARP is turned off for interface {name} on {on}"),
-                format!("{name} has the flag NOARP"),
-            )
-        } else if let Some((addr, on)) = lost_address(container, &netns.interfaces) {
-            (
-                format!("it has lost its address {addr} on {on}"),
-                format!("no interface has {addr}"),
-            )
-        } else if let Some(bare) = bare_gateway(container, netns) {
-            let state = format!("interface {bare} on docker_gwbridge has lost its address");
-            (
-                state,
-                format!("{bare} has no address, and there is no default route"),
-            )
-        } else if let Some((network, on)) = unrouted(container, netns) {
-            (
-                format!("it has no route to {network}, the subnet of {on}"),
-                format!("no route to {network}"),
-            )
-        } else if container.attachments.is_empty()
-            && netns.interfaces.iter().all(|one| one.name == "lo")
-        {
-            (
-                "it is connected to no network".to_owned(),
-                "no interface but lo".to_owned(),
-            )
-        } else if netns.default_route == Some(false)
-            && netns.interfaces.iter().any(|one| leads_out(one, networks))
-        {
-            (
-                "it has no default route to the outside".to_owned(),
-                "no default route".to_owned(),
-            )
-        } else {
+        let Some(Damage { state, shown }) = find_damage(container, netns, networks) else {
             continue;
         };
+
+        let name = &container.name;
+        let service = &container.service_name;
         let summary = format!(
             "container {name} on {} is cut off because {state}",
             host.name
@@ -121,50 +65,142 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// An address that the engine assigned and the container lacks, with its network, where an interface is left without one.
-fn lost_address<'a>(
-    container: &'a Container,
-    interfaces: &[Interface],
-) -> Option<(IpAddr, &'a str)> {
-    interfaces
+fn uses_host_network(container: &Container) -> bool {
+    container
+        .attachments
         .iter()
-        .find(|one| one.kind == "veth" && !one.addresses.iter().any(|own| own.addr.is_ipv4()))?;
+        .any(|attachment| attachment.name == "host")
+}
+
+struct Damage {
+    /// The reason in the summary.
+    state: String,
+    /// The text of the evidence.
+    shown: String,
+}
+
+fn find_damage(container: &Container, netns: &Netns, networks: &[Network]) -> Option<Damage> {
+    if let Some(interface) = veths(netns).find(|veth| !veth.up) {
+        let network = network_of(interface, container, networks).unwrap_or("its network");
+        return Some(Damage {
+            state: format!("interface {} on {network} is down", interface.name),
+            shown: format!("{} is down", interface.name),
+        });
+    }
+    if let Some(interface) = veths(netns).find(|veth| veth.no_arp) {
+        let name = &interface.name;
+        let network = network_of(interface, container, networks).unwrap_or("its network");
+        return Some(Damage {
+            state: format!("ARP is turned off for interface {name} on {network}"),
+            shown: format!("{name} has the flag NOARP"),
+        });
+    }
+
+    if let Some((addr, network)) = find_lost_address(container, netns) {
+        return Some(Damage {
+            state: format!("it has lost its address {addr} on {network}"),
+            shown: format!("no interface has {addr}"),
+        });
+    }
+    if let Some(name) = find_gateway_without_address(container, netns) {
+        return Some(Damage {
+            state: format!("interface {name} on docker_gwbridge has lost its address"),
+            shown: format!("{name} has no address, and there is no default route"),
+        });
+    }
+    if let Some((subnet, network)) = find_unrouted_subnet(container, netns) {
+        return Some(Damage {
+            state: format!("it has no route to {subnet}, the subnet of {network}"),
+            shown: format!("no route to {subnet}"),
+        });
+    }
+
+    let has_only_loopback = netns
+        .interfaces
+        .iter()
+        .all(|interface| interface.name == "lo");
+    if container.attachments.is_empty() && has_only_loopback {
+        return Some(Damage {
+            state: "it is connected to no network".to_owned(),
+            shown: "no interface but lo".to_owned(),
+        });
+    }
+    if netns.default_route == Some(false)
+        && netns
+            .interfaces
+            .iter()
+            .any(|interface| is_on_gateway_bridge(interface, networks))
+    {
+        return Some(Damage {
+            state: "it has no default route to the outside".to_owned(),
+            shown: "no default route".to_owned(),
+        });
+    }
+    None
+}
+
+fn veths(netns: &Netns) -> impl Iterator<Item = &Interface> {
+    netns
+        .interfaces
+        .iter()
+        .filter(|interface| interface.kind == "veth")
+}
+
+fn has_ipv4(interface: &Interface) -> bool {
+    interface
+        .addresses
+        .iter()
+        .any(|address| address.addr.is_ipv4())
+}
+
+/// Finds an address that the engine assigned but no interface has, and the name of its network.
+fn find_lost_address<'a>(container: &'a Container, netns: &Netns) -> Option<(IpAddr, &'a str)> {
+    if veths(netns).all(has_ipv4) {
+        return None;
+    }
+
+    let interfaces = &netns.interfaces;
     let mut assigned = container
         .attachments
         .iter()
         .filter_map(|attachment| Some((attachment.addr?, attachment.name.as_str())));
-    assigned.find(|(addr, _)| !interfaces.iter().any(|one| one.holds(*addr)))
+    assigned.find(|(addr, _)| !interfaces.iter().any(|interface| interface.holds(*addr)))
 }
 
-/// A subnet on which the container has an address and to which it has no direct route, with its network.
-fn unrouted<'a>(container: &'a Container, netns: &Netns) -> Option<(String, &'a str)> {
+/// Finds a subnet in which the container has an address but no direct route, and the name of its network.
+fn find_unrouted_subnet<'a>(container: &'a Container, netns: &Netns) -> Option<(String, &'a str)> {
     let routes = netns.routes.as_ref()?;
     container.attachments.iter().find_map(|attachment| {
         let addr = attachment.addr.filter(IpAddr::is_ipv4)?;
-        let interface = netns.interfaces.iter().find(|one| one.holds(addr))?;
-        let own = interface.addresses.iter().find(|own| own.addr == addr)?;
+        let interface = netns
+            .interfaces
+            .iter()
+            .find(|interface| interface.holds(addr))?;
+        let address = interface
+            .addresses
+            .iter()
+            .find(|address| address.addr == addr)?;
         let is_direct = |route: &Route| {
             route.gateway.is_none() && route.interface.as_ref() == Some(&interface.name)
         };
         (!routes.iter().any(is_direct)).then(|| {
             (
-                format!("{}/{}", own.network(), own.prefix),
+                format!("{}/{}", address.network(), address.prefix),
                 attachment.name.as_str(),
             )
         })
     })
 }
 
-/// The interface to the outside, if it is left without an address. The engine does not list it among the networks.
-fn bare_gateway<'a>(container: &Container, netns: &'a Netns) -> Option<&'a str> {
-    let veths = || netns.interfaces.iter().filter(|one| one.kind == "veth");
+/// The engine does not list docker_gwbridge among a container's networks, so its interface shows only as an extra veth.
+fn find_gateway_without_address<'a>(container: &Container, netns: &'a Netns) -> Option<&'a str> {
     let is_cut_off =
-        netns.default_route == Some(false) && veths().count() > container.attachments.len();
-    let bare = veths().find(|one| !one.addresses.iter().any(|own| own.addr.is_ipv4()))?;
+        netns.default_route == Some(false) && veths(netns).count() > container.attachments.len();
+    let bare = veths(netns).find(|veth| !has_ipv4(veth))?;
     is_cut_off.then_some(&bare.name)
 }
 
-/// The network of an interface by its address; one that is down keeps it.
+/// Identifies the network by the interface's address, which it keeps even while it is down.
 fn network_of<'a>(
     interface: &Interface,
     container: &'a Container,
@@ -177,22 +213,24 @@ fn network_of<'a>(
     let gateway = || {
         networks
             .iter()
-            .find(|network| is_on(interface, network))
+            .find(|network| is_on_network(interface, network))
             .map(|network| network.name.as_str())
     };
-    attached.map(|it| it.name.as_str()).or_else(gateway)
+    attached
+        .map(|attachment| attachment.name.as_str())
+        .or_else(gateway)
 }
 
-/// Whether it is the interface on docker_gwbridge, for which the engine adds a default route.
-fn leads_out(interface: &Interface, networks: &[Network]) -> bool {
+/// The engine adds a default route for the interface on docker_gwbridge.
+fn is_on_gateway_bridge(interface: &Interface, networks: &[Network]) -> bool {
     networks
         .iter()
-        .any(|network| network.name == "docker_gwbridge" && is_on(interface, network))
+        .any(|network| network.name == "docker_gwbridge" && is_on_network(interface, network))
 }
 
-fn is_on(interface: &Interface, network: &Network) -> bool {
+fn is_on_network(interface: &Interface, network: &Network) -> bool {
     interface
         .addresses
         .iter()
-        .any(|own| network.subnet_of(own.addr).is_some())
+        .any(|address| network.subnet_of(address.addr).is_some())
 }

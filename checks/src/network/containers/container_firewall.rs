@@ -33,7 +33,7 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut all = None;
+    let mut cached_clients = None;
     for container in host
         .containers
         .get()?
@@ -41,18 +41,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .filter(|container| container.pid != 0)
     {
         let subject = Subject::Service(container.service_name.clone());
-        let Ok(netns) = container
-            .netns
-            .get()
-            .map_err(|gap| out.inconclusive(subject.clone(), gap))
-        else {
+        let Some(netns) = out.known(subject.clone(), container.netns.get()) else {
             continue;
         };
         let Some(firewall) = &netns.firewall else {
             continue;
         };
-        let client_services = all.get_or_insert_with(|| client_services(ctx, |_, _| {}));
-        let blocked = expected(container, netns, client_services, ctx)
+
+        let client_services = cached_clients.get_or_insert_with(|| client_services(ctx, |_, _| {}));
+        let blocked = expected_packets(container, netns, client_services, ctx)
             .into_iter()
             .find_map(|(what, packet)| {
                 let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else {
@@ -66,7 +63,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         // Without the connections of the containers, the ports of the clients are only a guess.
         host.clients.listed()?;
 
-        let (name, rule) = (&container.name, render(&location));
+        let name = &container.name;
+        let rule = render(&location);
         let summary = format!(
             "a firewall rule inside {name} on {} blocks {what}: {rule}",
             host.name
@@ -86,21 +84,21 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// The first packets of the connections to and from a container, each with its description.
-fn expected(
+fn expected_packets(
     container: &Container,
     netns: &Netns,
     client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Vec<(String, Packet)> {
     let mut flows = Vec::new();
-    let mut add = |what: String, direction, other: IpAddr, port| {
-        let packet = packet(netns, direction, other, port);
-        let listens = |packet: &Packet| {
-            direction == Direction::Out
-                || deaf(&netns.listeners, &[packet.destination], port).is_none()
-        };
-        flows.extend(packet.filter(listens).map(|packet| (what, packet)));
+    let mut add = |description: String, direction, other: IpAddr, port| {
+        if let Some(packet) = first_packet(netns, direction, other, port)
+            && is_needed(&packet, port, netns)
+        {
+            flows.push((description, packet));
+        }
     };
+
     for port in &container.ports {
         add(
             format!("connections to the published port {}", port.published),
@@ -109,31 +107,21 @@ fn expected(
             port.target,
         );
     }
+
     for client_service in client_services {
-        for (dependency, port) in client_service
-            .dependencies
-            .iter()
-            .filter_map(|dependency| Some((dependency, dependency.port?)))
-        {
+        for dependency in client_service.dependencies.iter() {
+            let Some(port) = dependency.port else {
+                continue;
+            };
             let Some(server) = Server::behind(&dependency.host, client_service, ctx) else {
                 continue;
             };
             let Some(network) = server.network else {
                 continue;
             };
+
             if server.name == container.service_name {
-                let attachments = client_service
-                    .container
-                    .iter()
-                    .flat_map(|(client, _)| &client.attachments);
-                let of_tasks = client_service
-                    .service
-                    .into_iter()
-                    .flat_map(|it| Server::of(it, &[network], ctx).instances);
-                let own = attachments
-                    .filter(|it| it.network.as_str() == network)
-                    .filter_map(|attachment| attachment.addr);
-                if let Some(addr) = own.chain(of_tasks.flat_map(|it| it.addrs)).next() {
+                if let Some(addr) = client_address(client_service, network, ctx) {
                     add(
                         format!("connections from {} to port {port}", client_service.name),
                         Direction::In,
@@ -142,7 +130,11 @@ fn expected(
                     );
                 }
             } else if client_service.name == container.service_name
-                && let Some(addr) = server.instances.iter().flat_map(|it| &it.addrs).next()
+                && let Some(addr) = server
+                    .instances
+                    .iter()
+                    .flat_map(|instance| &instance.addrs)
+                    .next()
             {
                 add(
                     format!("connections to {dependency}"),
@@ -153,28 +145,58 @@ fn expected(
             }
         }
     }
+
     if !netns.answers.is_empty() && !netns.answers.iter().any(DnsAnswer::is_answered) {
         flows.push(("queries to the embedded DNS server".to_owned(), dns_query()));
     }
     flows
 }
 
-/// The packet between the container and another address, on the interface of its route there.
-fn packet(netns: &Netns, direction: Direction, other: IpAddr, port: u16) -> Option<Packet> {
+/// An incoming packet matters only if a program listens for it.
+fn is_needed(packet: &Packet, port: u16, netns: &Netns) -> bool {
+    packet.direction == Direction::Out
+        || deaf(&netns.listeners, &[packet.destination], port).is_none()
+}
+
+/// The address on `network` of the client's container, or else of one of its tasks.
+fn client_address<'a>(
+    client_service: &ClientService<'a>,
+    network: &'a str,
+    ctx: &CheckContext<'a>,
+) -> Option<IpAddr> {
+    let attachments = client_service
+        .container
+        .iter()
+        .flat_map(|(client, _)| &client.attachments);
+    let instances = client_service
+        .service
+        .into_iter()
+        .flat_map(|service| Server::of(service, &[network], ctx).instances);
+
+    attachments
+        .filter(|attachment| attachment.network.as_str() == network)
+        .filter_map(|attachment| attachment.addr)
+        .chain(instances.flat_map(|instance| instance.addrs))
+        .next()
+}
+
+/// Builds the first packet between the container and `other`, on the interface that the route to `other` uses.
+fn first_packet(netns: &Netns, direction: Direction, other: IpAddr, port: u16) -> Option<Packet> {
     let route = Route::to(other, netns.routes.as_ref()?)?;
     let interface = netns
         .interfaces
         .iter()
-        .find(|one| route.interface.as_ref() == Some(&one.name))?;
-    let own = interface
+        .find(|interface| route.interface.as_ref() == Some(&interface.name))?;
+    let local = interface
         .addresses
         .iter()
-        .find(|own| own.addr.is_ipv4())?
+        .find(|local| local.addr.is_ipv4())?
         .addr;
+
     let (source, destination) = if direction == Direction::In {
-        (other, own)
+        (other, local)
     } else {
-        (own, other)
+        (local, other)
     };
     let link = Some(Link {
         name: interface.name.clone(),

@@ -1,5 +1,6 @@
 use swarm_facts::Host;
 use swarm_facts::firewall::{Expr, Ruleset};
+use swarm_facts::host::Route;
 use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
@@ -8,7 +9,7 @@ check! {
     ///
     /// ## Why it matters
     /// Tasks reach the outside through docker_gwbridge, with MTU 1500 by default, and servers answer with packets of that size.
-    /// Where they do not fit, the server has to receive an ICMP error, and many networks drop it. Then connections open, and TLS
+    /// If they do not fit, the server has to receive an ICMP error, and many networks drop it. Then connections open, and TLS
     /// handshakes and downloads hang. This is common on OpenStack and behind a VPN. `mtu` in daemon.json does not apply here.
     ///
     /// ## How to fix it
@@ -16,7 +17,7 @@ check! {
     /// create docker_gwbridge with `--opt com.docker.network.driver.mtu=SIZE`.
     ///
     /// ## When it is wrong
-    /// Where path MTU discovery works, or a router or a native nftables rule clamps the MSS. No packet is sent to the outside, so a
+    /// If path MTU discovery works, or a router or a native nftables rule clamps the MSS. No packet is sent to the outside, so a
     /// smaller MTU of the default route has the severity info. Any iptables rule with the target TCPMSS counts as a remedy.
     ///
     /// Source: moby#41406, moby#22028, moby#20178.
@@ -31,27 +32,24 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;
+
     // The engine sets the MTU of the network on the veth pairs; before 25.0 it does not set that of the bridge.
     let ports = interfaces
         .iter()
-        .filter(|one| one.running && one.master == Some(bridge.index));
-    let Some(port) = ports.min_by_key(|one| one.mtu) else {
+        .filter(|interface| interface.running && interface.master == Some(bridge.index));
+    let Some(port) = ports.min_by_key(|interface| interface.mtu) else {
         return Ok(());
     };
-    let route = host
-        .routes
-        .get()?
-        .iter()
-        .filter(|route| route.prefix <= 1 && route.network.is_ipv4())
-        .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)));
-    let name = route.and_then(|route| route.interface.as_ref());
+
+    let name = default_route(host.routes.get()?).and_then(|route| route.interface.as_ref());
     let uplink = interfaces
         .iter()
-        .find(|one| Some(&one.name) == name && one.mtu <= bridge.mtu);
+        .find(|interface| Some(&interface.name) == name && interface.mtu <= bridge.mtu);
     let smallest = uplink.unwrap_or(bridge);
     if smallest.mtu >= port.mtu || clamps_mss(&host.firewall.get()?.value) {
         return Ok(());
     }
+
     let summary = format!(
         "TLS handshakes and large transfers may hang because {} on {} has MTU {}, but tasks use {} for outgoing traffic",
         smallest.name, host.name, smallest.mtu, port.mtu
@@ -75,6 +73,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         ));
     }
     Ok(())
+}
+
+/// The preferred IPv4 default route. A /1 route counts as one, and overrides a /0 route.
+fn default_route(routes: &[Route]) -> Option<&Route> {
+    routes
+        .iter()
+        .filter(|route| route.prefix <= 1 && route.network.is_ipv4())
+        .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)))
 }
 
 fn clamps_mss(firewall: &Ruleset) -> bool {

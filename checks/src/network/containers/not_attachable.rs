@@ -1,10 +1,11 @@
 use std::collections::BTreeSet;
 use swarm_facts::network::Network;
 use swarm_facts::{Host, Timestamp};
-use swarm_model::freshness;
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
 use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target, freshness,
+};
 
 check! {
     /// A container outside of a service was refused on an overlay that is not attachable.
@@ -26,48 +27,30 @@ check! {
     for each Host: run
 }
 
-/// The words of the manager around the name of the network.
+/// The text before and after the network's name in the manager's error.
 const REFUSAL: (&str, &str) = ("desc = network ", " not manually attachable");
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
+
     let mut seen = BTreeSet::new();
     for refused in refused_requests(log)
         .rev()
         .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
     {
-        let Some(network) = network_of(refused.reason) else {
+        let Some(network) = parse_network_name(refused.reason) else {
             continue;
         };
-        if !seen.insert(network) || is_over(host, network, refused.at) {
+        if !seen.insert(network) || was_recreated_as_attachable(host, network, refused.at) {
             continue;
         }
-        // A worker may not list it.
-        let listed = host
-            .networks
-            .get()
-            .ok()
-            .and_then(|all| all.iter().find(|it| it.name == network).cloned());
-        let wanted = Network {
-            name: network.to_owned(),
-            attachable: true,
-            ..listed.unwrap_or_default()
-        };
+
         let summary = format!(
             "a container on {} could not join the network {network}, which is not attachable",
             host.name
         );
-        let remedy = remedy!(
-            "network/make-attachable",
-            Target::manager(ctx.manager()),
-            network,
-            services = about_services(ctx)
-        );
-        let remedy = match ctx.snapshot.services.get() {
-            Ok(_) => remedy.running(create_again_in_use(&[wanted], ctx)),
-            Err(_) => remedy.then([step!("shared/ask-manager", Target::AnyManager)]),
-        };
+        let remedy = make_attachable(network, host, ctx);
         out.report(host, summary, Evidence::log(log, refused.line))
             .also_affects(Subject::Network(network.to_owned()))
             .remedy(remedy);
@@ -75,8 +58,33 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Whether the network was created again as attachable since.
-fn is_over(host: &Host, name: &str, refused: Timestamp) -> bool {
+fn make_attachable(network: &str, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+    // A worker may not list the network. Default settings are used then.
+    let listed = host.networks.get().ok().and_then(|networks| {
+        networks
+            .iter()
+            .find(|listed| listed.name == network)
+            .cloned()
+    });
+    let wanted = Network {
+        name: network.to_owned(),
+        attachable: true,
+        ..listed.unwrap_or_default()
+    };
+
+    let remedy = remedy!(
+        "network/make-attachable",
+        Target::manager(ctx.manager()),
+        network,
+        services = about_services(ctx)
+    );
+    match ctx.snapshot.services.get() {
+        Ok(_) => remedy.running(create_again_in_use(&[wanted], ctx)),
+        Err(_) => remedy.then([step!("shared/ask-manager", Target::AnyManager)]),
+    }
+}
+
+fn was_recreated_as_attachable(host: &Host, name: &str, refused: Timestamp) -> bool {
     let replaces = |network: &Network| {
         network.name == name
             && network.attachable
@@ -88,7 +96,7 @@ fn is_over(host: &Host, name: &str, refused: Timestamp) -> bool {
 }
 
 /// The network in the reason: `Could not attach to network app: ... desc = network app not manually attachable`.
-fn network_of(reason: &str) -> Option<&str> {
+fn parse_network_name(reason: &str) -> Option<&str> {
     let (start, end) = REFUSAL;
     let (_, rest) = reason.split_once(start)?;
     rest.split_once(end).map(|(name, _)| name)

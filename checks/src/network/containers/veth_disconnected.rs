@@ -1,5 +1,5 @@
-use swarm_facts::Host;
-use swarm_facts::host::Interface;
+use swarm_facts::host::{Address, Interface};
+use swarm_facts::{Host, Sourced};
 use swarm_model::networks::gateway_bridge::{GATEWAY, working};
 use swarm_model::remedies::unmanage::unmanage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, shell_quote};
@@ -34,37 +34,47 @@ struct Pair<'a> {
     mtu: u32,
 }
 
+/// A broken veth pair and its consequence.
+struct Broken<'a> {
+    pair: Pair<'a>,
+    effect: String,
+    /// `None` for the ingress load balancer.
+    service: Option<&'a String>,
+}
+
+struct Damage {
+    description: String,
+    repair_command: String,
+}
+
 impl Pair<'_> {
-    /// What is wrong with it, and the command that repairs it.
-    fn damage(&self, bridge: &Interface) -> (String, String) {
-        let Self {
-            outer:
-                Interface {
-                    name,
-                    up,
-                    master,
-                    blocked,
-                    mtu: own,
-                    ..
-                },
-            mtu,
-        } = self;
+    fn damage(&self, bridge: &Interface) -> Damage {
+        let Self { outer, mtu } = self;
+        let name = &outer.name;
         let device = shell_quote(name);
         let connect = format!("ip link set {device} master {GATEWAY} up");
-        if !up {
+
+        let (description, repair_command) = if !outer.up {
             (format!("{name} of {GATEWAY} is down"), connect)
-        } else if *master != Some(bridge.index) {
+        } else if outer.master != Some(bridge.index) {
             (format!("{name} is not connected to {GATEWAY}"), connect)
-        } else if *blocked {
+        } else if outer.blocked {
             (
                 format!("{name} of {GATEWAY} is not in the state forwarding"),
                 format!("bridge link set dev {device} state 3"),
             )
         } else {
             (
-                format!("{name} of {GATEWAY} has the MTU {own} instead of {mtu}"),
+                format!(
+                    "{name} of {GATEWAY} has the MTU {} instead of {mtu}",
+                    outer.mtu
+                ),
                 format!("ip link set {device} mtu {mtu}"),
             )
+        };
+        Damage {
+            description,
+            repair_command,
         }
     }
 }
@@ -75,33 +85,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     };
     let interfaces = host.interfaces.get()?;
 
-    let disconnected = |inside: &[Interface]| {
-        let is_on_bridge =
-            |one: &&Interface| one.up && one.addresses.iter().any(|own| gateway.covers(own.addr));
-        let inner = inside.iter().find(is_on_bridge)?;
-        let outer = interfaces
-            .iter()
-            .find(|one| Some(one.index) == inner.peer && one.peer == Some(inner.index))?;
-        // The ends are read at different moments, so each state needs both: a pair that is being set up shows neither.
-        let is_broken = if outer.up {
-            outer.running
-                && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu)
-        } else {
-            !inner.running
-        };
-        is_broken.then_some(Pair {
-            outer,
-            mtu: inner.mtu,
-        })
-    };
-    // Each interface with its effect, and the service that has it.
     let mut broken = Vec::new();
-    let sandboxes = out
-        .known(host, host.sandboxes.get())
-        .into_iter()
-        .flat_map(|all| all.iter());
-    let outer = sandboxes.filter_map(|sandbox| disconnected(&sandbox.interfaces));
-    broken.extend(outer.map(|outer| (outer, "published ports do not answer".to_owned(), None)));
+    if let Some(sandboxes) = out.known(host, host.sandboxes.get()) {
+        for sandbox in sandboxes.iter() {
+            if let Some(pair) = find_broken_pair(&sandbox.interfaces, interfaces, bridge, gateway) {
+                broken.push(Broken {
+                    pair,
+                    effect: "published ports do not answer".to_owned(),
+                    service: None,
+                });
+            }
+        }
+    }
     for container in host
         .containers
         .get()?
@@ -109,46 +104,97 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .filter(|container| container.pid != 0)
     {
         let service = &container.service_name;
-        let outer = out
-            .known(container, container.netns.get())
-            .and_then(|it| disconnected(&it.interfaces));
-        broken.extend(outer.map(|it| {
-            (
-                it,
-                format!("a task of {service} has no outside access"),
-                Some(service),
-            )
-        }));
+        if let Some(netns) = out.known(container, container.netns.get())
+            && let Some(pair) = find_broken_pair(&netns.interfaces, interfaces, bridge, gateway)
+        {
+            broken.push(Broken {
+                pair,
+                effect: format!("a task of {service} has no outside access"),
+                service: Some(service),
+            });
+        }
     }
-    broken.sort_by_key(|(pair, ..)| pair.outer.index);
-    let Some((first, effect, _)) = broken.first() else {
-        return Ok(());
+
+    broken.sort_by_key(|veth| veth.pair.outer.index);
+    report(host, &broken, bridge, interfaces, out);
+    Ok(())
+}
+
+fn report(
+    host: &Host,
+    broken: &[Broken<'_>],
+    bridge: &Interface,
+    interfaces: &Sourced<Vec<Interface>>,
+    out: &mut Findings<'_>,
+) {
+    let Some(Broken {
+        pair: first,
+        effect,
+        ..
+    }) = broken.first()
+    else {
+        return;
     };
-    let state = |pair: &Pair<'_>| pair.damage(bridge).0;
+
+    let describe = |pair: &Pair<'_>| pair.damage(bridge).description;
     let more = match broken.len() - 1 {
         0 => String::new(),
         more => format!(" (and {more} more)"),
     };
     let summary = format!(
         "interface {} on {}{more}, so {effect}",
-        state(first),
+        describe(first),
         host.name
     );
-    let finding = out.report(host, summary, Evidence::value(interfaces, state(first)));
-    for (outer, effect, _) in broken.iter().skip(1) {
+    let finding = out.report(host, summary, Evidence::value(interfaces, describe(first)));
+    for Broken { pair, effect, .. } in broken.iter().skip(1) {
         finding.with(Evidence::value(
             interfaces,
-            format!("{}: {effect}", state(outer)),
+            format!("{}: {effect}", describe(pair)),
         ));
     }
-    for service in broken.iter().filter_map(|(.., service)| *service) {
+    for service in broken.iter().filter_map(|veth| veth.service) {
         finding.also_affects(Subject::Service(service.clone()));
     }
-    let connect = broken.iter().map(|(pair, ..)| pair.damage(bridge).1);
+
+    let connect = broken
+        .iter()
+        .map(|veth| veth.pair.damage(bridge).repair_command);
     finding.remedy(
         remedy!("network/connect-interfaces", host, gateway = GATEWAY)
             .running(connect)
             .then([unmanage(&host.name, first.outer)]),
     );
-    Ok(())
+}
+
+/// Finds the veth pair between a namespace and docker_gwbridge, if that pair is broken.
+fn find_broken_pair<'a>(
+    inside: &[Interface],
+    interfaces: &'a [Interface],
+    bridge: &Interface,
+    gateway: Address,
+) -> Option<Pair<'a>> {
+    let is_on_bridge = |interface: &&Interface| {
+        interface.up
+            && interface
+                .addresses
+                .iter()
+                .any(|address| gateway.covers(address.addr))
+    };
+    let inner = inside.iter().find(is_on_bridge)?;
+    let outer = interfaces.iter().find(|interface| {
+        Some(interface.index) == inner.peer && interface.peer == Some(inner.index)
+    })?;
+
+    // The two ends are read at different moments. Both must agree, or a pair that is still being set up would be reported.
+    let is_broken = if outer.up {
+        outer.running
+            && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu)
+    } else {
+        !inner.running
+    };
+    is_broken.then_some(Pair {
+        outer,
+        mtu: inner.mtu,
+    })
 }

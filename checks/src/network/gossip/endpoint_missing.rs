@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::network::Network;
 use swarm_facts::service::Task;
+use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, Sourced, TaskState};
 use swarm_model::links::gossip::service_discovery::{
     Expected, addresses, by_service, forgets_failed_nodes, has_record, lasted, settled_overlays,
@@ -12,8 +13,8 @@ check! {
     /// A running task is missing in the service discovery of a node.
     ///
     /// ## Why it matters
-    /// Each node answers DNS questions and balances VIPs from its own copy of NetworkDB. A task that is missing there
-    /// gets no connections from this node. If all tasks of a service are missing, its name ends with NXDOMAIN, although
+    /// Each node answers DNS queries and balances VIPs from its own copy of NetworkDB. A task that is missing there
+    /// gets no connections from this node. If all tasks of a service are missing, lookups of its name return NXDOMAIN, although
     /// the tasks run, are healthy and answer at their addresses. Engines 29.0 to 29.7.2 forget the records of a node
     /// that gossip lost for some seconds, and do not accept them again after the node came back.
     ///
@@ -54,6 +55,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if !expected.covers(host) {
             continue;
         }
+
         for (network, records) in settled_overlays(host, networks) {
             // Without peers this node has left the network, or has not joined it yet.
             if network.peers.iter().flatten().next().is_none() {
@@ -73,6 +75,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
     }
+
     for (service, missing) in missing {
         report(service, &missing, &expected, ctx, out);
     }
@@ -86,40 +89,15 @@ fn report(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let hosts: BTreeSet<&NodeName> = missing.iter().map(|it| &it.host.name).collect();
-    let hosts = joined(hosts);
-    let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).collect();
-    let of_service = |task: &&Task| {
-        task.state == TaskState::Running
-            && expected
-                .service_of(task)
-                .is_some_and(|it| it.name == service)
-    };
-    let running = expected.tasks.iter().filter(of_service).count();
-    let nodes: BTreeSet<NodeName> = missing
+    let summary = summarize(service, missing, expected);
+    let shown = missing
         .iter()
-        .filter_map(|it| Some(node(it, expected)?.name.clone()))
-        .collect();
-    let on = joined(nodes.iter());
-    let summary = format!(
-        "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",
-        tasks.len()
-    );
-    let absent = |missing: &Missing<'_>| {
-        let addrs = joined(missing.task.addresses_on(&missing.network.id));
-        let node = node(missing, expected)
-            .map(|node| format!(" on {}", node.name))
-            .unwrap_or_default();
-        let what = format!(
-            "{}: record of task {}{node}, {addrs}, in Services.{service}.Tasks of {}",
-            missing.host.name, missing.task.id, missing.network.name
-        );
-        Evidence::absent(missing.networks, what)
-    };
-    let shown = missing.iter().take(MAX_SHOWN).map(absent);
+        .take(MAX_SHOWN)
+        .map(|entry| describe_missing_record(service, entry, expected));
     let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else {
         return;
     };
+
     if let Some(Missing { host, task, .. }) = missing.first() {
         let text = format!(
             "task {}: running for {} s",
@@ -128,36 +106,28 @@ fn report(
         );
         finding.with(Evidence::value(expected.tasks, text));
     }
-    for it in missing.iter().take(1) {
-        let Some(node) = node(it, expected) else {
-            continue;
-        };
-        let known = it
-            .network
-            .peers
-            .iter()
-            .flatten()
-            .any(|peer| addresses(node).any(|addr| addr == peer.addr));
-        if !known {
-            let what = format!(
-                "{}: {} in Peers of {}",
-                it.host.name, node.name, it.network.name
-            );
-            finding.with(Evidence::absent(it.networks, what));
-        }
+    if let Some(first) = missing.first() {
+        finding.with_all(describe_missing_peer(first, expected));
     }
-    let affected = ctx.snapshot.hosts.iter().find_map(|host| {
+
+    let buggy_version = ctx.snapshot.hosts.iter().find_map(|host| {
         let version = host.version.get().ok()?;
         forgets_failed_nodes(&version.engine).then_some(version)
     });
-    if let Some(version) = affected {
+    if let Some(version) = buggy_version {
         finding.with(Evidence::value(
             version,
             format!("engine {}: has the fault of moby#53141", version.engine),
         ));
     }
-    finding.on_nodes(missing.iter().map(|it| it.host.name.clone()).chain(nodes));
-    let upgrade = affected.map(|version| {
+    finding.on_nodes(
+        missing
+            .iter()
+            .map(|entry| entry.host.name.clone())
+            .chain(task_node_names(missing, expected)),
+    );
+
+    let upgrade = buggy_version.map(|version| {
         step!(
             "network/upgrade-for-gossip",
             Target::EachNode,
@@ -171,10 +141,70 @@ fn report(
     );
 }
 
-fn node<'a>(
+fn summarize(service: &str, missing: &[Missing<'_>], expected: &Expected<'_>) -> String {
+    let hosts: BTreeSet<&NodeName> = missing.iter().map(|entry| &entry.host.name).collect();
+    let hosts = joined(hosts);
+    let tasks: BTreeSet<_> = missing.iter().map(|entry| &entry.task.id).collect();
+    let running = expected
+        .tasks
+        .iter()
+        .filter(|task| task.state == TaskState::Running)
+        .filter_map(|task| expected.service_of(task))
+        .filter(|owner| owner.name == service)
+        .count();
+    let on = joined(task_node_names(missing, expected));
+
+    format!(
+        "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",
+        tasks.len()
+    )
+}
+
+fn describe_missing_record(
+    service: &str,
     missing: &Missing<'_>,
-    expected: &Expected<'a>,
-) -> Option<&'a swarm_facts::swarm::Node> {
+    expected: &Expected<'_>,
+) -> Evidence {
+    let addrs = joined(missing.task.addresses_on(&missing.network.id));
+    let node = task_node(missing, expected)
+        .map(|node| format!(" on {}", node.name))
+        .unwrap_or_default();
+    let text = format!(
+        "{}: record of task {}{node}, {addrs}, in Services.{service}.Tasks of {}",
+        missing.host.name, missing.task.id, missing.network.name
+    );
+    Evidence::absent(missing.networks, text)
+}
+
+/// Returns evidence if the task's node is also missing from the gossip peers of the network.
+fn describe_missing_peer(entry: &Missing<'_>, expected: &Expected<'_>) -> Option<Evidence> {
+    let node = task_node(entry, expected)?;
+    let is_peer = entry
+        .network
+        .peers
+        .iter()
+        .flatten()
+        .any(|peer| addresses(node).any(|addr| addr == peer.addr));
+    if is_peer {
+        return None;
+    }
+
+    let text = format!(
+        "{}: {} in Peers of {}",
+        entry.host.name, node.name, entry.network.name
+    );
+    Some(Evidence::absent(entry.networks, text))
+}
+
+fn task_node_names(missing: &[Missing<'_>], expected: &Expected<'_>) -> BTreeSet<NodeName> {
+    missing
+        .iter()
+        .filter_map(|entry| task_node(entry, expected))
+        .map(|node| node.name.clone())
+        .collect()
+}
+
+fn task_node<'a>(missing: &Missing<'_>, expected: &Expected<'a>) -> Option<&'a Node> {
     expected.ready_node(missing.task.node.as_ref())
 }
 

@@ -6,13 +6,15 @@ use swarm_model::links::gossip::service_discovery::{
     Expected, PROPAGATION_GRACE, is_live, lasted, settled_overlays,
 };
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target,
+};
 
 check! {
     /// Service discovery of a node still has the endpoint of a task that does not exist any more.
     ///
     /// ## Why it matters
-    /// Each node answers DNS questions and balances VIPs from its own copy of NetworkDB. A stale record is one more
+    /// Each node answers DNS queries and balances VIPs from its own copy of NetworkDB. A stale record is one more
     /// backend: DNS returns its address, and IPVS sends it a share of the connections. These connections hang or fail.
     /// If the address was given to a new task, they reach the wrong service. Records become stale when a node crashes,
     /// or when gossip loses the message that deletes them.
@@ -46,7 +48,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         for (network, records) in settled_overlays(host, networks) {
             let data_path = expected.data_path_addresses(records);
             for record in records {
-                match verdict(record, host, network, &data_path, &expected) {
+                match judge_record(record, host, network, &data_path, &expected) {
                     Verdict::Live => {}
                     Verdict::Ghost(proof, confidence) => {
                         let ghost = Ghost {
@@ -61,12 +63,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                     }
                     Verdict::TooEarly => out.inconclusive(
                         Subject::Service(record.service.clone()),
-                        too_early(&record.service, &expected),
+                        too_early_gap(&record.service, &expected),
                     ),
                 }
             }
         }
     }
+
     for (service, ghosts) in ghosts {
         report(service, &ghosts, &expected, out);
     }
@@ -89,7 +92,7 @@ enum Verdict {
     TooEarly,
 }
 
-fn verdict(
+fn judge_record(
     record: &EndpointRecord,
     host: &Host,
     network: &Network,
@@ -99,31 +102,33 @@ fn verdict(
     let Some(id) = record.task() else {
         return Verdict::Live;
     };
+
     let is_gone = |addr: &IpAddr| !expected.lists_address(*addr) && !data_path.contains(addr);
     let gone_node = record.host.filter(is_gone);
     let node = gone_node
         .map(|addr| format!("; no node has the address {addr}"))
         .unwrap_or_default();
+
     let service = expected
         .services
         .iter()
         .find(|service| service.name == record.service);
-    // Where no task of the service runs, a stale record does no additional harm.
-    if service.is_some_and(|service| {
-        !expected
+    // If no task of the service runs, a stale record does no additional harm.
+    if let Some(service) = service
+        && !expected
             .settled(host)
             .any(|task| task.service == service.id)
-    }) {
+    {
         return Verdict::Live;
     }
+
     let confidence = if gone_node.is_some() {
         Confidence::High
     } else {
         Confidence::Medium
     };
     if let Some(task) = expected.task(&id) {
-        // The engine of a node that is not Ready may still run what the managers gave up; a rejected task had no
-        // endpoint.
+        // A node that is not Ready may still run a task that the managers gave up on. A rejected task never had an endpoint.
         let is_over = !is_live(task) && task.state != TaskState::Rejected;
         if !is_over || expected.ready_node(task.node.as_ref()).is_none() {
             return Verdict::Live;
@@ -137,8 +142,11 @@ fn verdict(
             confidence,
         );
     }
+
+    if !expected.covers(host) {
+        return Verdict::TooEarly;
+    }
     match service {
-        _ if !expected.covers(host) => Verdict::TooEarly,
         Some(service) if !expected.is_settled(service, host) => Verdict::TooEarly,
         Some(_) => Verdict::Ghost(format!("no task {id} in the task list{node}"), confidence),
         // The time of the removal is not known: the containers may still be stopping.
@@ -158,7 +166,7 @@ fn is_peer(addr: Option<IpAddr>, network: &Network) -> bool {
         .any(|peer| Some(peer.addr) == addr)
 }
 
-fn too_early(service: &str, expected: &Expected<'_>) -> Gap {
+fn too_early_gap(service: &str, expected: &Expected<'_>) -> Gap {
     let reason = format!(
         "{service} changed less than {} s ago, or the time of its change is not known",
         PROPAGATION_GRACE.as_secs()
@@ -182,25 +190,8 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
         "service discovery on {} still lists {what} ({addrs})",
         hosts.join(", ")
     );
-    let record = |ghost: &Ghost<'_>| {
-        let Ghost {
-            host,
-            network,
-            record,
-            proof,
-            ..
-        } = ghost;
-        let on = record
-            .host
-            .map(|addr| format!(", Host IP {addr}"))
-            .unwrap_or_default();
-        let text = format!(
-            "{}: {} on {}: {}{on}: {proof}",
-            host.name, record.name, network.name, record.addr
-        );
-        Evidence::value(ghost.networks, text)
-    };
-    let shown = ghosts.iter().take(MAX_SHOWN).map(record);
+
+    let shown = ghosts.iter().take(MAX_SHOWN).map(quote_record);
     let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else {
         return;
     };
@@ -212,10 +203,39 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
     finding
         .confidence(confidence)
         .on_nodes(ghosts.iter().map(|ghost| ghost.host.name.clone()));
+    finding.remedy(remove_records(service, ghosts, &hosts, expected));
+}
+
+fn quote_record(ghost: &Ghost<'_>) -> Evidence {
+    let Ghost {
+        host,
+        network,
+        record,
+        proof,
+        ..
+    } = ghost;
+    let on = record
+        .host
+        .map(|addr| format!(", Host IP {addr}"))
+        .unwrap_or_default();
+    let text = format!(
+        "{}: {} on {}: {}{on}: {proof}",
+        host.name, record.name, network.name, record.addr
+    );
+    Evidence::value(ghost.networks, text)
+}
+
+fn remove_records(
+    service: &str,
+    ghosts: &[Ghost<'_>],
+    hosts: &[&str],
+    expected: &Expected<'_>,
+) -> Remedy {
     let network = ghosts
         .first()
         .map_or("", |ghost| ghost.network.name.as_str());
-    // The owner of a record deletes it. Without an owner each node that has the record reads it again from the others.
+
+    // Restarting the node that owns a record deletes it. If the owner is gone, each node with a copy must reload its records.
     let owner = ghosts
         .iter()
         .find_map(|ghost| expected.ready_node_at(ghost.record.host?))
@@ -231,22 +251,25 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
     let restart = holders
         .iter()
         .map(|node| step!("network/restart-if-record-stays", node.clone(), network));
-    let exists = expected.services.iter().any(|it| it.name == service);
-    let replace = exists.then(|| {
-        step!(
-            "network/exchange-records-again",
-            Target::AnyManager,
-            service
-        )
-    });
-    let remedy = if exists {
+
+    if expected
+        .services
+        .iter()
+        .any(|listed| listed.name == service)
+    {
         remedy!("network/replace-ghost-tasks", Target::AnyManager, service)
+            .then([step!(
+                "network/exchange-records-again",
+                Target::AnyManager,
+                service
+            )])
+            .then(restart)
     } else {
         remedy!(
             "network/restart-record-holders",
             Target::AnyManager,
             restarted
         )
-    };
-    finding.remedy(remedy.then(replace).then(restart));
+        .then(restart)
+    }
 }

@@ -1,8 +1,7 @@
 use swarm_catalogue::{Kind, match_signature};
 use swarm_facts::log::{Line, Program};
 use swarm_facts::{Host, SignedDuration};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
 
 check! {
     /// Gossip of a node has reported connectivity issues for several minutes.
@@ -31,27 +30,27 @@ check! {
 
 /// The last report must not be older than this: it is repeated every minute.
 const MAX_REPORT_AGE: SignedDuration = freshness::RETRIED;
-/// How many reports count.
-const REPORTS: usize = 4;
-/// The lowest score that counts.
-const SCORE: u32 = 3;
+const MIN_REPORTS: usize = 4;
+const MIN_SCORE: u32 = 3;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let in_window = log.within(now, freshness::PERIODIC.as_secs());
     let reports: Vec<(&Line, u32)> = in_window
-        .filter_map(|line| Some((line, score(line)?)))
+        .filter_map(|line| Some((line, parse_health_score(line)?)))
         .collect();
+
     let Some((last, score)) = reports
         .last()
         .filter(|(line, _)| line.age(now) <= MAX_REPORT_AGE.as_secs())
     else {
         return Ok(());
     };
-    if reports.len() < REPORTS || reports.iter().any(|(_, score)| *score < SCORE) {
+    if reports.len() < MIN_REPORTS || reports.iter().any(|(_, score)| *score < MIN_SCORE) {
         return Ok(());
     }
+
     let summary = format!(
         "gossip on {} reported connectivity issues {} times in 5 min (health score {score}, where 0 is healthy and 8 the worst)",
         host.name,
@@ -67,8 +66,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn score(line: &Line) -> Option<u32> {
-    let found = (line.program == Program::Engine)
-        .then(|| match_signature(Kind::ConnectivityIssues, &line.message))??;
+fn parse_health_score(line: &Line) -> Option<u32> {
+    if line.program != Program::Engine {
+        return None;
+    }
+    let found = match_signature(Kind::ConnectivityIssues, &line.message)?;
     found.value("score")?.parse().ok()
 }

@@ -1,9 +1,8 @@
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
-use swarm_model::freshness;
 use swarm_model::links::gossip::gossip_members::addresses;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, freshness};
 
 check! {
     /// Gossip declares a node failed again and again.
@@ -29,23 +28,30 @@ check! {
     for each Host: run
 }
 
-/// How many failures of one node count.
-const FAILURES: usize = 3;
+/// A node flaps if it has failed at least this often.
+const MIN_FAILURES: usize = 3;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
+
     let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
     for line in log.within(now, freshness::RECENT.as_secs()) {
-        match change(line) {
+        match parse_state_change(line) {
             Some((node, Change::Failed)) => failures.entry(node).or_default().push(line),
-            Some((node, Change::Replaced)) => drop(failures.entry(node).or_default().pop()),
+            Some((node, Change::Replaced)) => {
+                failures.entry(node).or_default().pop();
+            }
             None => {}
         }
     }
+
     let addrs = addresses(host, &log.lines);
-    let flapping = |lines: &[&Line]| lines.len() >= FAILURES && !is_over(lines, now.as_second());
-    for (gossip_name, lines) in failures.into_iter().filter(|(_, lines)| flapping(lines)) {
+    for (gossip_name, lines) in failures {
+        if lines.len() < MIN_FAILURES || is_over(&lines, now.as_second()) {
+            continue;
+        }
+
         let addr = addrs.get(gossip_name);
         let name = addr.map_or_else(|| gossip_name.into(), |addr| ctx.name_of(*addr));
         let summary = format!(
@@ -69,31 +75,36 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Whether the last failure is longer ago than any two of them are apart.
+/// The flapping is over once the node has been stable for longer than between any two failures.
 fn is_over(failures: &[&Line], now: i64) -> bool {
-    let at: Vec<i64> = failures
+    let times: Vec<i64> = failures
         .iter()
         .filter_map(|line| line.at)
         .map(|at| at.as_second())
         .collect();
-    let longest = at.windows(2).map(|pair| pair[1] - pair[0]).max();
-    at.last()
+    let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
+    times
+        .last()
         .zip(longest)
         .is_some_and(|(last, longest)| now - last > longest)
 }
 
 /// What gossip logs about a node.
 enum Change {
-    /// It stopped answering.
+    /// The node stopped answering.
     Failed,
-    /// It is back under another gossip name, so its last failure was a restart of its engine.
+    /// The node is back under another gossip name, so its last failure was a restart of its engine.
     Replaced,
 }
 
 /// The gossip name and the change in `Node ca2a97533ba0 change state NodeActive --> NodeFailed`.
-fn change(line: &Line) -> Option<(&str, Change)> {
-    let message = (line.program == Program::Engine).then_some(line.message.as_str())?;
-    let (node, states) = message
+fn parse_state_change(line: &Line) -> Option<(&str, Change)> {
+    if line.program != Program::Engine {
+        return None;
+    }
+
+    let (node, states) = line
+        .message
         .strip_prefix("Node ")?
         .split_once(" change state ")?;
     match states.trim_end() {

@@ -5,16 +5,15 @@ use std::sync::LazyLock;
 use swarm_catalogue::{Kind, first_sign};
 use swarm_facts::join_progress::since_gossip_start;
 use swarm_facts::log::{Line, Log};
-use swarm_facts::swarm::GOSSIP_PORT;
-use swarm_facts::swarm::Node;
+use swarm_facts::swarm::{GOSSIP_PORT, Node};
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
-use swarm_model::Severity;
 use swarm_model::links::gossip::gossip_keys::undecrypted;
 use swarm_model::links::gossip::gossip_members::{event, joined_addr};
 use swarm_model::links::open_port::{Direction, allow, open_port, run_on_peer};
 use swarm_model::links::reachability::by_peer;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Flow, Remedy, Severity,
+    Subject,
 };
 
 check! {
@@ -50,7 +49,6 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(150);
 struct Failure<'a> {
     /// The reason in the last line.
     reason: Kind,
-    /// The number of failures.
     times: u32,
     first: &'a Line,
     last: &'a Line,
@@ -72,105 +70,44 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let probes = host.probes.get();
-    let probed = probes
-        .as_ref()
-        .map(|probes| by_peer(&probes.value))
-        .unwrap_or_default();
-    let fresh = |at: Timestamp| now.as_second() - at.as_second() <= MAX_LINE_AGE.as_secs();
+
     // Without probes it is not known which senders are nodes of this swarm.
     if let Err(gap) = &probes
         && log
             .lines
             .iter()
-            .any(|line| undecrypted(&line.message).is_some() && line.at.is_none_or(fresh))
+            .any(|line| undecrypted(&line.message).is_some() && is_fresh(line, now))
     {
         out.inconclusive(host, gap.clone());
     }
-    let was_probed = |addr: IpAddr| {
-        probed
-            .iter()
-            .any(|reach| reach.peer.addr == addr && reach.gossip().is_some())
-    };
-    let logged = if log.ends.is_some() {
-        peers_with_other_keys(log, now)
-    } else {
-        Vec::new()
-    };
-    let mut failed: Vec<_> = failed(log, |addr| was_probed(addr) || logged.contains(&addr))
-        .into_iter()
-        // A probe is newer than the log: the port is open again, or another check reports it. It does not compare the keys.
-        .filter(|(addr, failure)| {
-            !was_probed(*addr) || failure.reason == Kind::OtherKeys && failure.lasts()
-        })
-        .filter(|(addr, _)| {
-            !host
-                .gossip_reopened
-                .peek()
-                .is_some_and(|open| open.contains(addr))
-        })
-        .filter(|(_, failure)| probes.is_err() || !failure.is_of_stopped_engine())
-        .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, ctx))
-        .collect();
-    failed.sort_by_key(|(addr, _)| *addr);
+
+    let failed = find_current_failures(host, log, now, ctx);
 
     // A probe that could not be sent might have overruled the log.
     let severity = match &probes {
         Err(gap) if gap.why.is_inconclusive() => Severity::Warning,
         _ => Severity::Error,
     };
-    if let [(_, one), (_, other), ..] = failed.as_slice()
+    if let [(_, first), (_, second), ..] = failed.as_slice()
         && failed
             .iter()
-            .all(|(_, failure)| failure.reason == one.reason)
+            .all(|(_, failure)| failure.reason == first.reason)
     {
-        // The same failure for several nodes has its cause on this node.
         let names: Vec<_> = failed
             .iter()
             .map(|(addr, _)| ctx.name_of(*addr).0)
             .collect();
-        let (here, names) = (&host.name, names.join(", "));
-        let summary = match one.reason {
-            Kind::OtherKeys => format!(
-                "{here} cannot exchange task names and addresses with {names} because their gossip keys differ"
-            ),
-            reason => {
-                format!(
-                    "gossip on {here} cannot reach {names} on {GOSSIP_PORT}/tcp: {}",
-                    reason.cause()
-                )
-            }
-        };
-        let finding = out
-            .report(host, summary, Evidence::log(log, one.last))
+        report_common_failure(host, &names.join(", "), [first, second], log, out)
             .severity(severity);
-        if !std::ptr::eq(one.last, other.last) {
-            finding.with(Evidence::log(log, other.last));
-        }
-        if one.reason == Kind::OtherKeys {
-            finding
-                .confidence(Confidence::Medium)
-                .remedy(remedy!("network/refresh-gossip-keys", host));
-            return Ok(());
-        }
-        let remedy = open_port(
-            host.name.clone(),
-            Flow::tcp(GOSSIP_PORT),
-            Direction::Out,
-            host,
-        );
-        finding
-            .about(Flow::tcp(GOSSIP_PORT))
-            .suspect(format!("check {}'s firewall and network", host.name))
-            .confidence(Confidence::Medium)
-            .remedy(remedy);
         return Ok(());
     }
+
     for (addr, failure) in failed {
         let to = ctx.name_of(addr);
         let summary = format!(
             "gossip on {} failed to reach {to} on {GOSSIP_PORT}/tcp {}: {}",
             host.name,
-            failure.when(),
+            failure.describe_times(),
             failure.reason.cause()
         );
         let subject = Subject::link(host, to.clone());
@@ -184,8 +121,106 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Whether the address is that of no node any more, and gossip knows each node at its present one.
-fn is_former(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
+fn is_fresh(line: &Line, now: Timestamp) -> bool {
+    line.at
+        .is_none_or(|at| now.as_second() - at.as_second() <= MAX_LINE_AGE.as_secs())
+}
+
+/// The logged failures that nothing newer contradicts, ordered by address.
+fn find_current_failures<'a>(
+    host: &Host,
+    log: &'a Sourced<Log>,
+    now: Timestamp,
+    ctx: &CheckContext<'_>,
+) -> Vec<(IpAddr, Failure<'a>)> {
+    let probes = host.probes.get();
+    let probed = probes
+        .as_ref()
+        .map(|probes| by_peer(&probes.value))
+        .unwrap_or_default();
+    let was_probed = |addr: IpAddr| {
+        probed
+            .iter()
+            .any(|reach| reach.peer.addr == addr && reach.gossip().is_some())
+    };
+    let logged_peers = if log.ends.is_some() {
+        peers_with_other_keys(log, now)
+    } else {
+        Vec::new()
+    };
+
+    let mut failed = Vec::new();
+    for (addr, failure) in
+        collect_failures(log, |addr| was_probed(addr) || logged_peers.contains(&addr))
+    {
+        // A probe is newer than the log, so the port is open again or another check reports it. But probes do not compare keys.
+        let keys_differ = failure.reason == Kind::OtherKeys && failure.outlasts_key_rotation();
+        if was_probed(addr) && !keys_differ {
+            continue;
+        }
+
+        let is_reopened = host
+            .gossip_reopened
+            .peek()
+            .is_some_and(|open| open.contains(&addr));
+        let has_stopped = probes.is_ok() && failure.is_of_stopped_engine();
+        if is_reopened || has_stopped {
+            continue;
+        }
+
+        if is_fresh(failure.last, now) && !is_former_address(addr, host, ctx) {
+            failed.push((addr, failure));
+        }
+    }
+    failed
+}
+
+/// If several peers fail for the same reason, the cause is on this node.
+fn report_common_failure<'f>(
+    host: &Host,
+    names: &str,
+    [first, second]: [&Failure<'_>; 2],
+    log: &Sourced<Log>,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let here = &host.name;
+    let summary = match first.reason {
+        Kind::OtherKeys => format!(
+            "{here} cannot exchange task names and addresses with {names} because their gossip keys differ"
+        ),
+        reason => {
+            format!(
+                "gossip on {here} cannot reach {names} on {GOSSIP_PORT}/tcp: {}",
+                reason.cause()
+            )
+        }
+    };
+
+    let finding = out.report(host, summary, Evidence::log(log, first.last));
+    if !std::ptr::eq(first.last, second.last) {
+        finding.with(Evidence::log(log, second.last));
+    }
+
+    if first.reason == Kind::OtherKeys {
+        return finding
+            .confidence(Confidence::Medium)
+            .remedy(remedy!("network/refresh-gossip-keys", host));
+    }
+    let remedy = open_port(
+        host.name.clone(),
+        Flow::tcp(GOSSIP_PORT),
+        Direction::Out,
+        host,
+    );
+    finding
+        .about(Flow::tcp(GOSSIP_PORT))
+        .suspect(format!("check {}'s firewall and network", host.name))
+        .confidence(Confidence::Medium)
+        .remedy(remedy)
+}
+
+/// Whether no node has this address any more, and gossip knows every node at its current address.
+fn is_former_address(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
     let (Ok(nodes), Ok(networks)) = (ctx.snapshot.nodes.get(), host.networks.get()) else {
         return false;
     };
@@ -195,19 +230,23 @@ fn is_former(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
             .flat_map(|network| network.peers.iter().flatten())
             .map(|peer| peer.addr)
     };
-    let is_known = |node: &Node| node.addresses().any(|own| peers().any(|peer| peer == own));
+    let is_known = |node: &Node| {
+        node.addresses()
+            .any(|node_addr| peers().any(|peer| peer == node_addr))
+    };
     nodes
         .iter()
-        .all(|node| is_known(node) && node.addresses().all(|own| own != addr))
+        .all(|node| is_known(node) && node.addresses().all(|node_addr| node_addr != addr))
 }
 
-/// How long different keys have to last: after a rotation, a node is a moment behind.
+/// After a key rotation, a node may be behind for this long.
 const KEY_ROTATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 /// The nodes that joined gossip and now send messages with other keys, for longer than a rotation takes. A copy has no
 /// probes: only its log shows which senders are nodes of this swarm.
 fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
     let lines = since_gossip_start(log);
+    // The ages of the first and the last undecryptable message from each sender.
     let mut ages: BTreeMap<IpAddr, (i64, i64)> = BTreeMap::new();
     for line in lines
         .iter()
@@ -215,9 +254,12 @@ fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
     {
         if let Some(addr) = undecrypted(&line.message) {
             let age = line.age(now);
-            ages.entry(addr).or_insert((age, age)).1 = age;
+            ages.entry(addr)
+                .and_modify(|(_, last)| *last = age)
+                .or_insert((age, age));
         }
     }
+
     let lasts = |addr: &IpAddr| {
         ages.get(addr)
             .is_some_and(|(first, last)| first - last >= KEY_ROTATION_GRACE.as_secs())
@@ -243,7 +285,7 @@ impl Failure<'_> {
     }
 
     /// Whether the failures go on for longer than a rotation of the keys takes.
-    fn lasts(&self) -> bool {
+    fn outlasts_key_rotation(&self) -> bool {
         let seconds = |line: &Line| line.at.map(|at| at.as_second());
         seconds(self.last)
             .zip(seconds(self.first))
@@ -251,7 +293,7 @@ impl Failure<'_> {
     }
 
     /// The number of failures and their times.
-    fn when(&self) -> String {
+    fn describe_times(&self) -> String {
         let at = |line: &Line| {
             line.at
                 .map_or_else(|| "an unknown time".to_owned(), |at| format!("{at:.0}"))
@@ -285,7 +327,10 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
 }
 
 /// The failures by address since gossip last started, without the addresses that were reached later.
-fn failed(log: &Sourced<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAddr, Failure<'_>> {
+fn collect_failures(
+    log: &Sourced<Log>,
+    is_peer: impl Fn(IpAddr) -> bool,
+) -> BTreeMap<IpAddr, Failure<'_>> {
     let mut failed: BTreeMap<IpAddr, Failure<'_>> = BTreeMap::new();
     for line in since_gossip_start(log) {
         if let Some(event) = event(&line.message) {
@@ -299,8 +344,9 @@ fn failed(log: &Sourced<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAd
         if line.message.contains(" ping: ") && line.message.contains("read tcp") {
             continue;
         }
+
         let texts = std::iter::once(&line.message).chain(line.fields.values());
-        // Hosts of another swarm send what no key decrypts, too: `swarm/foreign-gossip` reports them.
+        // Messages from another swarm cannot be decrypted either, but `swarm/foreign-gossip` reports those.
         let other_keys = undecrypted(&line.message).filter(|addr| is_peer(*addr));
         let found = texts
             .flat_map(|text| failures(text))
@@ -314,7 +360,9 @@ fn failed(log: &Sourced<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAd
                 left: None,
             });
             failure.times = failure.times.saturating_add(line.repeated);
-            (failure.reason, failure.last, failure.left) = (reason, line, None);
+            failure.reason = reason;
+            failure.last = line;
+            failure.left = None;
         }
     }
     failed
@@ -338,21 +386,27 @@ static FAILURE: LazyLock<Regex> = LazyLock::new(|| {
 /// The addresses that a line reports as not reached, with the reason.
 fn failures(text: &str) -> impl Iterator<Item = (IpAddr, Kind)> {
     let may_match = text.contains(":7946: ") || text.contains("ailed to join ");
-    may_match
-        .then(|| FAILURE.captures_iter(text))
-        .into_iter()
-        .flatten()
-        .filter_map(|found| {
-            let addr = found
-                .name("addr")
-                .or_else(|| found.name("joined"))?
-                .as_str()
-                .parse()
-                .ok()?;
-            // `Failed to join` is followed by the error of the socket, if there is one.
-            let reason = found.name("reason")?.as_str();
-            Some((addr, first_sign(&REASONS, reason)?.0))
-        })
+    let mut found = Vec::new();
+    if may_match {
+        found.extend(
+            FAILURE
+                .captures_iter(text)
+                .filter_map(|captures| parse_failure(&captures)),
+        );
+    }
+    found.into_iter()
+}
+
+fn parse_failure(found: &regex::Captures<'_>) -> Option<(IpAddr, Kind)> {
+    let addr = found
+        .name("addr")
+        .or_else(|| found.name("joined"))?
+        .as_str()
+        .parse()
+        .ok()?;
+    // `Failed to join` is followed by the error of the socket, if there is one.
+    let reason = found.name("reason")?.as_str();
+    Some((addr, first_sign(&REASONS, reason)?.0))
 }
 
 #[cfg(test)]
@@ -367,35 +421,35 @@ mod tests {
 
     #[test]
     fn reads_the_lines_of_every_version() {
-        let one = |addr: &str, reason| vec![(addr.to_owned(), reason)];
+        let first = |addr: &str, reason| vec![(addr.to_owned(), reason)];
         let lines = [
             (
                 "Failed to join memberlist [172.20.10.3] on retry: 1 error(s) occurred:\n\n* Failed to join 172.20.10.3: dial tcp 172.20.10.3:7946: getsockopt: connection refused",
-                one("172.20.10.3", Kind::Refused),
+                first("172.20.10.3", Kind::Refused),
             ),
             (
                 "could not join node to memberlist: 1 error occurred:\n\t* failed to join 192.0.2.1: dial tcp 192.0.2.1:7946: i/o timeout\n\n",
-                one("192.0.2.1", Kind::TimedOut),
+                first("192.0.2.1", Kind::TimedOut),
             ),
             (
                 "memberlist: Push/Pull with 5f0c failed: dial tcp 192.0.2.1:7946: connect: no route to host",
-                one("192.0.2.1", Kind::NoRoute),
+                first("192.0.2.1", Kind::NoRoute),
             ),
             (
                 "bulk sync to node 5f0c failed: failed to send a TCP message during bulk sync: dial tcp [2001:db8::1]:7946: i/o timeout",
-                one("2001:db8::1", Kind::TimedOut),
+                first("2001:db8::1", Kind::TimedOut),
             ),
             (
                 "Failed to send gossip to 192.0.2.1: write udp [::]:7946->192.0.2.1:7946: sendto: operation not permitted",
-                one("192.0.2.1", Kind::NotSent),
+                first("192.0.2.1", Kind::NotSent),
             ),
             (
                 "memberlist: Push/Pull with 5f0c failed: read tcp 192.0.2.2:49152->192.0.2.1:7946: read: connection reset by peer",
-                one("192.0.2.1", Kind::Reset),
+                first("192.0.2.1", Kind::Reset),
             ),
             (
                 "Failed to join 192.0.2.1: Remote state is encrypted and encryption is not configured",
-                one("192.0.2.1", Kind::OtherKeys),
+                first("192.0.2.1", Kind::OtherKeys),
             ),
             (
                 "dial tcp 192.0.2.1:2377: connect: connection refused",

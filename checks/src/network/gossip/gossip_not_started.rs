@@ -34,25 +34,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if info.swarm.state != LocalState::Active || !info.swarm.error.is_empty() {
         return Err(info.not_applicable("the node is no active member"));
     }
-    let (sockets, networks) = (host.listeners.get()?, host.networks.get()?);
-    let has_peers = networks
-        .iter()
-        .any(|network| network.peers.as_ref().is_some_and(|it| !it.is_empty()));
+
+    let sockets = host.listeners.get()?;
+    let networks = host.networks.get()?;
+    let has_peers = networks.iter().any(|network| {
+        network
+            .peers
+            .as_ref()
+            .is_some_and(|peers| !peers.is_empty())
+    });
     if has_peers || sockets.iter().any(|socket| socket.port == GOSSIP_PORT) {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let join = JoinProgress::of(log);
-    let last = join
+    let last_step = join
         .as_ref()
         .and_then(|join| join.reached)
         .map(|(_, line)| line);
     if join.is_some_and(|join| join.error.is_some()) {
         return Ok(());
     }
-    if last.is_some_and(|line| line.age(log.now(ctx.snapshot.taken)) < START_GRACE.as_secs()) {
+    if last_step.is_some_and(|line| line.age(log.now(ctx.snapshot.taken)) < START_GRACE.as_secs()) {
         return Err(log.undecidable("the node is starting its part in the swarm"));
     }
+
     let summary = format!(
         "{} has no overlay networks because dockerd has not started gossip",
         host.name
@@ -63,7 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Evidence::absent(sockets, format!("no socket on port {GOSSIP_PORT}")),
     );
     finding.with(Evidence::absent(networks, "no network has peers"));
-    if let Some(line) = last {
+    if let Some(line) = last_step {
         finding.with(Evidence::log(log, line));
     }
     finding.remedy(remedy!("shared/restart-engine", host));

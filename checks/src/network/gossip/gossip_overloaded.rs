@@ -1,8 +1,7 @@
 use swarm_catalogue::{Kind, match_signature};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
 
 check! {
     /// Gossip of a node receives more than it can process, and drops messages.
@@ -26,22 +25,23 @@ check! {
     for each Host: run
 }
 
-/// How many lines count.
-const TIMES: usize = 3;
+const MIN_LINES: usize = 3;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let in_window = log.within(now, freshness::RECENT.as_secs());
     let signs: Vec<(&Line, String)> = in_window
-        .filter_map(|line| Some((line, state(line)?)))
+        .filter_map(|line| Some((line, overload_cause(line)?)))
         .collect();
+
     let (Some((first, _)), Some((last, state))) = (signs.first(), signs.last()) else {
         return Ok(());
     };
-    if log.shows_less(signs.len(), TIMES) || last.age(now) > freshness::PERIODIC.as_secs() {
+    if log.shows_less(signs.len(), MIN_LINES) || last.age(now) > freshness::PERIODIC.as_secs() {
         return Ok(());
     }
+
     let summary = format!(
         "gossip on {} dropped messages {} times in {} min because {state}",
         host.name,
@@ -56,10 +56,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// What memberlist reports, if the line is about its load.
-fn state(line: &Line) -> Option<String> {
-    let of_gossip = line.program == Program::Engine && line.message.starts_with("memberlist: ");
-    of_gossip
-        .then(|| match_signature(Kind::GossipOverloaded, &line.message))?
-        .map(|found| found.cause())
+/// Returns the cause if memberlist reports an overload in this line.
+fn overload_cause(line: &Line) -> Option<String> {
+    let is_from_gossip =
+        line.program == Program::Engine && line.message.starts_with("memberlist: ");
+    if !is_from_gossip {
+        return None;
+    }
+    match_signature(Kind::GossipOverloaded, &line.message).map(|found| found.cause())
 }

@@ -37,62 +37,63 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     for host in &ctx.snapshot.hosts {
-        if let Err(gap) = judge(host, &expected, out) {
+        if let Err(gap) = check_host(host, &expected, out) {
             out.inconclusive(host, gap);
         }
     }
     Ok(())
 }
 
-/// A node that gossip should know.
+/// How much this host's gossip knows about another node.
 #[derive(Default)]
-struct Seeing<'a> {
+struct Visibility<'a> {
     /// Networks on which gossip knows the node, or a record of one of its tasks.
     known: usize,
     /// Networks on which it knows neither, with the tasks of the node there.
     unknown: Vec<(&'a Network, Vec<&'a Task>)>,
 }
 
-fn judge(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn check_host(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let own = &host.info.get()?.swarm.node_id;
+    let own_id = &host.info.get()?.swarm.node_id;
     let version = host.version.get()?;
-    // Such an engine forgets the networks of a node, and not the node; that has a finding with a better remedy.
+    // These engines forget a node's networks but not the node itself. Another check reports that, with a better remedy.
     if forgets_failed_nodes(&version.engine) || !expected.covers(host) {
         return Ok(());
     }
-    let mut nodes: BTreeMap<&str, (&Node, Seeing<'_>)> = BTreeMap::new();
+
+    let mut nodes: BTreeMap<&str, (&Node, Visibility<'_>)> = BTreeMap::new();
     for (network, records) in settled_overlays(host, networks) {
         let peers = network.peers.as_deref().unwrap_or_default();
         if peers.is_empty() {
             continue;
         }
+
         let mut tasks: BTreeMap<&str, (&Node, Vec<&Task>)> = BTreeMap::new();
         for task in expected.running_on(network, host) {
             if let Some(node) = expected
                 .ready_node(task.node.as_ref())
-                .filter(|node| node.id != *own)
+                .filter(|node| node.id != *own_id)
             {
-                tasks
-                    .entry(node.id.as_str())
-                    .or_insert((node, Vec::new()))
-                    .1
-                    .push(task);
+                let (_, node_tasks) = tasks.entry(node.id.as_str()).or_insert((node, Vec::new()));
+                node_tasks.push(task);
             }
         }
+
         for (id, (node, tasks)) in tasks {
-            let seeing = &mut nodes.entry(id).or_insert((node, Seeing::default())).1;
+            let (_, visibility) = nodes.entry(id).or_insert((node, Visibility::default()));
             let is_peer = addresses(node).any(|addr| peers.iter().any(|peer| peer.addr == addr));
             if is_peer || tasks.iter().any(|task| has_record(task, records)) {
-                seeing.known += 1;
+                visibility.known += 1;
             } else {
-                seeing.unknown.push((network, tasks));
+                visibility.unknown.push((network, tasks));
             }
         }
     }
-    for (_, (node, seeing)) in nodes {
-        if seeing.known == 0 && !seeing.unknown.is_empty() {
-            report(host, networks, node, &seeing.unknown, expected, out);
+
+    for (_, (node, visibility)) in nodes {
+        if visibility.known == 0 && !visibility.unknown.is_empty() {
+            report(host, networks, node, &visibility.unknown, expected, out);
         }
     }
     Ok(())
@@ -115,7 +116,9 @@ fn report(
         "gossip on {} does not know {}{addr} on {names}, although that node is Ready and runs tasks there",
         host.name, node.name
     );
-    let evidence = |(network, tasks): &(&Network, Vec<&Task>)| {
+
+    let mut shown = Vec::new();
+    for (network, tasks) in unknown {
         let peers = joined(network.peers.iter().flatten().map(|peer| peer.addr));
         let text = format!(
             "{}: Peers of {}: {peers}; no record of any running task of {} ({})",
@@ -124,9 +127,9 @@ fn report(
             node.name,
             tasks.len()
         );
-        Evidence::value(networks, text)
-    };
-    let shown = unknown.iter().map(evidence);
+        shown.push(Evidence::value(networks, text));
+    }
+
     let subject = Subject::link(host, node.name.clone());
     let Some(finding) = out.report_all(subject, summary, shown) else {
         return;

@@ -35,9 +35,11 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get();
     if let Ok(probes) = &probes {
-        tcp(host, ctx, probes, out);
+        report_blocked_tcp(host, ctx, probes, out);
     }
     gossip_datagrams::report(host, ctx, out);
+
+    // Report what the other sources show first, and only then that a source could not be read.
     probes?;
     host.log.get()?;
     match host.gossip_capture.get() {
@@ -46,27 +48,34 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 }
 
-fn tcp(host: &Host, ctx: &CheckContext<'_>, probes: &Sourced<Vec<Probe>>, out: &mut Findings<'_>) {
+fn report_blocked_tcp(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    probes: &Sourced<Vec<Probe>>,
+    out: &mut Findings<'_>,
+) {
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
     let reaches = by_peer(probes);
     let waits_for_leader = host
         .info
         .get()
-        .is_ok_and(|it| it.swarm.state == LocalState::Pending && !it.swarm.error.is_empty());
+        .is_ok_and(|info| info.swarm.state == LocalState::Pending && !info.swarm.error.is_empty());
+
     let mut blocked = Vec::new();
     for reach in &reaches {
         let Some(outcome) = reach.gossip() else {
             continue;
         };
-        // Gossip starts with the first session, which no node gets while the managers have no leader.
+        // Gossip starts with a node's first session. Without a leader no node gets a session, so a closed port is expected.
         let is_refused = matches!(outcome, Outcome::Refused { .. }) && !waits_for_leader;
-        // A host without a running engine refuses as well; that is another finding.
-        if reach.is_blocked(outcome)
-            || is_refused && out.known(host, engine_runs(host, reach, ctx)) == Some(true)
-        {
+        // A host whose engine is stopped also refuses connections, and another check reports that.
+        let is_blocked = reach.is_blocked(outcome)
+            || (is_refused && out.known(host, engine_runs(host, reach, ctx)) == Some(true));
+        if is_blocked {
             blocked.push((reach, outcome));
         }
     }
+
     report(
         host,
         ctx,

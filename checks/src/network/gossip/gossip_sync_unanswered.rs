@@ -1,12 +1,14 @@
 use std::collections::BTreeMap;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::join_progress::since_start;
-use swarm_facts::log::{BULK_SYNC, Line, Program};
+use swarm_facts::log::{BULK_SYNC, Line, Log, Program};
 use swarm_facts::{Host, NodeName, SignedDuration, Timestamp};
-use swarm_model::freshness;
 use swarm_model::links::gossip::gossip_members::addresses;
 use swarm_model::links::open_port::{Direction, open_port, run_on_peer};
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Step, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Step, Subject,
+    freshness,
+};
 
 check! {
     /// Another node does not answer when gossip of this node sends it its tables.
@@ -14,7 +16,7 @@ check! {
     /// ## Why it matters
     /// Each node exchanges the tables of service discovery with another one every 30 s. It sends them over a connection to
     /// 7946/tcp of the other node, and the answer comes over a new connection to 7946/tcp of this node. If only the second one
-    /// fails, each probe from this node succeeds, and names and VIPs still lack tasks: this node learns of changes late or
+    /// fails, every probe from this node succeeds, but names and VIPs still lack tasks: this node learns of changes late or
     /// never.
     ///
     /// ## How to fix it
@@ -36,36 +38,23 @@ check! {
 
 /// Lines older than this do not count.
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(15);
-/// The last line must not be older than this: each of a few nodes has its turn every two minutes.
+/// The last line must not be older than this. In a small swarm, each node's turn comes about every two minutes.
 const MAX_LAST_LINE_AGE: SignedDuration = freshness::PERIODIC;
-/// How many lines about one node count.
-const TIMES: usize = 3;
-/// The versions that wait for more answers than there are: the first with the fault, and the first without it.
+/// How often the periodic exchange with one node must fail.
+const MIN_TIMEOUTS: usize = 3;
+/// These versions wait for more answers than are sent, so they log the timeout in healthy swarms too.
 const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> =
     EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
-    for line in since_start(log)
-        .iter()
-        .filter(|line| (0..=COUNTING_WINDOW.as_secs()).contains(&line.age(now)))
-    {
-        if let Some(member) = unanswered(line) {
-            silent.entry(member).or_default().push(line);
-        }
-    }
-    silent.retain(|_, lines| {
-        is_persistent(lines, now)
-            && lines
-                .last()
-                .is_some_and(|last| last.age(now) <= MAX_LAST_LINE_AGE.as_secs())
-    });
+    let silent = find_silent_members(log, now);
     if silent.is_empty() {
         return Ok(());
     }
-    // The engine logs its version when it starts.
+
+    // If the engine cannot be asked, use the version that it logged when it started.
     let version = match host.version.get() {
         Ok(version) => EngineVersion::parse(&version.engine),
         Err(gap) => Some(EngineVersion::of_log(log).ok_or(gap)?),
@@ -73,20 +62,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if version.is_some_and(|version| WAITS_FOR_TOO_MANY.contains(&version)) {
         return Ok(());
     }
+
     let clients = match host.gossip_clients.get() {
-        Err(gap) if !gap.why.is_inconclusive() => None,
-        clients => Some(clients?),
+        Ok(clients) => Some(clients),
+        Err(gap) if gap.why.is_inconclusive() => return Err(gap),
+        Err(_) => None,
     };
-    let known = addresses(host, &log.lines);
+    let member_addresses = addresses(host, &log.lines);
     for (member, lines) in silent {
         let [first, .., last] = lines.as_slice() else {
             continue;
         };
-        let addr = known.get(member).copied();
+        let addr = member_addresses.get(member).copied();
         let tracked = clients.zip(addr);
+        // A completed connection from that node shows that its answers can arrive.
         if tracked.is_some_and(|(clients, addr)| clients.contains(&addr)) {
             continue;
         }
+
         let name = addr.map_or_else(|| NodeName(member.to_owned()), |addr| ctx.name_of(addr));
         let summary = format!(
             "{name} failed to answer gossip from {} {} times in {} min because its connections to 7946/tcp of {} do not arrive",
@@ -104,22 +97,47 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .with(Evidence::log(log, first))
             .confidence(Confidence::Medium);
         if let Some((clients, addr)) = tracked {
-            let none = format!("conntrack has no completed connection from {addr} to 7946/tcp");
-            finding.with(Evidence::value(clients, none));
+            let shown = format!("conntrack has no completed connection from {addr} to 7946/tcp");
+            finding.with(Evidence::value(clients, shown));
         }
-        // A rule of this node would be a finding of its own.
-        let mut remedy = open_port(
-            host.name.clone(),
-            Flow::tcp(swarm_facts::swarm::GOSSIP_PORT),
-            Direction::In,
-            host,
-        );
-        remedy.steps = std::iter::once(run_on_peer(name))
-            .chain(remedy.steps.into_iter().map(Step::instead))
-            .collect();
-        finding.remedy(remedy);
+        finding.remedy(open_gossip_port(host, name));
     }
     Ok(())
+}
+
+/// Groups the timeouts by gossip name, and keeps the nodes that still fail regularly.
+fn find_silent_members(log: &Log, now: Timestamp) -> BTreeMap<&str, Vec<&Line>> {
+    let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
+    for line in since_start(log)
+        .iter()
+        .filter(|line| (0..=COUNTING_WINDOW.as_secs()).contains(&line.age(now)))
+    {
+        if let Some(member) = parse_timed_out_member(line) {
+            silent.entry(member).or_default().push(line);
+        }
+    }
+
+    silent.retain(|_, lines| {
+        is_persistent(lines, now)
+            && lines
+                .last()
+                .is_some_and(|last| last.age(now) <= MAX_LAST_LINE_AGE.as_secs())
+    });
+    silent
+}
+
+/// A blocking rule on this node would have its own finding, so the first step examines the peer.
+fn open_gossip_port(host: &Host, name: NodeName) -> Remedy {
+    let mut remedy = open_port(
+        host.name.clone(),
+        Flow::tcp(swarm_facts::swarm::GOSSIP_PORT),
+        Direction::In,
+        host,
+    );
+    remedy.steps = std::iter::once(run_on_peer(name))
+        .chain(remedy.steps.into_iter().map(Step::instead))
+        .collect();
+    remedy
 }
 
 /// Whether the periodic exchange fails, or more exchanges than deployments explain.
@@ -128,21 +146,23 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 /// its own answer to that node replaces it. Such lines do not follow the timer.
 fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
     const SYNC_INTERVAL: SignedDuration = SignedDuration::from_secs(30);
-    let on_timer = |one: &&Line| {
-        lines
-            .iter()
-            .filter(|other| {
-                (other.age(now) - one.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1
-            })
-            .count()
+
+    let is_in_phase = |line: &Line, other: &Line| {
+        (other.age(now) - line.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1
     };
-    lines.len() >= 3 * TIMES || lines.iter().any(|line| on_timer(line) >= TIMES)
+    lines.len() >= 3 * MIN_TIMEOUTS
+        || lines.iter().any(|line| {
+            let in_phase = lines.iter().filter(|other| is_in_phase(line, other));
+            in_phase.count() >= MIN_TIMEOUTS
+        })
 }
 
 /// The gossip name of the node in `Bulk sync to node 65de0ea72bfb timed out`.
-fn unanswered(line: &Line) -> Option<&str> {
-    let message = (line.program == Program::Engine).then_some(line.message.as_str())?;
-    message
+fn parse_timed_out_member(line: &Line) -> Option<&str> {
+    if line.program != Program::Engine {
+        return None;
+    }
+    line.message
         .strip_prefix(BULK_SYNC)?
         .strip_prefix(' ')?
         .strip_suffix(" timed out")

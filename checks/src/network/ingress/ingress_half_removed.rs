@@ -29,21 +29,24 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let log = host.log.get()?;
-    let remains = networks.iter().filter(|network| network.ingress);
-    let Some((network, line)) = remains
-        .filter_map(|network| Some((network, failed_removal(log, network)?)))
-        .next()
-    else {
+
+    let leftover = networks
+        .iter()
+        .filter(|network| network.ingress)
+        .find_map(|network| Some((network, find_failed_removal(log, network)?)));
+    let Some((network, line)) = leftover else {
         return Ok(());
     };
+
     let summary = format!(
         "publishing ports and re-creating the ingress network fail because the network was removed from the swarm but {} still has it",
         host.name
     );
     let endpoints = match network.endpoints.as_slice() {
         [] => "no endpoint on this node".to_owned(),
-        some => format!("endpoints {}", some.join(", ")),
+        names => format!("endpoints {}", names.join(", ")),
     };
+
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding.with(Evidence::value(
         networks,
@@ -58,16 +61,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The line in which the engine failed to delete this very network, if the network was created before it.
-fn failed_removal<'a>(log: &'a Log, network: &Network) -> Option<&'a Line> {
+/// Finds the engine's failure to delete this network. A failure from before the network was created does not count.
+fn find_failed_removal<'a>(log: &'a Log, network: &Network) -> Option<&'a Line> {
     let start = format!("Failed to delete ingress network {}", network.id);
     let line = since_start(log)
         .iter()
-        .rev()
-        .find(|line| line.message.starts_with(&start))?;
-    let older = line
+        .rfind(|line| line.message.starts_with(&start))?;
+
+    let predates_network = line
         .at
         .zip(network.created)
         .is_some_and(|(at, created)| at < created);
-    (!older).then_some(line)
+    (!predates_network).then_some(line)
 }

@@ -35,6 +35,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if published.is_empty() {
         return Ok(());
     }
+
     let listeners = host.listeners.get()?;
     let mut ports = Vec::new();
     let mut queues = Vec::new();
@@ -59,6 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if ports.is_empty() {
         return Ok(());
     }
+
     let summary = format!(
         "some connections to {} got no answer on {}",
         ports.join(", "),
@@ -73,7 +75,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         )
         .remedy(remedy!("network/connect-over-ipv4", host));
     if !hanging.is_empty() {
-        finding.severity(Severity::Warning).doubts = hanging;
+        finding.severity(Severity::Warning);
+        finding.doubts = hanging;
     }
     Ok(())
 }

@@ -42,24 +42,26 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     if let Some(ingress) = networks.iter().find(|network| network.ingress) {
-        return without_endpoint(host, networks, ingress, out);
+        return report_missing_endpoint(host, networks, ingress, out);
     }
+
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
         let reason = format!("the node's swarm state is {}", info.swarm.state.as_str());
         return Err(info.not_applicable(reason));
     }
+
     let names = joined(networks.iter().map(|network| &network.name));
-    let first = Evidence::absent(
+    let evidence = Evidence::absent(
         networks,
         format!("no network with Ingress: true among {names}"),
     );
     if info.swarm.control_available {
-        return cluster(host, ctx, first, out);
+        return report_missing_in_swarm(host, ctx, evidence, out);
     }
 
     let found_before = out.found.len();
-    worker(host, ctx, first, out)?;
+    report_missing_on_worker(host, ctx, evidence, out)?;
     if out.found.len() > found_before {
         Ok(())
     } else {
@@ -69,10 +71,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 }
 
-fn cluster(
+fn report_missing_in_swarm(
     host: &Host,
     ctx: &CheckContext<'_>,
-    first: Evidence,
+    evidence: Evidence,
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let services = ctx.snapshot.services.get();
@@ -82,7 +84,7 @@ fn cluster(
             GapReason::Refused { .. } | GapReason::TimedOut { .. }
         )
     {
-        // A manager without a leader lists only the networks on itself.
+        // A manager without a leader lists only its local networks, so the ingress network may still exist.
         return Err(gap.clone());
     }
 
@@ -96,14 +98,13 @@ fn cluster(
     } else {
         "the swarm has no ingress network"
     };
-    let finding = out.report(Subject::Cluster, summary, first);
-    let publishing: Vec<_> = services
-        .iter()
-        .flat_map(|services| services.iter())
-        .filter(|service| service.ports.iter().any(|port| port.ingress))
-        .map(|service| service.name.clone())
-        .collect();
+    let finding = out.report(Subject::Cluster, summary, evidence);
     if let Ok(services) = &services {
+        let publishing: Vec<_> = services
+            .iter()
+            .filter(|service| service.ports.iter().any(|port| port.ingress))
+            .map(|service| service.name.clone())
+            .collect();
         if publishing.is_empty() {
             finding.severity(Severity::Warning);
             finding.with(Evidence::absent(
@@ -129,7 +130,7 @@ fn cluster(
 }
 
 /// A manager lists the network even if it failed to join it; then it has no endpoint on it.
-fn without_endpoint(
+fn report_missing_endpoint(
     host: &Host,
     networks: &Sourced<Vec<Network>>,
     ingress: &Network,
@@ -138,14 +139,16 @@ fn without_endpoint(
     if ingress.peers.is_none() || !ingress.endpoints.is_empty() {
         return Ok(());
     }
+
     let log = host.log.get()?;
     // Without a failure the network was re-created, and the endpoint comes with the first task that publishes a port.
     let failed = JoinProgress::of(log)
         .filter(|join| join.missing.is_none())
         .and_then(|join| join.error);
-    let Some(line) = failed.filter(|line| !is_older_than(line, ingress)) else {
+    let Some(line) = failed.filter(|line| !predates_network(line, ingress)) else {
         return Ok(());
     };
+
     let summary = format!(
         "this node has no endpoint on the ingress network: {}",
         message(line)
@@ -154,12 +157,12 @@ fn without_endpoint(
     out.report(host, summary, Evidence::absent(networks, shown))
         .infers(Outage::of_mesh(&host.name))
         .with(Evidence::log(log, line))
-        .remedy(remedy(host, &message(line)));
+        .remedy(remedy_for_error(host, &message(line)));
     Ok(())
 }
 
-/// Whether the network was created after the line, which then is about a network that was removed.
-fn is_older_than(line: &Line, network: &Network) -> bool {
+/// A line that is older than the network is about an earlier network that was removed.
+fn predates_network(line: &Line, network: &Network) -> bool {
     line.at
         .zip(network.created)
         .is_some_and(|(at, created)| at < created)
@@ -168,37 +171,26 @@ fn is_older_than(line: &Line, network: &Network) -> bool {
 /// How long a join may take.
 const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-fn worker(
+fn report_missing_on_worker(
     host: &Host,
     ctx: &CheckContext<'_>,
-    first: Evidence,
+    evidence: Evidence,
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let log = host.log.get()?;
-    // If no step of the join is missing and nothing failed, the network was re-created, and it comes with the first task
-    // that publishes a port.
     let Some(join) = JoinProgress::of(log) else {
         return Ok(());
     };
-    // Another node that was examined with this one may list a network that is newer than the failure.
-    let elsewhere = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .filter_map(|other| other.networks.get().ok());
-    let mut current = elsewhere
-        .flat_map(|networks| networks.iter())
-        .filter(|network| network.ingress);
     if join
         .error
-        .is_some_and(|line| current.any(|network| is_older_than(line, network)))
+        .is_some_and(|line| was_ingress_recreated_since(line, ctx))
     {
         return Ok(());
     }
-    // An engine that still failed would have said so again.
+    // The engine repeats this error while it keeps failing, so an old line does not show the present state.
     if join
         .retried_error()
-        .is_some_and(|line| older(line, ctx, JOIN_GRACE))
+        .is_some_and(|line| is_past_join_grace(line, ctx))
     {
         return Err(
             log.undecidable("whether the join has ended, because the log has none of its steps")
@@ -206,33 +198,47 @@ fn worker(
     }
 
     let summary = "this worker has no ingress network";
-    // A step that is absent from the log proves nothing where lines are missing.
+    // If the log has gaps, the absence of a step proves nothing.
     if join.error.is_none() && join.missing.is_some() {
         swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
+
     let finding = match (join.error, join.missing, join.reached) {
         (Some(line), _, _) => {
             let summary = format!("{summary}: {}", message(line));
-            out.report(host, summary, first)
+            out.report(host, summary, evidence)
                 .with(Evidence::log(log, line))
         }
-        (None, Some((_, words)), Some((_, line))) if older(line, ctx, JOIN_GRACE) => out
-            .report(host, format!("{summary}: {}", progress(&join)), first)
+        (None, Some((_, words)), Some((_, line))) if is_past_join_grace(line, ctx) => out
+            .report(host, format!("{summary}: {}", progress(&join)), evidence)
             .with(Evidence::log(log, line))
             .with(Evidence::absent(
                 log,
                 format!("no line \"{words}\" after that"),
             ))
             .confidence(Confidence::Medium),
+        // The join is under way, or it succeeded and the network was re-created later. In that case the network arrives with
+        // the first task that publishes a port.
         _ => return Ok(()),
     };
+
     let words = join.error.map(message).unwrap_or_default();
-    finding.remedy(remedy(host, &words));
+    finding.remedy(remedy_for_error(host, &words));
     Ok(())
 }
 
+/// Whether any examined node lists an ingress network that is newer than the line.
+fn was_ingress_recreated_since(line: &Line, ctx: &CheckContext<'_>) -> bool {
+    ctx.snapshot
+        .hosts
+        .iter()
+        .filter_map(|host| host.networks.get().ok())
+        .flat_map(|networks| networks.iter())
+        .any(|network| network.ingress && predates_network(line, network))
+}
+
 /// The remedy for the error that the engine logged.
-fn remedy(host: &Host, error: &str) -> Remedy {
+fn remedy_for_error(host: &Host, error: &str) -> Remedy {
     let causes = [
         Kind::BridgeNameTaken,
         Kind::NoBridgeFilter,
@@ -241,16 +247,17 @@ fn remedy(host: &Host, error: &str) -> Remedy {
         Kind::VxlanExists,
     ];
     let Some((kind, found)) = first_sign(&causes, error) else {
-        let is_free = host
+        let is_gossip_port_free = host
             .listeners
             .peek()
-            .is_some_and(|all| all.iter().all(|socket| socket.port != GOSSIP_PORT));
-        return if is_free {
+            .is_some_and(|sockets| sockets.iter().all(|socket| socket.port != GOSSIP_PORT));
+        return if is_gossip_port_free {
             remedy!("shared/restart-engine", host)
         } else {
             remedy!("network/check-gossip-port", host)
         };
     };
+
     match kind {
         Kind::BridgeNameTaken => {
             remedy!(
@@ -276,6 +283,6 @@ fn remedy(host: &Host, error: &str) -> Remedy {
     }
 }
 
-fn older(line: &Line, ctx: &CheckContext<'_>, limit: SignedDuration) -> bool {
-    ctx.age_of(line.at) > limit
+fn is_past_join_grace(line: &Line, ctx: &CheckContext<'_>) -> bool {
+    ctx.age_of(line.at) > JOIN_GRACE
 }

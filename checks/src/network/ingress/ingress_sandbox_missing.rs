@@ -2,9 +2,8 @@ use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Log, has_part};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, Sourced};
-use swarm_model::freshness;
 use swarm_model::vitals::Outage;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
 
 check! {
     /// This node has an endpoint on the ingress network, and the namespace of the ingress load balancer is missing.
@@ -40,27 +39,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if ingress.endpoints.is_empty() {
         return Ok(());
     }
+
     let log = host.log.get();
     let now = ctx.snapshot.taken.as_second();
-    let failed = log
+    let logged_error = log
         .as_ref()
         .ok()
-        .and_then(|log| Some((*log, failed_balancer(log, ingress, now)?)));
+        .and_then(|log| Some((*log, find_balancer_error(log, ingress, now)?)));
+
     match host.engine_namespaces.get() {
         Ok(namespaces) => {
             if namespaces.names.is_empty() || namespaces.names.iter().any(|name| name == SANDBOX) {
                 return Ok(());
             }
-            let first = Evidence::absent(namespaces, format!("no namespace {SANDBOX}"));
-            let finding = report(host, ingress, networks, first, out);
-            if let Some((log, line)) = failed {
+            let evidence = Evidence::absent(namespaces, format!("no namespace {SANDBOX}"));
+            let finding = report(host, ingress, networks, evidence, out);
+            if let Some((log, line)) = logged_error {
                 finding.with(Evidence::log(log, line));
             }
         }
         // Bundles of older versions have no list of namespaces.
         Err(gap) if !gap.why.is_inconclusive() => {
             host.overlays.get()?;
-            if let Some((log, line)) = failed {
+            if let Some((log, line)) = logged_error {
                 report(host, ingress, networks, Evidence::log(log, line), out)
                     .confidence(Confidence::Medium);
             }
@@ -73,23 +74,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// The last line in which the engine cannot find the load balancer of the ingress network:
 /// `addLBBackend ID/ingress: Unable to find load balancing endpoint for network ID`.
-fn failed_balancer<'a>(log: &'a Log, ingress: &Network, now: i64) -> Option<&'a Line> {
-    let of_ingress = |line: &&Line| {
+fn find_balancer_error<'a>(log: &'a Log, ingress: &Network, now: i64) -> Option<&'a Line> {
+    let line = since_start(log).iter().rfind(|line| {
         has_part(&line.message, "Unable to find load balancing endpoint")
             && line.message.contains(ingress.id.as_str())
-    };
-    let fresh = |line: &&Line| {
-        line.at
-            .is_none_or(|at| now - at.as_second() <= freshness::RECENT.as_secs())
-    };
-    since_start(log).iter().rev().find(of_ingress).filter(fresh)
+    })?;
+    let is_recent = line
+        .at
+        .is_none_or(|at| now - at.as_second() <= freshness::RECENT.as_secs());
+    is_recent.then_some(line)
 }
 
 fn report<'f>(
     host: &Host,
     ingress: &Network,
     networks: &Sourced<Vec<Network>>,
-    first: Evidence,
+    evidence: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut swarm_model::Finding {
     let summary = format!(
@@ -97,7 +97,7 @@ fn report<'f>(
         host.name
     );
     let endpoints = ingress.endpoints.join(", ");
-    out.report(host, summary, first)
+    out.report(host, summary, evidence)
         .infers(Outage::of_mesh(&host.name))
         .with(Evidence::value(
             networks,

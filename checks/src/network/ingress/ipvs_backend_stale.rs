@@ -1,11 +1,11 @@
 use super::{at_rest, outages_of};
 use swarm_facts::balancer::{Difference, Sandbox};
+use swarm_facts::network::{Network, VirtualServer};
 use swarm_facts::{Gap, Host};
-use swarm_model::Subject;
 use swarm_model::networks::mesh_ports::{PortHolder, PortInMesh, mesh_ports};
 use swarm_model::networks::nsenter;
 use swarm_model::phrase::join_names;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The IPVS table of a load balancer on a node has a backend without a task, or lacks a running task.
@@ -13,7 +13,7 @@ check! {
     /// ## Why it matters
     /// The table decides where connections to a VIP or a published port go. A stale backend gets its share of the connections,
     /// which then hang, fail, or reach another service that has the address now. A task that is missing gets none. It shows as
-    /// requests of which every n-th fails, from clients on one node only.
+    /// a failure of every n-th request, from clients on one node only.
     ///
     /// ## How to fix it
     /// Correct the table with `ipvsadm`, or restart the engine of the node. An update of the service does not remove a stale backend.
@@ -31,62 +31,49 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
+    let sandboxes = host.sandboxes.get()?;
+    let networks = host.networks.get()?;
+
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let mut differences = sandbox.differences(network);
         if network.ingress {
             let held = services_with_held_ports(host, ctx)?;
             differences.retain(|difference| !held.contains(&difference.server.service.as_str()));
         }
-        let Some(first) = differences.iter().max_by_key(|it| it.stale.len()) else {
+        let Some(worst) = differences
+            .iter()
+            .max_by_key(|difference| difference.stale.len())
+        else {
             continue;
         };
-        let service = &first.server.service;
-        let flaw = match first.stale.as_slice() {
-            [] => format!(
-                "is missing the tasks of {service} at {}",
-                join_names(&first.missing)
-            ),
-            stale => {
-                format!(
-                    "sends connections for {service} to {}, where {service} has no task",
-                    join_names(stale)
-                )
-            }
-        };
+
+        let flaw = describe_difference(worst);
         let summary = format!(
             "the load balancer of {} on {} {flaw}",
             network.name, host.name
         );
-        let (mut table, mut records) = (Vec::new(), Vec::new());
-        for Difference { server, .. } in &differences {
-            let backends: Vec<_> = sandbox.backends_of(server).map(|it| it.addr).collect();
-            let backends = if backends.is_empty() {
-                "none".to_owned()
-            } else {
-                join_names(&backends)
-            };
-            table.push(format!(
-                "{}: real servers of {} (FWM {}): {backends}",
-                sandbox.name, server.service, server.mark
-            ));
-            records.push(format!(
-                "tasks of {} on {}: {}",
-                server.service,
-                network.name,
-                join_names(&server.tasks)
-            ));
-        }
+        let table: Vec<_> = differences
+            .iter()
+            .map(|difference| describe_backends(sandbox, difference.server))
+            .collect();
+        let records: Vec<_> = differences
+            .iter()
+            .map(|difference| describe_tasks(network, difference.server))
+            .collect();
         let commands = differences
             .iter()
-            .flat_map(|it| correction(host, sandbox, it));
+            .flat_map(|difference| repair_commands(host, sandbox, difference));
+
         let finding = out.report(
             network,
             summary,
             Evidence::value(sandboxes, table.join("; ")),
         );
         // A stale backend takes only a share of the connections, so one probe that passes says nothing about it.
-        if differences.iter().all(|it| it.stale.is_empty()) {
+        if differences
+            .iter()
+            .all(|difference| difference.stale.is_empty())
+        {
             for Difference { server, .. } in &differences {
                 finding
                     .outages
@@ -97,7 +84,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .also_affects_all(
                 differences
                     .iter()
-                    .map(|it| Subject::workload(&it.server.service)),
+                    .map(|difference| Subject::workload(&difference.server.service)),
             )
             .with(Evidence::value(networks, records.join("; ")))
             .on_nodes([host.name.clone()])
@@ -108,6 +95,47 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             );
     }
     Ok(())
+}
+
+fn describe_difference(difference: &Difference<'_>) -> String {
+    let service = &difference.server.service;
+    match difference.stale.as_slice() {
+        [] => format!(
+            "is missing the tasks of {service} at {}",
+            join_names(&difference.missing)
+        ),
+        stale => {
+            format!(
+                "sends connections for {service} to {}, where {service} has no task",
+                join_names(stale)
+            )
+        }
+    }
+}
+
+fn describe_backends(sandbox: &Sandbox, server: &VirtualServer) -> String {
+    let backends: Vec<_> = sandbox
+        .backends_of(server)
+        .map(|backend| backend.addr)
+        .collect();
+    let backends = if backends.is_empty() {
+        "none".to_owned()
+    } else {
+        join_names(&backends)
+    };
+    format!(
+        "{}: real servers of {} (FWM {}): {backends}",
+        sandbox.name, server.service, server.mark
+    )
+}
+
+fn describe_tasks(network: &Network, server: &VirtualServer) -> String {
+    format!(
+        "tasks of {} on {}: {}",
+        server.service,
+        network.name,
+        join_names(&server.tasks)
+    )
 }
 
 /// The engine adds no backends for a service whose ports it cannot publish, and `host/ingress-rules-missing` reports that.
@@ -128,15 +156,12 @@ fn services_with_held_ports<'a>(
         .collect())
 }
 
-fn correction(
-    host: &Host,
-    sandbox: &Sandbox,
-    Difference {
+fn repair_commands(host: &Host, sandbox: &Sandbox, difference: &Difference<'_>) -> Vec<String> {
+    let Difference {
         server,
         stale,
         missing,
-    }: &Difference<'_>,
-) -> Vec<String> {
+    } = difference;
     let ipvsadm = |verb: &str, rest: String| {
         format!(
             "{} ipvsadm {verb} -f {} {rest}",
@@ -144,16 +169,16 @@ fn correction(
             server.mark
         )
     };
-    let create = sandbox
-        .backends_of(server)
-        .next()
-        .is_none()
-        .then(|| ipvsadm("-A", "-s rr".to_owned()));
-    let add = missing
-        .iter()
-        .map(|addr| ipvsadm("-a", format!("-r {addr}:0 -m")));
-    let delete = stale
-        .iter()
-        .map(|addr| ipvsadm("-d", format!("-r {addr}:0")));
-    create.into_iter().chain(add).chain(delete).collect()
+
+    let mut commands = Vec::new();
+    if sandbox.backends_of(server).next().is_none() {
+        commands.push(ipvsadm("-A", "-s rr".to_owned()));
+    }
+    for addr in missing {
+        commands.push(ipvsadm("-a", format!("-r {addr}:0 -m")));
+    }
+    for addr in stale {
+        commands.push(ipvsadm("-d", format!("-r {addr}:0")));
+    }
+    commands
 }

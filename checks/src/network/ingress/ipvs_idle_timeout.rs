@@ -33,29 +33,16 @@ const TIMEOUT: u32 = 900;
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     ctx.snapshot.tasks.get()?;
-    let runs = |service: &Service| {
-        ctx.tasks_of(service)
-            .any(|task| task.state == TaskState::Running)
-    };
+
     for service in services
         .iter()
-        .filter(|service| loses_idle_connections(service) && runs(service))
+        .filter(|service| loses_idle_connections(service) && has_running_task(service, ctx))
     {
-        let clients: Vec<&str> = services
-            .iter()
-            .filter(|other| other.id != service.id && !other.job && keepalive(other).is_none())
-            .filter(|other| {
-                other
-                    .networks
-                    .iter()
-                    .any(|network| service.networks.contains(network))
-            })
-            .map(|other| other.name.as_str())
-            .take(8)
-            .collect();
+        let clients = clients_without_keepalive(service, services);
         if clients.is_empty() {
             continue;
         }
+
         let summary = format!(
             "connections to {} through its VIP are dropped silently after being idle for {TIMEOUT} s",
             service.name
@@ -77,15 +64,38 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn has_running_task(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    ctx.tasks_of(service)
+        .any(|task| task.state == TaskState::Running)
+}
+
+/// Names the first few services that share a network with `service` and send no keepalives in time.
+fn clients_without_keepalive<'a>(service: &Service, services: &'a [Service]) -> Vec<&'a str> {
+    services
+        .iter()
+        .filter(|other| {
+            other.id != service.id && !other.job && effective_keepalive(other).is_none()
+        })
+        .filter(|other| {
+            other
+                .networks
+                .iter()
+                .any(|network| service.networks.contains(network))
+        })
+        .map(|other| other.name.as_str())
+        .take(8)
+        .collect()
+}
+
 fn loses_idle_connections(service: &Service) -> bool {
     holds_idle_connections(&service.image)
         && !service.dnsrr
         && !service.vips.is_empty()
-        && keepalive(service).is_none()
+        && effective_keepalive(service).is_none()
 }
 
 /// The keepalive time in the containers of the service, if it is below the timeout.
-fn keepalive(service: &Service) -> Option<u32> {
+fn effective_keepalive(service: &Service) -> Option<u32> {
     let seconds = service.sysctls.get(KEEPALIVE)?.trim().parse().ok()?;
     (seconds < TIMEOUT).then_some(seconds)
 }

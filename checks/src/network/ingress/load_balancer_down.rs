@@ -31,76 +31,95 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sandboxes = host.sandboxes.get()?;
-    let is_down = |one: &&Interface| one.kind == "veth" && !one.up && !one.addresses.is_empty();
     for sandbox in sandboxes.iter() {
-        let Some(interface) = sandbox.interfaces.iter().find(is_down) else {
-            lost_address(host, sandbox, ctx, out)?;
-            default_route(host, sandbox, ctx, out)?;
-            continue;
-        };
-        let networks = host.networks.get()?;
-        let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else {
-            continue;
-        };
-        ensure_set_up(network, networks, ctx)?;
-        let lost = served(network);
-        let summary = format!(
-            "{lost} do not answer on {} because interface {} of the {} load balancer is down",
-            host.name, interface.name, network.name
-        );
-        let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
-        let inside = nsenter(host, &sandbox.name);
-        let mut commands = vec![format!(
-            "{inside} ip link set {} up",
-            shell_quote(&interface.name)
-        )];
-        if let Some((_, gateway)) = working(host)?
-            && interface
-                .addresses
-                .iter()
-                .any(|own| gateway.covers(own.addr))
+        if let Some(interface) = sandbox
+            .interfaces
+            .iter()
+            .find(|interface| is_down(interface))
         {
-            commands.push(format!(
-                "{inside} ip route replace default via {}",
-                gateway.addr
-            ));
+            report_interface_down(host, sandbox, interface, ctx, out)?;
+        } else {
+            report_lost_address(host, sandbox, ctx, out)?;
+            report_missing_default_route(host, sandbox, ctx, out)?;
         }
-        report(
-            host,
-            network,
-            summary,
-            Evidence::value(sandboxes, shown),
-            out,
-        )
-        .remedy(
-            remedy!(
-                "network/set-interface-up",
-                host,
-                interface = interface.name,
-                sandbox = sandbox.name
-            )
-            .running(commands),
-        );
     }
     Ok(())
 }
 
-/// The engine assigns the address before it sets an interface up. VIPs have the prefix 32, and give no route to the tasks.
-fn lost_address(
+fn is_down(interface: &Interface) -> bool {
+    interface.kind == "veth" && !interface.up && !interface.addresses.is_empty()
+}
+
+/// The engine assigns the address before it sets an interface up. VIPs do not count: their /32 gives no route to the tasks.
+fn lacks_address(interface: &Interface) -> bool {
+    interface.kind == "veth"
+        && interface.up
+        && !interface
+            .addresses
+            .iter()
+            .any(|address| address.addr.is_ipv4() && address.prefix < 32)
+}
+
+fn report_interface_down(
+    host: &Host,
+    sandbox: &Sandbox,
+    interface: &Interface,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let networks = host.networks.get()?;
+    let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else {
+        return Ok(());
+    };
+    ensure_set_up(network, networks, ctx)?;
+
+    let lost = describe_dependents(network);
+    let summary = format!(
+        "{lost} do not answer on {} because interface {} of the {} load balancer is down",
+        host.name, interface.name, network.name
+    );
+    let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
+
+    let inside = nsenter(host, &sandbox.name);
+    let mut commands = vec![format!(
+        "{inside} ip link set {} up",
+        shell_quote(&interface.name)
+    )];
+    // The kernel deleted the default route when its interface went down.
+    if let Some((_, gateway)) = working(host)?
+        && interface
+            .addresses
+            .iter()
+            .any(|address| gateway.covers(address.addr))
+    {
+        commands.push(format!(
+            "{inside} ip route replace default via {}",
+            gateway.addr
+        ));
+    }
+
+    let evidence = Evidence::value(host.sandboxes.get()?, shown);
+    let remedy = remedy!(
+        "network/set-interface-up",
+        host,
+        interface = interface.name,
+        sandbox = sandbox.name
+    );
+    report(host, network, summary, evidence, out).remedy(remedy.running(commands));
+    Ok(())
+}
+
+fn report_lost_address(
     host: &Host,
     sandbox: &Sandbox,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let lacks_address = |one: &&Interface| {
-        one.kind == "veth"
-            && one.up
-            && !one
-                .addresses
-                .iter()
-                .any(|own| own.addr.is_ipv4() && own.prefix < 32)
-    };
-    let Some(interface) = sandbox.interfaces.iter().find(lacks_address) else {
+    let Some(interface) = sandbox
+        .interfaces
+        .iter()
+        .find(|interface| lacks_address(interface))
+    else {
         return Ok(());
     };
     let networks = host.networks.get()?;
@@ -108,9 +127,10 @@ fn lost_address(
         return Ok(());
     };
     ensure_set_up(network, networks, ctx)?;
+
     let summary = format!(
         "{} do not answer on {} because interface {} of the {} load balancer has lost its address",
-        served(network),
+        describe_dependents(network),
         host.name,
         interface.name,
         network.name
@@ -140,7 +160,7 @@ fn report<'f>(
 }
 
 /// What depends on the load balancer of the network.
-fn served(network: &Network) -> &'static str {
+fn describe_dependents(network: &Network) -> &'static str {
     if network.ingress {
         "published ports"
     } else {
@@ -149,7 +169,7 @@ fn served(network: &Network) -> &'static str {
 }
 
 /// Answers to the clients of published ports leave `ingress_sbox` by its default route. Other load balancers have none.
-fn default_route(
+fn report_missing_default_route(
     host: &Host,
     sandbox: &Sandbox,
     ctx: &CheckContext<'_>,
@@ -161,23 +181,26 @@ fn default_route(
     let Some((_, gateway)) = working(host)? else {
         return Ok(());
     };
-    if !sandbox
+    let is_on_gateway_bridge = sandbox
         .interfaces
         .iter()
-        .flat_map(|one| &one.addresses)
-        .any(|own| gateway.covers(own.addr))
-    {
+        .flat_map(|interface| &interface.addresses)
+        .any(|address| gateway.covers(address.addr));
+    if !is_on_gateway_bridge {
         return Ok(());
     }
+
     let networks = host.networks.get()?;
     let Some(ingress) = networks
         .iter()
-        .find(|one| one.ingress && sandbox.serves(one))
+        .find(|network| network.ingress && sandbox.serves(network))
     else {
         return Ok(());
     };
     ensure_set_up(ingress, networks, ctx)?;
-    let (name, node) = (&sandbox.name, &host.name);
+
+    let name = &sandbox.name;
+    let node = &host.name;
     let summary = format!(
         "{name} has no default route on {node}: published ports do not answer other hosts there"
     );

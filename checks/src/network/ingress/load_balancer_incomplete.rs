@@ -31,21 +31,25 @@ check! {
 }
 
 /// A missing part, and the command that adds it in the namespace.
-struct Lack {
-    what: String,
+struct MissingPart {
+    description: String,
     command: String,
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
+    let sandboxes = host.sandboxes.get()?;
+    let networks = host.networks.get()?;
+
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let Some(rules) = &sandbox.rules else {
             continue;
         };
-        let (mut lacks, mut outages) = (Vec::new(), Vec::new());
-        let for_all = of_answers(sandbox, network, rules);
+
+        let mut missing = Vec::new();
+        let mut outages = Vec::new();
+        let for_replies = missing_for_replies(sandbox, network, rules);
         let ports = if network.ingress {
-            published(host, ctx)?
+            known_mesh_ports(host, ctx)?
         } else {
             Vec::new()
         };
@@ -54,35 +58,42 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .iter()
             .filter(|server| sandbox.backends_of(server).next().is_some())
         {
-            let own = if network.ingress {
-                of_ports(server, &ports, rules)
+            let for_service = if network.ingress {
+                missing_for_ports(server, &ports, rules)
             } else {
-                of_vip(server, sandbox, rules)
+                missing_for_vip(server, sandbox, rules)
             };
-            if !own.is_empty() || !for_all.is_empty() {
+            if !for_service.is_empty() || !for_replies.is_empty() {
                 outages.extend(outages_of(&server.service, network, host, ctx));
             }
-            lacks.extend(own);
+            missing.extend(for_service);
         }
-        lacks.extend(for_all);
-        let Some(first) = lacks.first() else { continue };
-        let more = if lacks.len() > 1 {
-            format!(", and {} more", lacks.len() - 1)
+        missing.extend(for_replies);
+
+        let Some(first) = missing.first() else {
+            continue;
+        };
+        let more = if missing.len() > 1 {
+            format!(", and {} more", missing.len() - 1)
         } else {
             String::new()
         };
         let summary = format!(
             "the load balancer of {} on {} is missing {}{more}",
-            network.name, host.name, first.what
+            network.name, host.name, first.description
         );
-        let all: Vec<&str> = lacks.iter().map(|it| it.what.as_str()).collect();
+        let descriptions: Vec<&str> = missing
+            .iter()
+            .map(|part| part.description.as_str())
+            .collect();
         let evidence = Evidence::absent(
             sandboxes,
-            format!("in {}: {}", sandbox.name, all.join("; ")),
+            format!("in {}: {}", sandbox.name, descriptions.join("; ")),
         );
-        let commands = lacks
+        let commands = missing
             .iter()
-            .map(|it| format!("{} {}", nsenter(host, &sandbox.name), it.command));
+            .map(|part| format!("{} {}", nsenter(host, &sandbox.name), part.command));
+
         let finding = out.report(host, summary, evidence);
         finding.outages = outages;
         finding.also_affects(network).remedy(
@@ -94,87 +105,110 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn of_vip(
-    VirtualServer {
+fn missing_for_vip(server: &VirtualServer, sandbox: &Sandbox, rules: &Rules) -> Vec<MissingPart> {
+    let VirtualServer {
         service, vip, mark, ..
-    }: &VirtualServer,
-    sandbox: &Sandbox,
-    rules: &Rules,
-) -> Vec<Lack> {
-    let holder = sandbox
-        .interfaces
-        .iter()
-        .find(|interface| interface.up && interface.addresses.iter().any(|own| own.covers(*vip)));
-    let address = holder
-        .filter(|it| it.addresses.iter().all(|own| own.addr != *vip))
-        .map(|interface| Lack {
-            what: format!("the VIP {vip} of {service}"),
+    } = server;
+    let holder = sandbox.interfaces.iter().find(|interface| {
+        interface.up
+            && interface
+                .addresses
+                .iter()
+                .any(|address| address.covers(*vip))
+    });
+
+    let mut missing = Vec::new();
+    if let Some(interface) = holder
+        && interface
+            .addresses
+            .iter()
+            .all(|address| address.addr != *vip)
+    {
+        missing.push(MissingPart {
+            description: format!("the VIP {vip} of {service}"),
             command: format!(
                 "ip address add {vip}/32 dev {}",
                 shell_quote(&interface.name)
             ),
         });
-    let rule = (!rules.marked_addrs.contains(vip)).then(|| Lack {
-        what: format!("the rule that marks packets for the VIP {vip} of {service}"),
-        command: format!("iptables -t mangle -A INPUT -d {vip}/32 -j MARK --set-mark {mark}"),
-    });
-    address.into_iter().chain(rule).collect()
+    }
+    if !rules.marked_addrs.contains(vip) {
+        missing.push(MissingPart {
+            description: format!("the rule that marks packets for the VIP {vip} of {service}"),
+            command: format!("iptables -t mangle -A INPUT -d {vip}/32 -j MARK --set-mark {mark}"),
+        });
+    }
+    missing
 }
 
 /// The ports whose protocol is known. A worker that has lost the rule of a port knows it only from the socket of the engine.
-fn published<'a>(host: &'a Host, ctx: &CheckContext<'_>) -> Result<Vec<PortInMesh<'a>>, Gap> {
+fn known_mesh_ports<'a>(
+    host: &'a Host,
+    ctx: &CheckContext<'_>,
+) -> Result<Vec<PortInMesh<'a>>, Gap> {
     host.listeners.get()?;
     let mut ports = mesh_ports(host, ctx.known_services())?;
     ports.retain(|port| port.certainty == Certainty::Known);
     Ok(ports)
 }
 
-fn of_ports(server: &VirtualServer, ports: &[PortInMesh<'_>], rules: &Rules) -> Vec<Lack> {
-    let own = ports.iter().filter(|port| port.service == server.service);
-    let unmarked = own.filter(|port| {
-        !rules
+fn missing_for_ports(
+    server: &VirtualServer,
+    ports: &[PortInMesh<'_>],
+    rules: &Rules,
+) -> Vec<MissingPart> {
+    let mut missing = Vec::new();
+    for port in ports.iter().filter(|port| port.service == server.service) {
+        if !rules
             .marked_ports
             .contains(&(port.published, port.protocol))
-    });
-    let lack = |port: &PortInMesh<'_>| Lack {
-        what: format!(
-            "the rule that marks packets for port {port} of {}",
-            server.service
-        ),
-        command: format!(
-            "iptables -t mangle -A PREROUTING -p {} --dport {} -j MARK --set-mark {}",
-            port.protocol, port.published, server.mark
-        ),
-    };
-    unmarked.map(lack).collect()
+        {
+            missing.push(MissingPart {
+                description: format!(
+                    "the rule that marks packets for port {port} of {}",
+                    server.service
+                ),
+                command: format!(
+                    "iptables -t mangle -A PREROUTING -p {} --dport {} -j MARK --set-mark {}",
+                    port.protocol, port.published, server.mark
+                ),
+            });
+        }
+    }
+    missing
 }
 
-/// What makes the answers of the tasks return through the load balancer.
-fn of_answers(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<Lack> {
-    let mut addresses = sandbox
+/// Checks the parts that make the tasks' replies return through the load balancer.
+fn missing_for_replies(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<MissingPart> {
+    // With direct server return, replies bypass the load balancer.
+    if network.dsr {
+        return Vec::new();
+    }
+
+    let on_network = sandbox
         .interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
-        .filter(|it| it.prefix < 32);
-    let own = addresses.find_map(|address| Some((address.addr, network.subnet_of(address.addr)?)));
-    let snat = if rules.snat {
-        None
-    } else {
-        own.map(|(addr, subnet)| Lack {
-            what: "the SNAT rule for replies".to_owned(),
+        .filter(|address| address.prefix < 32)
+        .find_map(|address| Some((address.addr, network.subnet_of(address.addr)?)));
+
+    let mut missing = Vec::new();
+    if !rules.snat
+        && let Some((addr, subnet)) = on_network
+    {
+        missing.push(MissingPart {
+            description: "the SNAT rule for replies".to_owned(),
             command: format!(
                 "iptables -t nat -A POSTROUTING -d {}/{} -m ipvs --ipvs -j SNAT --to-source {addr}",
                 subnet.addr, subnet.prefix
             ),
-        })
-    };
-    let conntrack = (!rules.conntrack).then(|| Lack {
-        what: "net.ipv4.vs.conntrack=1, which replies depend on".to_owned(),
-        command: "sysctl -w net.ipv4.vs.conntrack=1".to_owned(),
-    });
-    if network.dsr {
-        Vec::new()
-    } else {
-        snat.into_iter().chain(conntrack).collect()
+        });
     }
+    if !rules.conntrack {
+        missing.push(MissingPart {
+            description: "net.ipv4.vs.conntrack=1, which replies depend on".to_owned(),
+            command: "sysctl -w net.ipv4.vs.conntrack=1".to_owned(),
+        });
+    }
+    missing
 }

@@ -4,7 +4,9 @@ use swarm_facts::balancer::Sandbox;
 use swarm_facts::container::Connect;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
-use swarm_facts::{Host, TaskState};
+use swarm_facts::service::Task;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Gap, Host, TaskState};
 use swarm_model::links::gossip::service_discovery::lasted;
 use swarm_model::networks::mesh_ports::{Certainty, PortInMesh, mesh_ports};
 use swarm_model::paths::listening::{ListenerMismatch, deaf};
@@ -46,35 +48,37 @@ struct Refusal<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = BTreeSet::new();
     for host in &ctx.snapshot.hosts {
-        let seen = host
-            .sandboxes
-            .get()
-            .and_then(|sandboxes| Ok((sandboxes, mesh_ports(host, ctx.known_services())?)));
-        let Some((sandboxes, mut ports)) = out.known(host, seen) else {
+        let Some(sandboxes) = out.known(host, host.sandboxes.get()) else {
+            continue;
+        };
+        let Some(mut ports) = out.known(host, mesh_ports(host, ctx.known_services())) else {
             continue;
         };
         ports.retain(|port| port.protocol == Protocol::Tcp && port.certainty != Certainty::Shared);
-        for (port, Connect { addr, outcome, .. }) in
-            sandboxes.iter().flat_map(|it| refused(it, &ports))
+
+        for (port, Connect { addr, outcome, .. }) in sandboxes
+            .iter()
+            .flat_map(|sandbox| refused_connections(sandbox, &ports))
         {
+            if reported.contains(&port) {
+                continue;
+            }
+
             let evidence = Evidence::value(
                 sandboxes,
                 format!("from ingress_sbox to {addr}:{}: {outcome}", port.published),
             );
-            if reported.contains(&port) {
-                continue;
-            }
-            match judge(
-                Refusal {
-                    host,
-                    port,
-                    addr: *addr,
-                    evidence,
-                },
-                ctx,
-                out,
-            ) {
-                Ok(is_reported) => reported.extend(is_reported.then_some(port)),
+            let refusal = Refusal {
+                host,
+                port,
+                addr: *addr,
+                evidence,
+            };
+            match report_refusal(refusal, ctx, out) {
+                Ok(true) => {
+                    reported.insert(port);
+                }
+                Ok(false) => {}
                 Err(gap) => out.inconclusive(Subject::Service(port.service.to_owned()), gap),
             }
         }
@@ -82,8 +86,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The refusals, without those of a port that no task uses while the service serves another one.
-fn refused<'a>(
+/// Lists the refused connections. A port that no task uses is ignored, as long as the service serves another one.
+fn refused_connections<'a>(
     sandbox: &'a Sandbox,
     ports: &[PortInMesh<'a>],
 ) -> impl Iterator<Item = (PortInMesh<'a>, &'a Connect)> {
@@ -98,51 +102,30 @@ fn refused<'a>(
     })
 }
 
-/// Whether something was reported.
-fn judge(
+/// Explains why the task refuses the connection. Returns whether a finding was reported.
+fn report_refusal(
     refusal: Refusal<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
-) -> Result<bool, swarm_facts::Gap> {
+) -> Result<bool, Gap> {
     let Refusal {
         host,
-        port:
-            PortInMesh {
-                service,
-                published,
-                target,
-                ..
-            },
+        port,
         addr,
         evidence,
     } = refusal;
-    let Some(task) = ctx
-        .snapshot
-        .tasks
-        .get()?
-        .iter()
-        .find(|it| it.state == TaskState::Running && it.addresses.contains(&addr))
-    else {
-        return Ok(false);
-    };
-    let Some(node) = task
-        .node
-        .as_ref()
-        .map(|id| ctx.node(id))
-        .transpose()?
-        .flatten()
-    else {
+    let PortInMesh {
+        service,
+        published,
+        target,
+        ..
+    } = port;
+
+    let Some((task, node)) = find_started_task(addr, host, ctx)? else {
         return Ok(false);
     };
     let age = lasted(task.since, host);
-    let image = ctx
-        .known_services()
-        .iter()
-        .find(|listed| listed.id == task.service)
-        .map_or("", |own| &own.image);
-    if task.desired != TaskState::Running || age < start_time(image).as_secs() {
-        return Ok(false);
-    }
+
     let subject = Subject::Service(service.to_owned());
     let Some(examined) = ctx
         .snapshot
@@ -150,6 +133,7 @@ fn judge(
         .iter()
         .find(|host| host.name == node.name)
     else {
+        // The task's node was not examined, so its sockets are unknown.
         let summary = format!(
             "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
             node.name
@@ -161,6 +145,7 @@ fn judge(
         ));
         return Ok(true);
     };
+
     let containers = examined.containers.get()?;
     let Some(container) = containers
         .iter()
@@ -183,6 +168,8 @@ fn judge(
         // `service/target-port-closed` reports a program that listens elsewhere.
         Some(_) => return Ok(false),
     }
+
+    // The program listens on the target port, so the redirect to that port must be missing.
     let summary = format!(
         "the task of {service} on {} has lost the rule that forwards its published port {published} to port {target}",
         node.name
@@ -199,4 +186,34 @@ fn judge(
             service
         ));
     Ok(true)
+}
+
+/// Finds the task with this address, and its node. A task that is stopping or still starting is skipped, because it may
+/// rightly refuse connections.
+fn find_started_task<'a>(
+    addr: IpAddr,
+    host: &Host,
+    ctx: &'a CheckContext<'_>,
+) -> Result<Option<(&'a Task, &'a Node)>, Gap> {
+    let tasks = ctx.snapshot.tasks.get()?;
+    let Some(task) = tasks
+        .iter()
+        .find(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
+    else {
+        return Ok(None);
+    };
+    let Some(node_id) = &task.node else {
+        return Ok(None);
+    };
+    let Some(node) = ctx.node(node_id)? else {
+        return Ok(None);
+    };
+
+    let image = ctx
+        .known_services()
+        .iter()
+        .find(|listed| listed.id == task.service)
+        .map_or("", |listed| &listed.image);
+    let has_started = lasted(task.since, host) >= start_time(image).as_secs();
+    Ok((task.desired == TaskState::Running && has_started).then_some((task, node)))
 }

@@ -32,14 +32,16 @@ fn outages_of(
             service: service.to_owned(),
         }];
     }
+
     let ports = mesh_ports(host, ctx.known_services()).unwrap_or_default();
-    let own = ports.iter().filter(|port| port.service == service);
-    own.map(|port| Outage::Mesh {
-        node: node(),
-        port: Some(Flow {
-            protocol: port.protocol,
-            port: port.published,
-        }),
-    })
-    .collect()
+    let service_ports = ports.iter().filter(|port| port.service == service);
+    service_ports
+        .map(|port| Outage::Mesh {
+            node: node(),
+            port: Some(Flow {
+                protocol: port.protocol,
+                port: port.published,
+            }),
+        })
+        .collect()
 }

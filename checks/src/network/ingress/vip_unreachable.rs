@@ -37,7 +37,7 @@ check! {
 }
 
 /// A service with VIPs that do not answer.
-struct Silent<'a> {
+struct SilentVip<'a> {
     netns: &'a Sourced<Netns>,
     addrs: Vec<IpAddr>,
     attempts: Vec<&'a Connect>,
@@ -48,25 +48,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let containers = host.containers.get()?;
     let mut silent = BTreeMap::new();
     for container in &containers.value {
-        let found = out
-            .known(container, container.netns.get())
-            .and_then(|netns| judge(container, netns));
-        silent.extend(found.map(|found| (container.service_name.as_str(), found)));
+        if let Some(netns) = out.known(container, container.netns.get())
+            && let Some(found) = find_silent_vip(container, netns)
+        {
+            silent.insert(container.service_name.as_str(), found);
+        }
     }
     if silent.is_empty() {
         return Ok(());
     }
-    // A kernel without IPVS has a separate finding, and this is its effect.
-    let modules = host.modules.get();
-    let state = |name: &str| {
-        modules
-            .as_ref()
-            .ok()
-            .and_then(|modules| Some(modules.0.get(name)?.state))
-    };
-    let lacking = state("ip_vs") == Some(ModuleState::Missing);
-    let shown = |(name, found): (&&str, &Silent<'_>)| format!("{name} ({})", joined(&found.addrs));
-    let names = joined(silent.iter().map(shown));
+
+    let names = joined(
+        silent
+            .iter()
+            .map(|(name, found)| format!("{name} ({})", joined(&found.addrs))),
+    );
     let summary = match silent.len() {
         1 => format!(
             "the VIP of the service {names} does not answer from {}, although its tasks do",
@@ -90,34 +86,57 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             .max()
             .unwrap_or(Confidence::Medium),
     );
-    if lacking {
-        finding.severity(Severity::Warning);
+
+    if lacks_ipvs(host) {
+        // Another check reports the missing IPVS as the cause.
+        finding
+            .severity(Severity::Warning)
+            .remedy(switch_to_dnsrr(silent.keys().copied()));
+    } else {
+        finding.remedy(remedy!(
+            "network/restore-load-balancers",
+            host,
+            namespaces = host.namespace_folder()
+        ));
     }
-    finding.remedy(remedy(host, silent.keys().copied().collect(), lacking));
     Ok(())
 }
 
-fn judge<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<Silent<'a>> {
+fn lacks_ipvs(host: &Host) -> bool {
+    let Ok(modules) = host.modules.get() else {
+        return false;
+    };
+    modules
+        .0
+        .get("ip_vs")
+        .is_some_and(|module| module.state == ModuleState::Missing)
+}
+
+fn find_silent_vip<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<SilentVip<'a>> {
     let service = &container.service_name;
     let addrs = netns.vips_of(service, service);
-    let (to_vip, to_tasks): (Vec<_>, Vec<_>) =
-        netns.connects.iter().partition(|c| addrs.contains(&c.addr));
-    let open = |connect: &&Connect| connect.outcome == Outcome::Open;
-    if to_vip.is_empty() || to_vip.iter().any(open) || !to_tasks.iter().any(open) {
+    let (to_vip, to_tasks): (Vec<_>, Vec<_>) = netns
+        .connects
+        .iter()
+        .partition(|connect| addrs.contains(&connect.addr));
+    let is_open = |connect: &&Connect| connect.outcome == Outcome::Open;
+    if to_vip.is_empty() || to_vip.iter().any(is_open) || !to_tasks.iter().any(is_open) {
         return None;
     }
+
     // A task may refuse or ignore connections itself; then the VIP is not at fault.
-    let refused = |connect: &&Connect| matches!(connect.outcome, Outcome::Refused { .. });
-    let explained = if to_vip.iter().any(refused) {
-        !to_tasks.iter().all(open)
+    let is_refused = |connect: &&Connect| matches!(connect.outcome, Outcome::Refused { .. });
+    let is_task_at_fault = if to_vip.iter().any(is_refused) {
+        !to_tasks.iter().all(is_open)
     } else {
         !to_tasks
             .iter()
-            .all(|connect| open(connect) || refused(connect))
+            .all(|connect| is_open(connect) || is_refused(connect))
     };
-    if explained {
+    if is_task_at_fault {
         return None;
     }
+
     let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).collect();
     let all_probed = netns
         .addresses_of(&format!("tasks.{service}"))
@@ -128,7 +147,7 @@ fn judge<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<Silent<
     } else {
         Confidence::Medium
     };
-    Some(Silent {
+    Some(SilentVip {
         netns,
         addrs,
         attempts: [to_vip, to_tasks].concat(),
@@ -136,7 +155,7 @@ fn judge<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<Silent<
     })
 }
 
-impl Silent<'_> {
+impl SilentVip<'_> {
     /// Each address once, with its outcome.
     fn describe(&self) -> String {
         let mut shown: Vec<String> = Vec::new();
@@ -146,33 +165,24 @@ impl Silent<'_> {
             } else {
                 "task"
             };
-            let one = format!(
+            let attempt = format!(
                 "{kind} {}:{}/tcp {}",
                 connect.addr, connect.port, connect.outcome
             );
-            if !shown.contains(&one) {
-                shown.push(one);
+            if !shown.contains(&attempt) {
+                shown.push(attempt);
             }
         }
         shown.join(", ")
     }
 }
 
-/// Restarts the engine, unless the kernel has no IPVS.
-fn remedy(host: &Host, services: Vec<&str>, lacking: bool) -> Remedy {
-    let update = |name: &&str| {
+fn switch_to_dnsrr<'a>(services: impl Iterator<Item = &'a str>) -> Remedy {
+    let commands = services.map(|name| {
         format!(
             "docker service update --endpoint-mode dnsrr {}",
             shell_quote(name)
         )
-    };
-    if lacking {
-        return remedy!("network/use-dnsrr", Target::AnyManager)
-            .running(services.iter().map(update));
-    }
-    remedy!(
-        "network/restore-load-balancers",
-        host,
-        namespaces = host.namespace_folder()
-    )
+    });
+    remedy!("network/use-dnsrr", Target::AnyManager).running(commands)
 }

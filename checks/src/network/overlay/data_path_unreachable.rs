@@ -11,7 +11,7 @@ check! {
     /// This node does not reach the address to which the overlay packets for another node go.
     ///
     /// ## Why it matters
-    /// A node that joined with `--data-path-addr` receives the packets of all overlays at that address. Where another node has no
+    /// A node that joined with `--data-path-addr` receives the packets of all overlays at that address. If another node has no
     /// path to it, the swarm looks healthy, and tasks and published ports on the two nodes do not reach one another.
     ///
     /// ## How to fix it
@@ -33,80 +33,102 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = by_node(overlays);
-    let unreached = |node: &&NodeEchoes<'_>| node.is_silent() && !node.answers_on_underlay();
-    if !nodes.iter().any(|node| unreached(&node)) {
+    let unreached: Vec<&NodeEchoes<'_>> = nodes
+        .iter()
+        .filter(|node| node.is_silent() && !node.answers_on_underlay())
+        .collect();
+    if unreached.is_empty() {
         return Ok(());
     }
+
     let reaches = by_peer(host.probes.get()?);
     // A host that is down is another finding.
     if !reaches.iter().all(is_up) {
         return Ok(());
     }
+
     let is_advertised = |addr: IpAddr| reaches.iter().any(|reach| reach.peer.addr == addr);
-    let separate = data_path_addr(host)?.is_some();
-    for node in nodes
-        .iter()
-        .filter(unreached)
-        .filter(|node| !is_advertised(node.node))
-    {
-        // On the network of the swarm an unknown address is the former one of some node.
-        if !separate && is_on_underlay(host, node.node)? {
+    let has_data_path_addr = data_path_addr(host)?.is_some();
+    for node in unreached.iter().filter(|node| !is_advertised(node.node)) {
+        // On the swarm's own network, an unknown address is just the former address of some node.
+        if !has_data_path_addr && is_on_underlay(host, node.node)? {
             continue;
         }
         let Some(echo) = node.echoes.first() else {
             continue;
         };
-        // The nodes that have no entry by their advertised address; as many have one by another address. Where there are fewer, the entry
-        // is left from a node that is gone.
-        let apart = without_entry(
+
+        // Each unknown address in the forwarding table should belong to a node that has no entry under its advertised address.
+        // If there are more addresses than such nodes, the entry is left over from a node that is gone.
+        let nodes_without_entry = without_entry(
             host.networks.get()?,
             echo.overlay,
             echo.plane,
             is_advertised,
         );
-        let entered: BTreeSet<IpAddr> = echo.plane.peers.iter().map(|peer| peer.node).collect();
-        let unknown = entered.iter().filter(|addr| !is_advertised(**addr)).count();
-        if apart.len() < unknown {
+        let entry_addresses: BTreeSet<IpAddr> =
+            echo.plane.peers.iter().map(|peer| peer.node).collect();
+        let unknown = entry_addresses
+            .iter()
+            .filter(|addr| !is_advertised(**addr))
+            .count();
+        if nodes_without_entry.len() < unknown {
             continue;
         }
-        let (here, addr) = (&host.name, node.node);
-        let (to, owner) = match apart.as_slice() {
-            [one] => (ctx.name_of(*one), ctx.name_of(*one).to_string()),
-            _ => (ctx.name_of(addr), "another node".to_owned()),
-        };
-        let held_here = host
-            .interfaces
-            .get()?
-            .iter()
-            .any(|interface| interface.holds(addr));
-        let summary = if held_here {
-            format!(
-                "overlay packets for {owner} never leave {here} because {here} itself has {addr}, that node's data path address"
-            )
-        } else {
-            format!(
-                "overlay packets are lost because {here} cannot reach {addr}, the data path address of {owner}"
-            )
-        };
-        out.report(
-            Subject::Link {
-                from: here.clone(),
-                to: to.clone(),
-            },
-            summary,
-            Evidence::value(overlays, echo.describe()),
-        )
-        .confidence(Confidence::Medium)
-        .remedy(if held_here {
-            remedy!("network/change-data-path-address", to.clone(), addr)
-        } else {
-            remedy!(
-                "network/restore-data-path",
-                here.clone(),
-                addr,
-                other_site = to.clone()
-            )
-        });
+
+        let evidence = Evidence::value(overlays, echo.describe());
+        report(host, node.node, &nodes_without_entry, evidence, ctx, out)?;
     }
+    Ok(())
+}
+
+/// `candidates` are the advertised addresses of the nodes that may own `addr`.
+fn report(
+    host: &Host,
+    addr: IpAddr,
+    candidates: &[IpAddr],
+    evidence: Evidence,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let here = &host.name;
+    let (to, owner) = match candidates {
+        [only] => (ctx.name_of(*only), ctx.name_of(*only).to_string()),
+        _ => (ctx.name_of(addr), "another node".to_owned()),
+    };
+    let held_here = host
+        .interfaces
+        .get()?
+        .iter()
+        .any(|interface| interface.holds(addr));
+    let summary = if held_here {
+        format!(
+            "overlay packets for {owner} never leave {here} because {here} itself has {addr}, that node's data path address"
+        )
+    } else {
+        format!(
+            "overlay packets are lost because {here} cannot reach {addr}, the data path address of {owner}"
+        )
+    };
+
+    out.report(
+        Subject::Link {
+            from: here.clone(),
+            to: to.clone(),
+        },
+        summary,
+        evidence,
+    )
+    .confidence(Confidence::Medium)
+    .remedy(if held_here {
+        remedy!("network/change-data-path-address", to.clone(), addr)
+    } else {
+        remedy!(
+            "network/restore-data-path",
+            here.clone(),
+            addr,
+            other_site = to.clone()
+        )
+    });
     Ok(())
 }

@@ -40,16 +40,20 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if encrypted.is_empty() {
         return Ok(());
     }
+
     let firewall = host.firewall.get()?;
     let log = host.log.get();
     let refused = log
         .as_ref()
         .ok()
-        .and_then(|log| Some((*log, refused_rule(log)?)));
-    if !marks(firewall) {
+        .and_then(|log| Some((*log, find_refused_rule(log)?)));
+    if !marks_outgoing_packets(firewall) {
         report(host, overlays, &encrypted, firewall, refused, out);
     }
-    log.map(drop)
+
+    // The check cannot pass if this fact could not be read.
+    log?;
+    Ok(())
 }
 
 /// Whether another node answers over the overlay.
@@ -61,7 +65,7 @@ fn passes_packets(overlay: &Overlay) -> bool {
 }
 
 /// Whether a rule for outgoing packets sets a mark. The value of the mark is not in the facts.
-fn marks(firewall: &Ruleset) -> bool {
+fn marks_outgoing_packets(firewall: &Ruleset) -> bool {
     let chains = firewall.tables.iter().flat_map(|table| &table.chains);
     let output = chains.filter(|chain| {
         chain
@@ -69,6 +73,7 @@ fn marks(firewall: &Ruleset) -> bool {
             .as_ref()
             .is_none_or(|base| base.hook == Hook::Output)
     });
+
     let sets_mark = |expr: &Expr| matches!(expr, Expr::SetMark { .. });
     output
         .flat_map(|chain| &chain.rules)
@@ -76,7 +81,7 @@ fn marks(firewall: &Ruleset) -> bool {
 }
 
 /// The last line in which the engine logs that it could not add the rule.
-fn refused_rule(log: &Log) -> Option<&Line> {
+fn find_refused_rule(log: &Log) -> Option<&Line> {
     since_start(log)
         .iter()
         .rfind(|line| shows(Kind::MarkRefused, &line.message))
@@ -94,6 +99,7 @@ fn report(
     let Some(first) = encrypted.first() else {
         return;
     };
+
     let vnis = joined(
         encrypted
             .iter()
@@ -104,12 +110,14 @@ fn report(
         host.name
     );
     let shown = format!("{names}: encrypted, VNI {vnis}, echo answered");
+
     let finding = out.report(host, summary, Evidence::value(overlays, shown));
     finding.also_affects(Subject::Network(first.name.clone()));
     finding.with(Evidence::absent(
         firewall,
         "no rule for outgoing packets sets the mark 0xd0c4e3",
     ));
+
     match refused {
         Some((log, line)) => {
             let module = if line.message.contains("bpf") {
@@ -123,7 +131,7 @@ fn report(
                 module
             ))
         }
-        // The rules were deleted, as by a flush of the table.
+        // Without an error in the log, the rule was deleted later, for example by a flush of the table.
         None => finding
             .confidence(Confidence::Medium)
             .remedy(remedy!("network/restore-encryption-rules", host)),

@@ -7,7 +7,7 @@ use swarm_model::links::open_port::{self, open_on_the_way, run_on_peer};
 use swarm_model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, is_up, probed_overlays,
 };
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
 };
@@ -39,93 +39,121 @@ check! {
     for each Host: run
 }
 
+/// Selects the kind of overlay in the methods of [`NodeEchoes`].
+const ENCRYPTED: bool = true;
+const PLAIN: bool = false;
+
+/// Why encrypted packets do not pass.
+#[derive(Clone, Copy)]
+enum Cause {
+    /// This node's kernel refused the engine's keys.
+    KeysRefused,
+    /// The packets are lost. A capture may show where.
+    Blocked(Option<EchoPath>),
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = by_node(overlays);
     // A node that answers over an overlay without encryption shows that the path is open for UDP.
     let comparable: Vec<&NodeEchoes<'_>> = nodes
         .iter()
-        .filter(|node| node.answers(false) && node.over(true).next().is_some())
+        .filter(|node| node.answers(PLAIN) && node.over(ENCRYPTED).next().is_some())
         .collect();
-    if comparable.iter().all(|node| node.answers(true)) {
+    if comparable.iter().all(|node| node.answers(ENCRYPTED)) {
         return Ok(());
     }
+
     let probes = host.probes.get()?;
     let log = host.log.get();
     let key_error = log
         .as_ref()
         .ok()
-        .and_then(|log| Some(Evidence::log(log, key_error(log)?)));
+        .and_then(|log| Some(Evidence::log(log, find_key_error(log)?)));
     let reaches = by_peer(probes);
-    let reach = |node: &NodeEchoes<'_>| {
-        reaches
+    let cut_off = find_cut_off_nodes(host, &comparable, &reaches, ctx, out);
+
+    let affects_all =
+        cut_off.len() == comparable.len() && (cut_off.len() > 1 || key_error.is_some());
+    for ((node, reach), group) in grouped(&cut_off, affects_all) {
+        let Some(first) = node.over(ENCRYPTED).next() else {
+            continue;
+        };
+        let common_path = node.path(ENCRYPTED).filter(|path| {
+            group
+                .iter()
+                .all(|(node, _)| node.path(ENCRYPTED) == Some(*path))
+        });
+        let (cause, confidence) = match key_error {
+            Some(_) => (Cause::KeysRefused, Confidence::High),
+            None => (Cause::Blocked(common_path), Confidence::Medium),
+        };
+
+        let to = ctx.name_of_peer(reach.peer);
+        let (subject, peers) = ends(host, &to, affects_all);
+        let here = &host.name;
+        let network = &first.overlay.name;
+        let summary = format!(
+            "the encrypted network {network} is blocked between {here} and {peers} because {}",
+            describe_cause(here, cause)
+        );
+
+        let quote = |echo: &OverlayEcho<'_>| Evidence::value(overlays, echo.describe());
+        let other_echoes = node
+            .echoes
             .iter()
-            .find(|reach| reach.peer.addr == node.node)
-            .filter(|reach| is_up(reach))
-    };
-    let joins = log
-        .as_ref()
+            .filter(|echo| !std::ptr::eq(*echo, first));
+        let echoes_of_other_nodes = group[1..].iter().flat_map(|(node, _)| &node.echoes);
+        out.report(subject, summary, quote(first))
+            .with_all(other_echoes.map(quote))
+            .with_all(key_error.clone())
+            .with_all(echoes_of_other_nodes.map(quote))
+            .about(Flow::esp())
+            .confidence(confidence)
+            .remedy(allow_esp(host, (!affects_all).then_some(&to), cause));
+    }
+
+    // Without the log, a finding is still true but may lack its reason.
+    if !cut_off.is_empty() {
+        log?;
+    }
+    Ok(())
+}
+
+/// Finds the nodes that are up but answer over no encrypted overlay. One that has only just joined is recorded as inconclusive.
+fn find_cut_off_nodes<'a>(
+    host: &Host,
+    comparable: &[&'a NodeEchoes<'a>],
+    reaches: &'a [Reach<'a>],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> Vec<(&'a NodeEchoes<'a>, &'a Reach<'a>)> {
+    let joins = host
+        .log
+        .get()
         .ok()
         .map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
-    let mut cut = Vec::new();
-    for node in comparable.iter().filter(|node| !node.answers(true)) {
-        let Some(reach) = reach(node) else { continue };
+
+    let mut cut_off = Vec::new();
+    for node in comparable.iter().filter(|node| !node.answers(ENCRYPTED)) {
+        let reach = reaches.iter().find(|reach| reach.peer.addr == node.node);
+        // Another check reports a host that is down.
+        let Some(reach) = reach.filter(|reach| is_up(reach)) else {
+            continue;
+        };
         match joins
             .as_ref()
             .and_then(|joins| joins.too_early(Some(node.node)))
         {
             Some(gap) => out.inconclusive(Subject::link(host, ctx.name_of_peer(reach.peer)), gap),
-            None => cut.push((node, reach)),
+            None => cut_off.push((*node, reach)),
         }
     }
-    let all = cut.len() == comparable.len() && (cut.len() > 1 || key_error.is_some());
-    for ((node, reach), group) in grouped(&cut, all) {
-        let Some(first) = node.over(true).next() else {
-            continue;
-        };
-        let path = node
-            .path(true)
-            .filter(|path| group.iter().all(|(node, _)| node.path(true) == Some(*path)));
-        let (to, no_keys) = (ctx.name_of_peer(reach.peer), key_error.is_some());
-        let (subject, peers) = ends(host, &to, all);
-        let (here, network) = (&host.name, &first.overlay.name);
-        let summary = format!(
-            "the encrypted network {network} is blocked between {here} and {peers} because {}",
-            reason(here, path, no_keys)
-        );
-        let shown = |echo: &OverlayEcho<'_>| Evidence::value(overlays, echo.describe());
-        out.report(subject, summary, shown(first))
-            .with_all(
-                node.echoes
-                    .iter()
-                    .filter(|echo| !std::ptr::eq(*echo, first))
-                    .map(shown),
-            )
-            .with_all(key_error.clone())
-            .with_all(
-                group[1..]
-                    .iter()
-                    .flat_map(|(node, _)| &node.echoes)
-                    .map(shown),
-            )
-            .about(Flow::esp())
-            .confidence(if no_keys {
-                Confidence::High
-            } else {
-                Confidence::Medium
-            })
-            .remedy(remedy(host, (!all).then_some(&to), path, no_keys));
-    }
-    // Without the log the finding is true but lacks the reason.
-    if cut.is_empty() {
-        Ok(())
-    } else {
-        log.map(drop)
-    }
+    cut_off
 }
 
 /// The last line in which the engine logs that the kernel refused its keys (`overlay/encryption.go`).
-fn key_error(log: &Log) -> Option<&Line> {
+fn find_key_error(log: &Log) -> Option<&Line> {
     let mut lines = log
         .lines
         .iter()
@@ -134,10 +162,12 @@ fn key_error(log: &Log) -> Option<&Line> {
     lines.find(|line| shows(Kind::KeysRefused, &line.message))
 }
 
-/// `no_keys`: the kernel refused the engine's keys.
-fn reason(here: &NodeName, path: Option<EchoPath>, no_keys: bool) -> String {
+fn describe_cause(here: &NodeName, cause: Cause) -> String {
+    let Cause::Blocked(path) = cause else {
+        return format!("the kernel of {here} refused the engine's keys for ESP");
+    };
+
     match path {
-        _ if no_keys => format!("the kernel of {here} refused the engine's keys for ESP"),
         Some(EchoPath::NotSent) => {
             format!("no ESP packet (IP protocol 50) leaves {here} for that destination")
         }
@@ -151,29 +181,30 @@ fn reason(here: &NodeName, path: Option<EchoPath>, no_keys: bool) -> String {
     }
 }
 
-/// Without `to` no other node is reached.
-fn remedy(host: &Host, to: Option<&NodeName>, path: Option<EchoPath>, no_keys: bool) -> Remedy {
+/// `to` is `None` if every other node is affected.
+fn allow_esp(host: &Host, to: Option<&NodeName>, cause: Cause) -> Remedy {
     let here = &host.name;
-    if no_keys {
+    let Cause::Blocked(path) = cause else {
         let steps = std::iter::once(here)
             .chain(to)
             .map(|node| step!("network/load-esp-modules", node));
         return remedy!("network/load-esp", here).then(steps);
-    }
+    };
+
     let esp = swarm_model::Flow {
         protocol: swarm_facts::host::Protocol::Esp,
         port: 0,
     };
     let allow =
         |node: &NodeName| step!("network/allow-esp", node).running(open_port::allow(esp, host));
-    // Packets are captured before the rules for incoming ones: where none arrives, this node drops nothing.
-    let own = (path != Some(EchoPath::Lost)).then(|| allow(here));
-    match (to, own) {
+    // Packets are captured before the incoming rules. If none arrives, this node's firewall is not the cause.
+    let allow_here = (path != Some(EchoPath::Lost)).then(|| allow(here));
+    match (to, allow_here) {
         (None, None) => open_on_the_way(here, "ESP (IP protocol 50)"),
-        (None, own) => remedy!("network/allow-esp-on-node", here).then(own),
-        (Some(to), own) => remedy!("network/allow-esp-between", here, to)
+        (None, allow_here) => remedy!("network/allow-esp-on-node", here).then(allow_here),
+        (Some(to), allow_here) => remedy!("network/allow-esp-between", here, to)
             .then([run_on_peer(to.clone())])
-            .then(own)
+            .then(allow_here)
             .then([allow(to)]),
     }
 }

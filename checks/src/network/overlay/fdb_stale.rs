@@ -5,16 +5,17 @@ use swarm_facts::host::mac_bytes;
 use swarm_facts::join_progress::since_start;
 use swarm_facts::link::Outcome;
 use swarm_facts::log::Line;
-use swarm_facts::network::Network;
+use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::overlay::{DataPlane, Overlay};
-use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
-use swarm_model::freshness;
+use swarm_facts::{Gap, Host, NodeName, SignedDuration, Sourced};
 use swarm_model::links::overlay_echo::{
     Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
 };
 use swarm_model::links::reachability::by_peer;
 use swarm_model::phrase::joined;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target, freshness,
+};
 
 check! {
     /// The kernel of this node has no forwarding entry for another node or a task on an overlay, or has one with an address
@@ -50,96 +51,136 @@ const SYNC_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
-    let planes: Vec<_> = overlays
-        .iter()
-        .filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?)))
-        .collect();
     if data_path_addr(host)?.is_some() {
         return Ok(());
     }
+
     let networks = host.networks.get()?;
-    refused_entries(host, ctx, networks, out);
-    unknown_endpoints(host, ctx, networks, out);
+    report_refused_entries(host, ctx, networks, out);
+    report_unknown_endpoints(host, ctx, networks, out);
+
     let probes = host.probes.get()?;
-    let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).collect();
-    for (overlay, plane) in planes {
-        let network = networks.iter().find(|network| network.id == overlay.id);
-        if let Some(network) = network {
-            lost_entries(host, ctx, (network, plane), out)?;
-        }
-        let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
-        // Nodes that gossip lists on this network and that have no entry. If every node has an entry, an unknown
-        // address is a second address of some node.
-        let lacking = without_entry(networks, overlay, plane, |addr| known.contains(&addr));
-        let Some(intended) = lacking.first() else {
-            continue;
-        };
-        // The data-path addresses that gossip has for the endpoints.
-        let records = network
-            .and_then(|network| network.records.as_ref())
-            .into_iter()
-            .flatten();
-        let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
-        // Every node has an endpoint on the ingress network. On another overlay one that left is listed for a while.
-        let expected: Vec<IpAddr> = lacking
-            .iter()
-            .filter(|addr| overlay.ingress || announced.contains(addr))
-            .copied()
-            .collect();
-        // The entry of a node with a separate data-path address has an address that the swarm does not list.
-        if plane.not_probed == 0 && entered.is_subset(&known) {
-            missing(host, ctx, (overlay, plane), &expected, out)?;
-        }
-        let is_astray = |addr: &IpAddr| !known.contains(addr) && !announced.contains(addr);
-        for peer in plane
-            .peers
-            .iter()
-            .filter(|peer| !peer.answers() && is_astray(&peer.node))
-        {
-            // `data-path-unreachable` reports an address on another network.
-            if !is_on_underlay(host, peer.node)? {
-                continue;
-            }
-            let to = ctx.name_of(*intended);
-            let (subject, name) = match lacking.as_slice() {
-                [_] => (Subject::link(host, to.clone()), to),
-                _ => (
-                    Subject::Node(host.name.clone()),
-                    NodeName("one of the nodes without an entry".into()),
-                ),
-            };
-            let summary = format!(
-                "{} sends packets for {} on the network {} to {}, which is no node's address, and has no forwarding entry for {name}",
-                host.name, peer.endpoint, overlay.name, peer.node
-            );
-            let echo = OverlayEcho {
-                overlay,
-                plane,
-                peer,
-            };
-            let listed = joined(lacking.iter());
-            out.report(subject, summary, Evidence::value(overlays, echo.describe()))
-                .also_affects(Subject::Network(overlay.name.clone()))
-                .confidence(Confidence::Medium)
-                .with(Evidence::value(
-                    networks,
-                    format!("Peers without a forwarding entry: {listed}"),
-                ))
-                .remedy(remedy!("shared/restart-engine", host));
+    let node_addresses: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).collect();
+    for overlay in overlays.iter() {
+        if let Ok(plane) = &overlay.data_plane {
+            check_overlay(host, ctx, overlay, plane, &node_addresses, out)?;
         }
     }
     Ok(())
 }
 
-/// Reports endpoints that gossip lists and that have no forwarding entry, on nodes whose other endpoints have one: the kernel
-/// learns the entries of endpoints that send, so only those of servers stay lost.
-fn lost_entries(
+/// Compares the forwarding entries of one overlay with what gossip knows.
+fn check_overlay(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    overlay: &Overlay,
+    plane: &DataPlane,
+    node_addresses: &BTreeSet<IpAddr>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let networks = host.networks.get()?;
+    let network = networks.iter().find(|network| network.id == overlay.id);
+    if let Some(network) = network {
+        report_lost_entries(host, ctx, (network, plane), out)?;
+    }
+
+    let entry_addresses: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
+    // Gossip lists these nodes on the network, but they have no entry.
+    let lacking = without_entry(networks, overlay, plane, |addr| {
+        node_addresses.contains(&addr)
+    });
+    // If every node has an entry, an unknown address is only a second address of some node.
+    if lacking.is_empty() {
+        return Ok(());
+    }
+
+    // The data-path addresses that gossip has for the endpoints.
+    let records = network
+        .and_then(|network| network.records.as_ref())
+        .into_iter()
+        .flatten();
+    let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
+    // Every node has an endpoint on the ingress network. On other overlays, a node that left stays listed for a while.
+    let expected: Vec<IpAddr> = lacking
+        .iter()
+        .filter(|addr| overlay.ingress || announced.contains(addr))
+        .copied()
+        .collect();
+    // An entry with an unlisted address may belong to a node with a separate data-path address, which then only seems missing.
+    if plane.not_probed == 0 && entry_addresses.is_subset(node_addresses) {
+        report_missing_nodes(host, ctx, (overlay, plane), &expected, out)?;
+    }
+
+    let is_unknown = |addr: &IpAddr| !node_addresses.contains(addr) && !announced.contains(addr);
+    for peer in plane
+        .peers
+        .iter()
+        .filter(|peer| !peer.answers() && is_unknown(&peer.node))
+    {
+        // `data-path-unreachable` reports an address on another network.
+        if !is_on_underlay(host, peer.node)? {
+            continue;
+        }
+        let echo = OverlayEcho {
+            overlay,
+            plane,
+            peer,
+        };
+        report_wrong_entry(host, ctx, echo, &lacking, out)?;
+    }
+    Ok(())
+}
+
+/// Reports an entry whose address belongs to no node. It should point to one of the `lacking` nodes.
+fn report_wrong_entry(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    echo: OverlayEcho<'_>,
+    lacking: &[IpAddr],
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let overlays = host.overlays.get()?;
+    let networks = host.networks.get()?;
+    let OverlayEcho { overlay, peer, .. } = echo;
+
+    let (subject, name) = match lacking {
+        [intended] => {
+            let to = ctx.name_of(*intended);
+            (Subject::link(host, to.clone()), to)
+        }
+        _ => (
+            Subject::Node(host.name.clone()),
+            NodeName("one of the nodes without an entry".into()),
+        ),
+    };
+    let summary = format!(
+        "{} sends packets for {} on the network {} to {}, which is no node's address, and has no forwarding entry for {name}",
+        host.name, peer.endpoint, overlay.name, peer.node
+    );
+
+    let listed = joined(lacking.iter());
+    out.report(subject, summary, Evidence::value(overlays, echo.describe()))
+        .also_affects(Subject::Network(overlay.name.clone()))
+        .confidence(Confidence::Medium)
+        .with(Evidence::value(
+            networks,
+            format!("Peers without a forwarding entry: {listed}"),
+        ))
+        .remedy(remedy!("shared/restart-engine", host));
+    Ok(())
+}
+
+/// Reports single endpoints without a forwarding entry, on nodes whose other endpoints have one. The kernel learns an entry
+/// again when its endpoint sends a packet, so only the entries of servers stay lost.
+fn report_lost_entries(
     host: &Host,
     ctx: &CheckContext<'_>,
     (network, plane): (&Network, &DataPlane),
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (overlays, networks) = (host.overlays.get()?, host.networks.get()?);
+    let overlays = host.overlays.get()?;
+    let networks = host.networks.get()?;
+
     for peer in plane.peers.iter().filter(|peer| peer.answers()) {
         let lost = network.records.iter().flatten().filter(|record| {
             record.host == Some(peer.node)
@@ -149,7 +190,9 @@ fn lost_entries(
         if lost.is_empty() {
             continue;
         }
-        let (to, name) = (ctx.name_of(peer.node), &network.name);
+
+        let to = ctx.name_of(peer.node);
+        let name = &network.name;
         let summary = format!(
             "packets are dropped because {} has no forwarding entry for {lost} on {to}, on the network {name}",
             host.name
@@ -173,14 +216,14 @@ fn lost_entries(
     Ok(())
 }
 
-/// The error of an engine that could not add the permanent entry, because the kernel had learned one. That one expires.
+/// The engine could not add the permanent entry because the kernel had already learned one, which later expires.
 const REFUSED: &str = "could not add fdb entry into the sandbox: neighbor entry already present";
-/// The same in engine 29. It also logs this after a reboot while the learned entry works, so a probe has to confirm it.
+/// The wording of engine 29, which also logs it after a reboot while the learned entry works. So a probe has to confirm it.
 const REFUSED_IN_29: &str =
     "could not add fdb entry into the sandbox: neighbor entry already exists";
 
 /// Reports tasks on other nodes for which the engine could not add an entry since its last start.
-fn refused_entries(
+fn report_refused_entries(
     host: &Host,
     ctx: &CheckContext<'_>,
     networks: &Sourced<Vec<Network>>,
@@ -189,41 +232,34 @@ fn refused_entries(
     let Some(log) = out.known(host, host.log.get()) else {
         return;
     };
+
     let lines = since_start(log);
     let mut reported = BTreeSet::new();
-    for (at, line) in lines.iter().enumerate() {
+    for (index, line) in lines.iter().enumerate() {
         let needs_probe = line.error().contains(REFUSED_IN_29);
         if !needs_probe && !line.error().contains(REFUSED) {
             continue;
         }
-        // The line before it names the MAC address, which contains the address of the endpoint.
-        let before = lines
-            .get(..at)
-            .and_then(<[Line]>::last)
+
+        // The previous line names the MAC address, which contains the address of the endpoint.
+        let mac = lines[..index]
+            .last()
             .and_then(|line| line.fields.get("mac"));
-        let Some(endpoint) = before.and_then(|mac| endpoint_of(mac)) else {
+        let Some(endpoint) = mac.and_then(|mac| address_in_mac(mac)) else {
             continue;
         };
-        let records = networks.iter().flat_map(|network| {
-            network
-                .records
-                .iter()
-                .flatten()
-                .map(move |it| (network, it))
-        });
-        let Some((network, record)) = records
-            .into_iter()
-            .find(|(_, record)| record.addr == IpAddr::V4(endpoint))
-        else {
+        let Some((network, record)) = find_record(networks, endpoint) else {
             continue;
         };
         let Some(node) = record.host else { continue };
         if !reported.insert(endpoint) {
             continue;
         }
-        if needs_probe && !(was_probed_in_vain(host, endpoint) && answers_on_overlay(host, node)) {
+        if needs_probe && !(has_unanswered_probe(host, endpoint) && answers_on_overlay(host, node))
+        {
             continue;
         }
+
         let to = ctx.name_of(node);
         let summary = format!(
             "dockerd on {} could not add a permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}",
@@ -243,8 +279,19 @@ fn refused_entries(
     }
 }
 
+fn find_record(networks: &[Network], addr: Ipv4Addr) -> Option<(&Network, &EndpointRecord)> {
+    networks.iter().find_map(|network| {
+        let record = network
+            .records
+            .iter()
+            .flatten()
+            .find(|record| record.addr == addr)?;
+        Some((network, record))
+    })
+}
+
 /// Whether a connection from a container on this host to an endpoint got no answer.
-fn was_probed_in_vain(host: &Host, endpoint: Ipv4Addr) -> bool {
+fn has_unanswered_probe(host: &Host, endpoint: Ipv4Addr) -> bool {
     let dependencies = host
         .clients
         .peek()
@@ -270,14 +317,14 @@ fn answers_on_overlay(host: &Host, node: IpAddr) -> bool {
 }
 
 /// How many times an engine reports an address within [`COUNTING_WINDOW`], if connections to it go on.
-const MISSES: u32 = 5;
+const MIN_MISSES: u32 = 5;
 const COUNTING_WINDOW: SignedDuration = freshness::PERIODIC;
 /// The last report must not be older than this: the kernel asks again with each connection.
 const MAX_LAST_MISS_AGE: SignedDuration = freshness::CONTINUOUS;
 
 /// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
 /// log them.
-fn unknown_endpoints(
+fn report_unknown_endpoints(
     host: &Host,
     ctx: &CheckContext<'_>,
     networks: &Sourced<Vec<Network>>,
@@ -289,22 +336,24 @@ fn unknown_endpoints(
         line.at
             .map_or(i64::MAX, |at| now.duration_since(at).as_secs())
     };
+
     let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
     for line in since_start(log)
         .iter()
         .filter(|line| age(line) <= COUNTING_WINDOW.as_secs())
     {
         let found = match_signature(Kind::EndpointUnknown, &line.message);
-        let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else {
+        let Some(addr) = found.and_then(|found| found.value("addr")?.parse().ok()) else {
             continue;
         };
         let (count, last) = missed.entry(addr).or_insert((0, line));
         *count = count.saturating_add(line.repeated);
         *last = line;
     }
-    let lasting = missed
-        .into_iter()
-        .filter(|(_, (count, last))| *count >= MISSES && age(last) <= MAX_LAST_MISS_AGE.as_secs());
+
+    let lasting = missed.into_iter().filter(|(_, (count, last))| {
+        *count >= MIN_MISSES && age(last) <= MAX_LAST_MISS_AGE.as_secs()
+    });
     for (addr, (_, last)) in lasting {
         let network = networks.iter().find(|network| {
             network.driver == "overlay" && network.subnet_of(addr.into()).is_some()
@@ -315,6 +364,7 @@ fn unknown_endpoints(
             .iter()
             .flatten()
             .find(|record| record.addr == IpAddr::V4(addr));
+
         let owner = match record {
             Some(record) => format!("the address of {}", record.name),
             None => "an address that no task has".to_owned(),
@@ -331,7 +381,7 @@ fn unknown_endpoints(
 }
 
 /// The address in a MAC address of the overlay driver: `02:42:` and the four bytes.
-fn endpoint_of(mac: &str) -> Option<Ipv4Addr> {
+fn address_in_mac(mac: &str) -> Option<Ipv4Addr> {
     let [2, 0x42, a, b, c, d] = mac_bytes(mac)? else {
         return None;
     };
@@ -339,47 +389,24 @@ fn endpoint_of(mac: &str) -> Option<Ipv4Addr> {
 }
 
 /// Reports the nodes that have an endpoint on the overlay, that are up, and that have no forwarding entry.
-fn missing(
+fn report_missing_nodes(
     host: &Host,
     ctx: &CheckContext<'_>,
     (overlay, plane): (&Overlay, &DataPlane),
     lacking: &[IpAddr],
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (overlays, networks, probes) = (
-        host.overlays.get()?,
-        host.networks.get()?,
-        host.probes.get()?,
-    );
-    let up: BTreeSet<IpAddr> = by_peer(probes)
-        .iter()
-        .filter(|reach| is_up(reach))
-        .map(|reach| reach.peer.addr)
-        .collect();
-    let mut lacking: Vec<IpAddr> = lacking
-        .iter()
-        .filter(|addr| up.contains(addr))
-        .copied()
-        .collect();
-    if lacking.is_empty() {
-        return Ok(());
-    }
-    let Some(log) = out.known(host, host.log.get()) else {
-        return Ok(());
-    };
-    let joins = Joins::lately(log, ctx.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
-    lacking.retain(|addr| {
-        let gap = joins.too_early(Some(*addr));
-        gap.map(|gap| out.inconclusive(Subject::link(host, ctx.name_of(*addr)), gap))
-            .is_none()
-    });
-    let names: Vec<NodeName> = lacking.iter().map(|addr| ctx.name_of(*addr)).collect();
+    let overlays = host.overlays.get()?;
+    let networks = host.networks.get()?;
+    let settled = select_settled_nodes(host, lacking, ctx, out)?;
+
+    let names: Vec<NodeName> = settled.iter().map(|addr| ctx.name_of(*addr)).collect();
     let here = host.name.clone();
     let subject = match names.as_slice() {
         [] => return Ok(()),
-        [one] => Subject::Link {
+        [only] => Subject::Link {
             from: here,
-            to: one.clone(),
+            to: only.clone(),
         },
         _ => Subject::Node(here),
     };
@@ -390,11 +417,11 @@ fn missing(
             " (all the entries for other nodes are missing)",
             format!("{name}: no forwarding entries"),
         ),
-        some => (
+        peers => (
             ", so packets for that node are dropped",
             format!(
                 "{name}: forwarding entries for {}",
-                joined(some.iter().map(|peer| peer.node))
+                joined(peers.iter().map(|peer| peer.node))
             ),
         ),
     };
@@ -402,7 +429,8 @@ fn missing(
         "{} has no forwarding entry for {listed} on the network {name}{effect}",
         host.name
     );
-    let lacking = joined(lacking.iter());
+
+    let lacking = joined(settled.iter());
     out.report(subject, summary, Evidence::value(overlays, entries))
         .also_affects(Subject::Network(name.clone()))
         .confidence(Confidence::Medium)
@@ -412,4 +440,40 @@ fn missing(
         ))
         .remedy(remedy!("shared/restart-engine", host));
     Ok(())
+}
+
+/// Keeps the nodes that are up and joined long enough ago to have their entries.
+fn select_settled_nodes(
+    host: &Host,
+    lacking: &[IpAddr],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> Result<Vec<IpAddr>, Gap> {
+    let probes = host.probes.get()?;
+    let up: BTreeSet<IpAddr> = by_peer(probes)
+        .iter()
+        .filter(|reach| is_up(reach))
+        .map(|reach| reach.peer.addr)
+        .collect();
+    let lacking: Vec<IpAddr> = lacking
+        .iter()
+        .filter(|addr| up.contains(addr))
+        .copied()
+        .collect();
+    if lacking.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let Some(log) = out.known(host, host.log.get()) else {
+        return Ok(Vec::new());
+    };
+    let joins = Joins::lately(log, ctx.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
+    let mut settled = Vec::new();
+    for addr in lacking {
+        match joins.too_early(Some(addr)) {
+            Some(gap) => out.inconclusive(Subject::link(host, ctx.name_of(addr)), gap),
+            None => settled.push(addr),
+        }
+    }
+    Ok(settled)
 }

@@ -42,20 +42,21 @@ struct Damage<'a> {
     state: String,
     effect: &'static str,
     shown: String,
-    /// Undo it, inside the namespace; none where only the engine can.
+    /// The repair commands to run inside the namespace. Empty if only the engine can repair the damage.
     commands: Vec<String>,
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let namespaces = host.engine_namespaces.get()?;
+
     for network in networks
         .iter()
         .filter(|network| network.driver == "overlay" && !network.endpoints.is_empty())
     {
-        let found = [idle, filtered, narrow]
-            .iter()
-            .find_map(|damage| damage(network, namespaces));
+        let found = find_idle_interface(network, namespaces)
+            .or_else(|| find_dropping_rule(network, namespaces))
+            .or_else(|| find_small_mtu(network, namespaces));
         let Some(Damage {
             namespace,
             part,
@@ -67,7 +68,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         else {
             continue;
         };
-        if part.starts_with("veth") && has_task_in_transit(network, host) {
+        if part.starts_with("veth") && has_starting_or_stopping_task(network, host) {
             continue;
         }
 
@@ -92,40 +93,21 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
+fn find_idle_interface<'a>(
+    network: &Network,
+    namespaces: &'a EngineNamespaces,
+) -> Option<Damage<'a>> {
     let idle: Vec<_> = namespaces
         .idle
         .iter()
-        .filter(|one| network.has_namespace(&one.namespace))
+        .filter(|interface| network.has_namespace(&interface.namespace))
         .collect();
-    // The other interfaces follow from the bridge.
+    // If the bridge itself is down, the state of the other interfaces is only a consequence.
     let worst = *idle
         .iter()
-        .find(|one| one.name == BRIDGE)
+        .find(|interface| interface.name == BRIDGE)
         .or(idle.first())?;
-    let shown = |one: &&IdleInterface| {
-        format!(
-            "{}: {} {}",
-            one.namespace,
-            one.name,
-            if one.blocked {
-                "does not forward"
-            } else if one.up {
-                "has no bridge"
-            } else {
-                "is down"
-            }
-        )
-    };
-    let repair = |one: &&IdleInterface| {
-        if !one.up {
-            format!("ip link set {} up", one.name)
-        } else if one.blocked {
-            format!("bridge link set dev {} state 3", one.name)
-        } else {
-            format!("ip link set {} master {BRIDGE}", one.name)
-        }
-    };
+
     Some(Damage {
         namespace: &worst.namespace,
         part: &worst.name,
@@ -141,22 +123,55 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
             BRIDGE => "local tasks are cut off",
             _ => "a local task is cut off",
         },
-        shown: idle.iter().map(shown).collect::<Vec<_>>().join("; "),
+        shown: idle
+            .iter()
+            .copied()
+            .map(describe_idle)
+            .collect::<Vec<_>>()
+            .join("; "),
         // A VXLAN device that goes down loses its forwarding entries.
-        commands: if idle.iter().any(|one| !one.up && one.name == "vxlan0") {
+        commands: if idle
+            .iter()
+            .any(|interface| !interface.up && interface.name == "vxlan0")
+        {
             Vec::new()
         } else {
-            idle.iter().map(repair).collect()
+            idle.iter().copied().map(repair_command).collect()
         },
     })
 }
 
-fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
+fn describe_idle(interface: &IdleInterface) -> String {
+    let state = if interface.blocked {
+        "does not forward"
+    } else if interface.up {
+        "has no bridge"
+    } else {
+        "is down"
+    };
+    format!("{}: {} {state}", interface.namespace, interface.name)
+}
+
+fn repair_command(interface: &IdleInterface) -> String {
+    if !interface.up {
+        format!("ip link set {} up", interface.name)
+    } else if interface.blocked {
+        format!("bridge link set dev {} state 3", interface.name)
+    } else {
+        format!("ip link set {} master {BRIDGE}", interface.name)
+    }
+}
+
+fn find_dropping_rule<'a>(
+    network: &Network,
+    namespaces: &'a EngineNamespaces,
+) -> Option<Damage<'a>> {
     let overlay = namespaces
         .filtered
         .iter()
-        .find(|one| network.has_namespace(&one.namespace))?;
+        .find(|overlay| network.has_namespace(&overlay.namespace))?;
     let addr = network.cidrs().next()?.addr;
+
     let bridge = Link {
         name: BRIDGE.to_owned(),
         index: 0,
@@ -169,6 +184,7 @@ fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<D
     let Outcome::Blocked { location, .. } = evaluate(&overlay.firewall, &packet) else {
         return None;
     };
+
     Some(Damage {
         namespace: &overlay.namespace,
         part: "the firewall",
@@ -179,26 +195,37 @@ fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<D
     })
 }
 
-fn narrow<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
-    let one = namespaces
+fn find_small_mtu<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
+    let interface = namespaces
         .narrow
         .iter()
-        .find(|one| network.has_namespace(&one.namespace))?;
+        .find(|interface| network.has_namespace(&interface.namespace))?;
     Some(Damage {
-        namespace: &one.namespace,
-        part: &one.name,
-        state: format!("has the MTU {} instead of {}", one.mtu, one.others),
+        namespace: &interface.namespace,
+        part: &interface.name,
+        state: format!(
+            "has the MTU {} instead of {}",
+            interface.mtu, interface.others
+        ),
         effect: "large packets are dropped",
-        shown: format!("{}: {} mtu {}", one.namespace, one.name, one.mtu),
-        commands: vec![format!("ip link set {} mtu {}", one.name, one.others)],
+        shown: format!(
+            "{}: {} mtu {}",
+            interface.namespace, interface.name, interface.mtu
+        ),
+        commands: vec![format!(
+            "ip link set {} mtu {}",
+            interface.name, interface.others
+        )],
     })
 }
 
-/// A task has its endpoint, and so an interface that is not ready, before its container starts and after it has ended.
-fn has_task_in_transit(network: &Network, host: &Host) -> bool {
+/// Before its container starts and after it ends, a task has an endpoint whose interface is not ready.
+fn has_starting_or_stopping_task(network: &Network, host: &Host) -> bool {
     let Some(running) = host.containers.peek() else {
         return false;
     };
+
+    // The endpoint of a task is named `service.slot.id`.
     let mut tasks = network
         .endpoints
         .iter()

@@ -1,4 +1,5 @@
 use swarm_facts::Host;
+use swarm_facts::host::Interface;
 use swarm_model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
@@ -36,29 +37,50 @@ const FEATURE: &str = "tx-checksum-ip-generic";
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = by_node(overlays);
-    if !nodes.is_empty() && nodes.iter().flat_map(with_tcp_probe).next().is_none() {
+    let tcp_probes = nodes.iter().flat_map(echoes_with_tcp_probe).count();
+    if !nodes.is_empty() && tcp_probes == 0 {
         return Err(overlays.not_asked(
             "no TCP probe was sent over the overlays, and ICMP does not show wrong TCP checksums",
         ));
     }
+
     let probed: Vec<&NodeEchoes<'_>> = nodes.iter().filter(|node| has_clear_result(node)).collect();
-    let echoes: Vec<&OverlayEcho<'_>> = probed.iter().copied().flat_map(with_tcp_probe).collect();
-    // The interface of this node breaks every path. A path alone has its cause elsewhere.
+    let echoes: Vec<&OverlayEcho<'_>> = probed
+        .iter()
+        .copied()
+        .flat_map(echoes_with_tcp_probe)
+        .collect();
+    // A faulty interface breaks the path to every node. If only some paths fail, the cause is elsewhere.
     if echoes.is_empty() || !echoes.iter().all(|echo| echo.peer.drops_tcp_only()) {
         return Ok(());
     }
+
+    let names = joined(probed.iter().map(|node| ctx.name_of(node.node)));
+    let evidence = echoes
+        .iter()
+        .map(|echo| Evidence::value(overlays, echo.describe()))
+        .collect();
+    report(host, &names, evidence, out)
+}
+
+fn report(
+    host: &Host,
+    names: &str,
+    evidence: Vec<Evidence>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let interface = underlay(host)?;
     let interfaces = host.interfaces.get()?;
-    let names = joined(probed.iter().map(|node| ctx.name_of(node.node)));
     let device = interface.map_or("the interface", |interface| interface.name.as_str());
     let driver = interface
         .map(|interface| interface.driver.as_str())
         .filter(|driver| !driver.is_empty());
-    let known = driver.is_some_and(|driver| KNOWN_DRIVERS.contains(&driver));
+    let has_known_bug = driver.is_some_and(|driver| KNOWN_DRIVERS.contains(&driver));
+
     let by = driver
         .map(|driver| format!(" (driver {driver})"))
         .unwrap_or_default();
-    let reason = if known {
+    let reason = if has_known_bug {
         format!(": {device}{by} computes wrong TCP checksums inside VXLAN packets")
     } else {
         String::new()
@@ -67,40 +89,35 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "overlay TCP from {} does not reach {names}, but ICMP does{reason}",
         host.name
     );
-    let evidence = echoes
-        .iter()
-        .map(|echo| Evidence::value(overlays, echo.describe()));
     let Some(finding) = out.report_all(host, summary, evidence) else {
         return Ok(());
     };
-    let mut feature = FEATURE;
-    if let Some(interface) = interface {
-        let on: Vec<&str> = interface
-            .offloads
-            .iter()
-            .map(String::as_str)
-            .filter(|name| name.starts_with("tx-checksum"))
-            .collect();
-        if !on.contains(&FEATURE) && !on.is_empty() {
-            feature = "tx";
-        }
+
+    let offloads = interface.map(checksum_offloads).unwrap_or_default();
+    if interface.is_some() {
         let driver = driver.unwrap_or("unknown");
-        let on = if on.is_empty() {
+        let on = if offloads.is_empty() {
             "unknown".to_owned()
         } else {
-            format!("{} on", on.join(", "))
+            format!("{} on", offloads.join(", "))
         };
         finding.with(Evidence::value(
             interfaces,
             format!("{device}: driver {driver}, TX checksum offload {on}"),
         ));
     }
-    if known {
+    if has_known_bug {
         finding.confidence(Confidence::High);
     } else {
         let guess = format!("TX checksum offload of {device}{by} is the first suspect");
         finding.confidence(Confidence::Medium).suspect(guess);
     }
+
+    let feature = if offloads.is_empty() || offloads.contains(&FEATURE) {
+        FEATURE
+    } else {
+        "tx"
+    };
     finding.remedy(remedy!(
         "network/disable-checksum-offload",
         host,
@@ -110,7 +127,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn with_tcp_probe<'n, 'a>(node: &'n NodeEchoes<'a>) -> impl Iterator<Item = &'n OverlayEcho<'a>> {
+/// The TX checksum features that are switched on.
+fn checksum_offloads(interface: &Interface) -> Vec<&str> {
+    interface
+        .offloads
+        .iter()
+        .map(String::as_str)
+        .filter(|name| name.starts_with("tx-checksum"))
+        .collect()
+}
+
+fn echoes_with_tcp_probe<'n, 'a>(
+    node: &'n NodeEchoes<'a>,
+) -> impl Iterator<Item = &'n OverlayEcho<'a>> {
     node.echoes.iter().filter(|echo| echo.peer.tcp.is_some())
 }
 
@@ -118,5 +147,5 @@ fn with_tcp_probe<'n, 'a>(node: &'n NodeEchoes<'a>) -> impl Iterator<Item = &'n 
 fn has_clear_result(node: &NodeEchoes<'_>) -> bool {
     let is_lossless =
         |echo: &OverlayEcho<'_>| echo.peer.burst.is_some_and(|burst| burst.lost() == 0);
-    with_tcp_probe(node).next().is_some() && with_tcp_probe(node).all(is_lossless)
+    echoes_with_tcp_probe(node).next().is_some() && echoes_with_tcp_probe(node).all(is_lossless)
 }

@@ -1,7 +1,6 @@
-use std::collections::BTreeSet;
 use swarm_facts::overlay::EchoPath;
 use swarm_facts::swarm::DATA_PATH_PORT;
-use swarm_facts::{Host, NodeName};
+use swarm_facts::{Gap, Host, NodeName};
 use swarm_model::links::open_port::{Direction, open_on_the_way, open_port};
 use swarm_model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, data_path_addr,
@@ -47,7 +46,15 @@ check! {
 }
 
 /// How many node names a summary lists.
-const LISTED: usize = 5;
+const MAX_LISTED: usize = 5;
+
+/// A node whose host is up, but which answers no echo over an overlay.
+struct SilentNode<'a> {
+    echoes: &'a [OverlayEcho<'a>],
+    path: Option<EchoPath>,
+    reach: Option<&'a Reach<'a>>,
+    name: NodeName,
+}
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
@@ -55,89 +62,126 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !nodes.iter().any(NodeEchoes::is_silent) {
         return Ok(());
     }
+
     let probes = host.probes.get()?;
     let reaches = by_peer(probes);
-    let separate = data_path_addr(host)?.is_some();
-    let mut apart = BTreeSet::new();
-    for node in &nodes {
-        if separate || !is_on_underlay(host, node.node)? {
-            apart.insert(node.node);
+    let live_nodes = find_live_nodes(host, &nodes, &reaches)?;
+    let silent = find_silent_nodes(host, &live_nodes, &reaches, ctx, out);
+    let Some(first) = silent.iter().find(|node| !node.echoes.is_empty()) else {
+        return Ok(());
+    };
+    let echo = &first.echoes[0];
+
+    let mut evidence = Vec::new();
+    for node in silent.iter().filter(|node| !node.echoes.is_empty()) {
+        evidence.extend(
+            node.echoes
+                .iter()
+                .map(|echo| Evidence::value(overlays, echo.describe())),
+        );
+        evidence.extend(
+            node.reach
+                .map(|reach| Evidence::value(probes, reach.describe())),
+        );
+    }
+    let first_evidence = evidence.remove(0);
+
+    let names: Vec<NodeName> = silent.iter().map(|node| node.name.clone()).collect();
+    let path = common_path(&silent);
+    let blockage = Blockage { host, echo, path };
+    let finding = match names.as_slice() {
+        [peer] => blockage.report_one_peer(peer.clone(), first_evidence, out),
+        peers if peers.len() == live_nodes.len() => blockage.report_all_peers(first_evidence, out),
+        peers => blockage.report_some_peers(peers, first_evidence, out),
+    };
+
+    // A blocking rule on an examined node has its own finding. If every peer was examined, only the network remains.
+    if path == Some(EchoPath::Lost) && names.iter().all(|name| ctx.knows_firewall_of(name)) {
+        finding.remedy(open_port_in_network(echo, &names));
+    }
+
+    // A single silent endpoint may be broken itself. Silence on two overlays or two nodes points to the port.
+    let is_confirmed = names.len() > 1 || first.echoes.len() > 1;
+    let confidence = if is_confirmed {
+        Confidence::High
+    } else {
+        Confidence::Medium
+    };
+    finding
+        .confidence(confidence)
+        .about(Flow::udp(echo.plane.port))
+        .with_all(evidence);
+    Ok(())
+}
+
+/// Leaves out hosts that are down and addresses that belong to no node, because other checks report those.
+fn find_live_nodes<'a>(
+    host: &Host,
+    nodes: &'a [NodeEchoes<'a>],
+    reaches: &[Reach<'_>],
+) -> Result<Vec<&'a NodeEchoes<'a>>, Gap> {
+    let has_data_path_addr = data_path_addr(host)?.is_some();
+
+    let mut live = Vec::new();
+    for node in nodes {
+        let is_on_separate_network = has_data_path_addr || !is_on_underlay(host, node.node)?;
+        let is_live = match reach_of(reaches, node) {
+            Some(reach) => is_up(reach),
+            // The swarm does not list the addresses of a separate data-path network, so any answered echo has to do.
+            None => is_on_separate_network && (node.answers_on_underlay() || !node.is_silent()),
+        };
+        if is_live {
+            live.push(node);
         }
     }
-    // A host that is down has a separate finding, and so has an address that belongs to no node. Over a separate data
-    // path network the VTEP addresses are unknown to the swarm; there an echo on the underlay is enough.
-    let up = |node: &&NodeEchoes<'_>| match reach_of(&reaches, node) {
-        Some(reach) => is_up(reach),
-        None => apart.contains(&node.node) && (node.answers_on_underlay() || !node.is_silent()),
-    };
-    let up: Vec<&NodeEchoes<'_>> = nodes.iter().filter(up).collect();
+    Ok(live)
+}
+
+/// A node that has only just joined gossip cannot answer yet, so it is recorded as inconclusive instead.
+fn find_silent_nodes<'a>(
+    host: &Host,
+    nodes: &[&'a NodeEchoes<'a>],
+    reaches: &'a [Reach<'a>],
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> Vec<SilentNode<'a>> {
     let joins = host
         .log
         .get()
         .ok()
         .map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+
     let mut silent = Vec::new();
-    for node in up.iter().filter(|node| node.is_silent()) {
-        let reach = reach_of(&reaches, node);
-        let to = reach.map_or_else(
-            || ctx.name_of(node.node),
-            |reach| ctx.name_of_peer(reach.peer),
-        );
+    for node in nodes.iter().filter(|node| node.is_silent()) {
+        let reach = reach_of(reaches, node);
+        let name = match reach {
+            Some(reach) => ctx.name_of_peer(reach.peer),
+            None => ctx.name_of(node.node),
+        };
+        let gossip_addr = reach.map(|_| node.node);
         match joins
             .as_ref()
-            .and_then(|joins| joins.too_early(reach.map(|_| node.node)))
+            .and_then(|joins| joins.too_early(gossip_addr))
         {
-            Some(gap) => out.inconclusive(Subject::link(host, to), gap),
-            None => silent.push((node, reach, to)),
+            Some(gap) => out.inconclusive(Subject::link(host, name), gap),
+            None => silent.push(SilentNode {
+                echoes: &node.echoes,
+                path: node.path(false),
+                reach,
+                name,
+            }),
         }
     }
-    let names: Vec<NodeName> = silent.iter().map(|(_, _, to)| to.clone()).collect();
-    let extent = match names.as_slice() {
-        [] => return Ok(()),
-        [one] => Extent::One(one),
-        all if all.len() == up.len() => Extent::All,
-        several => Extent::Several(several),
-    };
-    // The summary states a path only if it is the same for every silent node.
-    let mut paths = silent.iter().map(|(node, ..)| node.path(false));
-    let path = paths
-        .next()
-        .flatten()
-        .filter(|first| paths.all(|other| other == Some(*first)));
-    let mut reported: Option<&mut Finding> = None;
-    for (node, reach, _) in silent {
-        let Some(first) = node.echoes.first() else {
-            continue;
-        };
-        let evidence = node
-            .echoes
-            .iter()
-            .map(|echo| Evidence::value(overlays, echo.describe()))
-            .chain(reach.map(|reach| Evidence::value(probes, reach.describe())));
-        match reported.take() {
-            Some(finding) => reported = Some(evidence.fold(finding, Finding::with)),
-            None => {
-                let proof = Evidence::value(overlays, first.describe());
-                let finding = report(host, first, (extent, path), proof, out);
-                // A rule of a node that was examined has its own finding, which comes first. What remains is the network.
-                if path == Some(EchoPath::Lost)
-                    && names.iter().all(|name| ctx.knows_firewall_of(name))
-                {
-                    finding.remedy(past_the_network(first, &names));
-                }
-                // A single silent endpoint may be at fault itself; two overlays or two nodes are not.
-                let certain = names.len() > 1 || node.echoes.len() > 1;
-                finding.confidence(if certain {
-                    Confidence::High
-                } else {
-                    Confidence::Medium
-                });
-                finding.about(Flow::udp(first.plane.port));
-                reported = Some(evidence.skip(1).fold(finding, Finding::with));
-            }
-        }
-    }
-    Ok(())
+    silent
+}
+
+/// Where the echoes got lost, if that is the same for every silent node.
+fn common_path(silent: &[SilentNode<'_>]) -> Option<EchoPath> {
+    let path = silent.first()?.path?;
+    silent
+        .iter()
+        .all(|node| node.path == Some(path))
+        .then_some(path)
 }
 
 /// The probes of a node, if its VTEP address is one that the swarm lists.
@@ -145,143 +189,175 @@ fn reach_of<'r>(reaches: &'r [Reach<'r>], node: &NodeEchoes<'_>) -> Option<&'r R
     reaches.iter().find(|reach| reach.peer.addr == node.node)
 }
 
-/// The nodes that no packet reaches.
-#[derive(Clone, Copy)]
-enum Extent<'a> {
-    One(&'a NodeName),
-    /// These, while others are reached.
-    Several(&'a [NodeName]),
-    All,
+/// What is known about the blocked port.
+struct Blockage<'a> {
+    host: &'a Host,
+    echo: &'a OverlayEcho<'a>,
+    /// Packets are captured after the outgoing rules and before the incoming ones. So if packets leave and none arrives,
+    /// this node's firewall is not the cause.
+    path: Option<EchoPath>,
 }
 
-fn report<'f>(
-    host: &Host,
-    echo: &OverlayEcho<'_>,
-    (extent, path): (Extent<'_>, Option<EchoPath>),
-    first: Evidence,
-    out: &'f mut Findings<'_>,
-) -> &'f mut Finding {
-    let port = echo.port();
-    let custom = match echo.plane.port {
-        DATA_PATH_PORT => String::new(),
-        _ => format!(" (data-path port of this swarm, default {DATA_PATH_PORT})"),
-    };
-    let here = host.name.clone();
-    // Packets are captured after the rules for outgoing packets and before those for incoming ones: where packets leave and
-    // none arrives, the firewall of this node blocks nothing.
-    let lost_on_the_way = path == Some(EchoPath::Lost);
-    let not_sent = path == Some(EchoPath::NotSent);
-    let mut remedy = open_port(here.clone(), port, Direction::In, host);
-    let between = format!("{port} (VXLAN){custom} is blocked between {here} and");
-    let to = match extent {
-        Extent::All => {
-            let why = match path {
-                Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
-                Some(EchoPath::ReplyDropped) => {
-                    format!(": replies arrive at {here} and are dropped there")
-                }
-                Some(EchoPath::OneWay) => {
-                    format!(
-                        ": their packets arrive at {here}, and packets from {here} do not arrive there"
-                    )
-                }
-                Some(EchoPath::Lost) => ": no packet comes back".to_owned(),
-                None => String::new(),
-            };
-            let summary =
-                format!("{between} every other node, although the hosts answer other probes{why}");
-            let is_vmware = is_vmware(host);
-            let reserved = if lost_on_the_way {
-                reserved_port(echo, is_vmware)
-            } else {
-                None
-            };
-            let on_vmware = is_vmware && reserved.is_some();
-            if lost_on_the_way || path == Some(EchoPath::OneWay) {
-                remedy = open_on_the_way(&here, port);
-                remedy.steps.extend(reserved);
+impl Blockage<'_> {
+    /// The start of the summary, up to the names of the peers.
+    fn summary_start(&self) -> String {
+        let Self { host, echo, .. } = *self;
+        let port = echo.port();
+        let custom = match echo.plane.port {
+            DATA_PATH_PORT => String::new(),
+            _ => format!(" (data-path port of this swarm, default {DATA_PATH_PORT})"),
+        };
+        let here = &host.name;
+        format!("{port} (VXLAN){custom} is blocked between {here} and")
+    }
+
+    fn report_all_peers<'f>(
+        &self,
+        evidence: Evidence,
+        out: &'f mut Findings<'_>,
+    ) -> &'f mut Finding {
+        let Self { host, echo, path } = *self;
+        let port = echo.port();
+        let here = host.name.clone();
+        let between = self.summary_start();
+        let why = match path {
+            Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
+            Some(EchoPath::ReplyDropped) => {
+                format!(": replies arrive at {here} and are dropped there")
             }
-            if not_sent {
-                remedy = let_out(&here, echo);
+            Some(EchoPath::OneWay) => {
+                format!(
+                    ": their packets arrive at {here}, and packets from {here} do not arrive there"
+                )
             }
-            let finding = out
-                .report(Subject::Node(here.clone()), summary, first)
-                .remedy(remedy);
-            if on_vmware {
-                return finding.suspect(format!("VMware NSX may use {port}"));
+            Some(EchoPath::Lost) => ": no packet comes back".to_owned(),
+            None => String::new(),
+        };
+        let summary =
+            format!("{between} every other node, although the hosts answer other probes{why}");
+
+        let open_here = open_port(here.clone(), port, Direction::In, host);
+        let is_vmware = is_vmware(host);
+        let remedy = match path {
+            Some(EchoPath::NotSent) => allow_outgoing_packets(&here, echo),
+            Some(EchoPath::OneWay) => open_on_the_way(&here, port),
+            Some(EchoPath::Lost) => {
+                let mut remedy = open_on_the_way(&here, port);
+                remedy.steps.extend(step_to_change_port(echo, is_vmware));
+                remedy
             }
-            return if why.is_empty() {
-                finding.suspect(format!("the firewall of {here} is the first suspect"))
-            } else {
-                finding
-            };
-        }
-        Extent::Several(nodes) => {
-            let mut listed: Vec<_> = nodes.iter().take(LISTED).map(ToString::to_string).collect();
-            if let more @ 1.. = nodes.len().saturating_sub(LISTED) {
-                listed.push(format!("{more} more"));
-            }
-            let summary = format!(
-                "{between} {}, but not to the other nodes",
-                listed.join(", ")
-            );
-            remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
-            let text = "examine the other nodes over ssh, or run swarm-doctor on each. If it finds nothing there, check the network between them";
-            let examine = ["sudo swarm-doctor run --all-nodes".to_owned()];
-            remedy
-                .steps
-                .insert(0, Step::manual(host, Effect::Reads, text, examine));
-            return out
-                .report(Subject::Node(here), summary, first)
-                .between(nodes.iter().cloned())
-                .remedy(remedy)
-                .suspect(
-                    "these nodes block it, or the network is split into two halves".to_owned(),
-                );
-        }
-        Extent::One(to) => to.clone(),
-    };
-    let why = match path {
-        Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
-        Some(EchoPath::ReplyDropped) => format!(": replies arrive at {here} and are dropped there"),
-        Some(EchoPath::OneWay) => {
-            format!(": packets from {to} arrive, but those from {here} are lost")
-        }
-        Some(EchoPath::Lost) => format!(": packets leave {here}, and none arrives from {to}"),
-        None => String::new(),
-    };
-    let summary = format!("{between} {to}, although the host answers other probes{why}");
-    if not_sent {
-        let remedy = let_out(&here, echo);
-        return out
-            .report(Subject::Link { from: here, to }, summary, first)
+            Some(EchoPath::ReplyDropped) | None => open_here,
+        };
+
+        let finding = out
+            .report(Subject::Node(here.clone()), summary, evidence)
             .remedy(remedy);
+        match path {
+            Some(EchoPath::Lost) if is_vmware && echo.plane.port == DATA_PATH_PORT => {
+                finding.suspect(format!("VMware NSX may use {port}"))
+            }
+            Some(_) => finding,
+            None => finding.suspect(format!("the firewall of {here} is the first suspect")),
+        }
     }
-    let mut steps = open_port(to.clone(), port, Direction::InOnPeer, host).steps;
-    if lost_on_the_way {
-        let reason = "if the port is open everywhere, an earlier rule or bridge network may have changed the addresses of open flows";
-        steps.push(forget_flows(to.clone(), [echo.plane.port], reason));
-        steps.extend(reserved_port(echo, is_vmware(host)));
-    } else if path != Some(EchoPath::OneWay) {
-        steps.append(&mut remedy.steps);
+
+    fn report_some_peers<'f>(
+        &self,
+        nodes: &[NodeName],
+        evidence: Evidence,
+        out: &'f mut Findings<'_>,
+    ) -> &'f mut Finding {
+        let Self { host, echo, .. } = *self;
+        let port = echo.port();
+        let here = host.name.clone();
+        let between = self.summary_start();
+        let mut listed: Vec<_> = nodes
+            .iter()
+            .take(MAX_LISTED)
+            .map(ToString::to_string)
+            .collect();
+        if let more @ 1.. = nodes.len().saturating_sub(MAX_LISTED) {
+            listed.push(format!("{more} more"));
+        }
+        let summary = format!(
+            "{between} {}, but not to the other nodes",
+            listed.join(", ")
+        );
+
+        let mut remedy = open_port(here.clone(), port, Direction::In, host);
+        remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
+        let text = "examine the other nodes over ssh, or run swarm-doctor on each. If it finds nothing there, check the network between them";
+        let examine = ["sudo swarm-doctor run --all-nodes".to_owned()];
+        remedy
+            .steps
+            .insert(0, Step::manual(host, Effect::Reads, text, examine));
+
+        out.report(Subject::Node(here), summary, evidence)
+            .between(nodes.iter().cloned())
+            .remedy(remedy)
+            .suspect("these nodes block it, or the network is split into two halves".to_owned())
     }
-    remedy.steps = steps;
-    remedy.title = format!("Open {port} between {here} and {to}").into();
-    out.report(Subject::Link { from: here, to }, summary, first)
-        .remedy(remedy)
+
+    fn report_one_peer<'f>(
+        &self,
+        to: NodeName,
+        evidence: Evidence,
+        out: &'f mut Findings<'_>,
+    ) -> &'f mut Finding {
+        let here = self.host.name.clone();
+        let between = self.summary_start();
+        let why = match self.path {
+            Some(EchoPath::NotSent) => format!(": packets from {here} do not leave it"),
+            Some(EchoPath::ReplyDropped) => {
+                format!(": replies arrive at {here} and are dropped there")
+            }
+            Some(EchoPath::OneWay) => {
+                format!(": packets from {to} arrive, but those from {here} are lost")
+            }
+            Some(EchoPath::Lost) => format!(": packets leave {here}, and none arrives from {to}"),
+            None => String::new(),
+        };
+        let summary = format!("{between} {to}, although the host answers other probes{why}");
+
+        let remedy = self.open_port_to_peer(&to);
+        out.report(Subject::Link { from: here, to }, summary, evidence)
+            .remedy(remedy)
+    }
+
+    fn open_port_to_peer(&self, to: &NodeName) -> Remedy {
+        let Self { host, echo, path } = *self;
+        let port = echo.port();
+        let here = host.name.clone();
+        let mut remedy = open_port(here.clone(), port, Direction::In, host);
+        if path == Some(EchoPath::NotSent) {
+            return allow_outgoing_packets(&here, echo);
+        }
+
+        let mut steps = open_port(to.clone(), port, Direction::InOnPeer, host).steps;
+        if path == Some(EchoPath::Lost) {
+            let reason = "if the port is open everywhere, an earlier rule or bridge network may have changed the addresses of open flows";
+            steps.push(forget_flows(to.clone(), [echo.plane.port], reason));
+            steps.extend(step_to_change_port(echo, is_vmware(host)));
+        } else if path != Some(EchoPath::OneWay) {
+            steps.append(&mut remedy.steps);
+        }
+        remedy.steps = steps;
+        remedy.title = format!("Open {port} between {here} and {to}").into();
+        remedy
+    }
 }
 
-/// What to do where packets are lost before they reach the interface: no rule for incoming packets and no other node can be the cause.
-fn let_out(here: &NodeName, echo: &OverlayEcho<'_>) -> Remedy {
+/// Packets that never reach the interface can only be blocked by this node's outgoing rules.
+fn allow_outgoing_packets(here: &NodeName, echo: &OverlayEcho<'_>) -> Remedy {
     remedy!("network/allow-outgoing-vxlan", here, port = echo.port())
 }
 
-/// What to do where the packets are lost between the hosts.
-fn past_the_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
+/// The remedy for packets that are lost between the hosts.
+fn open_port_in_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
     let reason = "an earlier rule or bridge network may have changed the addresses of open flows";
     let flows = others
         .iter()
-        .take(LISTED)
+        .take(MAX_LISTED)
         .map(|node| forget_flows(node.clone(), [echo.plane.port], reason));
     let other_port = step!("network/take-other-data-path-port", Target::AnyManager);
     remedy!(
@@ -300,8 +376,8 @@ fn is_vmware(host: &Host) -> bool {
         .is_some_and(|interface| interface.driver == "vmxnet3")
 }
 
-/// What to do where the hypervisor uses the port itself. VMware NSX drops the packets of its guests to 4789/udp.
-fn reserved_port(echo: &OverlayEcho<'_>, is_vmware: bool) -> Option<Step> {
+/// The hypervisor may use the default port itself: VMware NSX drops its guests' packets to 4789/udp.
+fn step_to_change_port(echo: &OverlayEcho<'_>, is_vmware: bool) -> Option<Step> {
     (echo.plane.port == DATA_PATH_PORT).then(|| {
         if is_vmware {
             step!("network/change-data-path-port", Target::AnyManager)

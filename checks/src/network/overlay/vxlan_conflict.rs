@@ -3,10 +3,9 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{EngineNamespaces, VxlanDevice};
 use swarm_facts::{Host, SignedDuration, Sourced};
-use swarm_model::freshness;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step, freshness,
 };
 
 check! {
@@ -40,60 +39,61 @@ const MAX_FAILURE_AGE: SignedDuration = freshness::RECENT;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let log = host.log.get();
-    let failed = log
+    let logged_conflict = log
         .as_ref()
         .ok()
-        .and_then(|log| Some((*log, last_failure(log, ctx)?)));
+        .and_then(|log| Some((*log, find_recent_conflict(log, ctx)?)));
     let overlays = host.overlays.get()?;
     let port = host.data_path_port();
     let namespaces = host.engine_namespaces.get().ok();
-    let found: Vec<&VxlanDevice> = namespaces
+    let devices: Vec<&VxlanDevice> = namespaces
         .iter()
         .flat_map(|seen| &seen.vxlans)
         .filter(|device| device.port == port)
         .collect();
-    let mut explained = false;
+
+    let mut has_reported = false;
     for network in networks
         .iter()
         .filter(|network| network.driver == "overlay")
     {
         for vni in &network.vnis {
-            let foreign = found
+            let foreign = devices
                 .iter()
                 .find(|device| device.vni == *vni && !device.belongs_to(network));
             let (Some(device), Some(namespaces)) = (foreign, namespaces) else {
                 continue;
             };
-            let line = failed.filter(|(_, line)| names_subnet_of(line, network));
-            if line.is_none() && may_be_on_its_way(device, network) {
+            let line = logged_conflict.filter(|(_, line)| names_subnet_of(line, network));
+            if line.is_none() && may_be_under_construction(device, network) {
                 continue;
             }
-            explained = true;
+
+            has_reported = true;
             let finding = report_device(host, device, Some(network), namespaces, out);
+            let overlay_works = overlays
+                .iter()
+                .any(|overlay| overlay.id == network.id && overlay.data_plane.is_ok());
             match line {
-                Some((log, line)) => drop(finding.with(Evidence::log(log, line))),
+                Some((log, line)) => finding.with(Evidence::log(log, line)),
+                None if overlay_works => finding
+                    .severity(Severity::Info)
+                    .confidence(Confidence::Medium),
                 // Until a task needs the overlay on this node, nothing fails.
-                None if overlays
-                    .iter()
-                    .any(|overlay| overlay.id == network.id && overlay.data_plane.is_ok()) =>
-                {
-                    finding
-                        .severity(Severity::Info)
-                        .confidence(Confidence::Medium);
-                }
-                None => drop(finding.severity(Severity::Warning)),
-            }
+                None => finding.severity(Severity::Warning),
+            };
         }
     }
-    if let Some((log, line)) = failed
-        && !explained
+
+    if let Some((log, line)) = logged_conflict
+        && !has_reported
     {
         let network = network_of(line, networks).filter(|network| !network.vnis.is_empty());
-        let stray = found
+        let stray = devices
             .iter()
             .find(|device| !networks.iter().any(|network| device.belongs_to(network)));
         match (namespaces, stray) {
-            (None, _) => report_failure(host, line, networks, log, out),
+            (None, _) => report_logged_conflict(host, line, networks, log, out),
             // A worker does not list a network that it failed to create.
             (Some(namespaces), Some(device)) if network.is_none() => {
                 report_device(host, device, None, namespaces, out).with(Evidence::log(log, line));
@@ -102,12 +102,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             (Some(_), _) => {}
         }
     }
-    log.map(drop)
+
+    // The check cannot pass if this fact could not be read.
+    log?;
+    Ok(())
 }
 
 /// Whether the device may be one that the engine creates in the host's namespace, names `vx-VNI-ID` and moves to that of the
 /// network (`libnetwork/drivers/overlay/ov_network.go`, `generateVxlanName`).
-fn may_be_on_its_way(device: &VxlanDevice, network: &Network) -> bool {
+fn may_be_under_construction(device: &VxlanDevice, network: &Network) -> bool {
     let id = device
         .name
         .strip_prefix("vx-")
@@ -118,22 +121,18 @@ fn may_be_on_its_way(device: &VxlanDevice, network: &Network) -> bool {
 }
 
 /// The last task that failed because a VXLAN device exists, if that is recent.
-fn last_failure<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'a Line> {
+fn find_recent_conflict<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'a Line> {
     let now = log.now(ctx.snapshot.taken).as_second();
-    let failed = |line: &&Line| error_of(line).contains("error creating vxlan interface: ");
-    let exists =
-        |line: &&Line| error_of(line).contains("error creating vxlan interface: file exists");
-    let fresh = |line: &&Line| {
-        line.at
-            .is_none_or(|at| now - at.as_second() <= MAX_FAILURE_AGE.as_secs())
-    };
-    // A later failure for another reason, such as a missing module, is the present one.
-    since_start(log)
+
+    // Only the last failure counts. It may have another reason by now, such as a missing module.
+    let line = since_start(log)
         .iter()
-        .rev()
-        .find(failed)
-        .filter(exists)
-        .filter(fresh)
+        .rfind(|line| error_of(line).contains("error creating vxlan interface: "))?;
+    let is_conflict = error_of(line).contains("error creating vxlan interface: file exists");
+    let is_recent = line
+        .at
+        .is_none_or(|at| now - at.as_second() <= MAX_FAILURE_AGE.as_secs());
+    (is_conflict && is_recent).then_some(line)
 }
 
 fn error_of(line: &Line) -> &str {
@@ -182,8 +181,26 @@ fn report_device<'f>(
         host.name
     );
     let shown = format!("{name} in {place}: vxlan id {vni} dstport {port}");
+    let commands = deletion_commands(host, device);
+
+    let finding = out.report(host, summary, Evidence::value(namespaces, shown));
+    if let Some(network) = network {
+        finding.also_affects(network);
+    }
+
+    let mut remedy = remedy!("network/delete-vxlan-device", host, name).running(commands);
+    // The engine sets up the ingress network once, at its start.
+    if network.is_none_or(|network| network.ingress) {
+        remedy.steps.push(Step::restart_engine(host));
+        remedy.warn("All tasks on this node restart.");
+    }
+    finding.remedy(remedy)
+}
+
+fn deletion_commands(host: &Host, device: &VxlanDevice) -> Vec<String> {
+    let name = &device.name;
     let directory = exec_root(host);
-    let commands = match namespace {
+    match &device.namespace {
         Some(namespace) => {
             let path = shell_quote(&format!("{directory}/netns/{namespace}"));
             vec![
@@ -195,18 +212,7 @@ fn report_device<'f>(
             format!("ip -d link show {}", shell_quote(name)),
             format!("ip link delete {}", shell_quote(name)),
         ],
-    };
-    let finding = out.report(host, summary, Evidence::value(namespaces, shown));
-    if let Some(network) = network {
-        finding.also_affects(network);
     }
-    let mut remedy = remedy!("network/delete-vxlan-device", host, name).running(commands);
-    // The engine sets up the ingress network once, at its start.
-    if network.is_none_or(|network| network.ingress) {
-        remedy.steps.push(Step::restart_engine(host));
-        remedy.warn("All tasks on this node restart.");
-    }
-    finding.remedy(remedy)
 }
 
 /// The directory of the engine's namespaces.
@@ -216,8 +222,8 @@ fn exec_root(host: &Host) -> String {
     flag.unwrap_or_else(|| "/run/docker".to_owned())
 }
 
-/// The conflict is in the log, and the device was not seen.
-fn report_failure(
+/// Reports a conflict from the log alone, if the devices could not be listed.
+fn report_logged_conflict(
     host: &Host,
     line: &Line,
     networks: &Sourced<Vec<Network>>,
@@ -236,6 +242,7 @@ fn report_failure(
         "tasks are rejected (file exists) because {vni}{of} is used by another VXLAN device on {}",
         host.name
     );
+
     let directory = exec_root(host);
     let finding = out.report(host, summary, Evidence::log(log, line));
     if let Some(network) = network {

@@ -24,39 +24,27 @@ check! {
     for each Host: run
 }
 
-/// How old a network has to be.
+/// A younger network may still be under construction.
 const MIN_NETWORK_AGE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let overlays = host.overlays.get()?;
     let namespaces = host.engine_namespaces.get()?;
-    let has_namespace = |network: &Network| {
-        namespaces
+
+    for network in networks.iter().filter(|network| is_overlay_in_use(network)) {
+        let has_namespace = namespaces
             .names
             .iter()
-            .any(|name| name.starts_with("1-") && network.has_namespace(name))
-    };
-    // The data plane was read at another moment: a network that is being set up is not without device both times.
-    let is_unread = |network: &Network| {
-        overlays
+            .any(|name| name.starts_with("1-") && network.has_namespace(name));
+        // The data plane was read at another moment. Requiring both reads to miss the device rules out a network that is being set up.
+        let lacks_data_plane = overlays
             .iter()
-            .any(|overlay| overlay.id == network.id && overlay.data_plane.is_err())
-    };
-    // A network that is being removed keeps its load balancer longer than its device.
-    let serves = |network: &Network| {
-        network
-            .endpoints
-            .iter()
-            .any(|name| network.ingress || name.strip_suffix("-endpoint") != Some(&network.name))
-    };
-    let is_used = |network: &&Network| {
-        network.driver == "overlay"
-            && serves(network)
-            && has_namespace(network)
-            && is_unread(network)
-    };
-    for network in networks.iter().filter(is_used) {
+            .any(|overlay| overlay.id == network.id && overlay.data_plane.is_err());
+        if !(has_namespace && lacks_data_plane) {
+            continue;
+        }
+
         let mut devices = namespaces
             .vxlans
             .iter()
@@ -64,6 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if devices.any(|device| device.up) || ctx.age_of(network.created) < MIN_NETWORK_AGE {
             continue;
         }
+
         let name = &network.name;
         let summary = format!(
             "local tasks cannot reach other nodes because the overlay network {name} has no VXLAN device on {}",
@@ -79,4 +68,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .remedy(remedy!("network/create-vxlan-device", host));
     }
     Ok(())
+}
+
+/// The load balancer's endpoint alone does not count, because a network that is being removed keeps it longer than its device.
+fn is_overlay_in_use(network: &Network) -> bool {
+    network.driver == "overlay"
+        && network
+            .endpoints
+            .iter()
+            .any(|name| network.ingress || name.strip_suffix("-endpoint") != Some(&network.name))
 }

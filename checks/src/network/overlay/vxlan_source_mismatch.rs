@@ -3,8 +3,9 @@ use swarm_facts::host::{Address, Interface, Route};
 use swarm_facts::overlay::{Echo, Overlay};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Gap, Host, NodeName, Sourced};
-use swarm_model::links::overlay_echo::probed_overlays;
-use swarm_model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
+use swarm_model::links::overlay_echo::{
+    NodeEchoes, accepted_source, by_node, data_path_addr, probed_overlays,
+};
 use swarm_model::remedies::rejoin::{rejoin, was_manager};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
@@ -38,14 +39,19 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let peers = by_node(overlays);
-    if !peers.iter().any(NodeEchoes::is_silent) || own(host, overlays, &peers, ctx, out)? {
+    if !peers.iter().any(NodeEchoes::is_silent) {
         return Ok(());
     }
-    other(host, ctx, overlays, &peers, out)
+
+    let is_reported = report_own_source(host, overlays, &peers, ctx, out)?;
+    if is_reported {
+        return Ok(());
+    }
+    report_peer_source(host, ctx, overlays, &peers, out)
 }
 
-/// Whether the packets of this node have the wrong source.
-fn own(
+/// Reports this node if its packets have the wrong source address. Returns whether it did.
+fn report_own_source(
     host: &Host,
     overlays: &Sourced<Vec<Overlay>>,
     peers: &[NodeEchoes<'_>],
@@ -64,26 +70,15 @@ fn own(
     {
         return Ok(false);
     }
-    let wrong = |peer: &NodeEchoes<'_>| {
-        let (route, source) = source(peer.node, routes, interfaces)?;
-        (source != advertised && source.is_ipv4() == advertised.is_ipv4())
-            .then_some((route, source))
-    };
-    // If another node answers in spite of it, NAT corrects the address on the path.
-    if peers
-        .iter()
-        .any(|peer| !peer.is_silent() && wrong(peer).is_some())
-    {
-        return Ok(false);
-    }
-    let silent = peers.iter().filter(|peer| peer.is_silent());
-    let found = silent.filter_map(|peer| Some((peer, wrong(peer)?))).next();
-    let Some((peer, (route, source))) = found else {
+
+    let Some((peer, route, source)) = find_wrong_source(advertised, peers, routes, interfaces)
+    else {
         return Ok(false);
     };
     let Some(echo) = peer.echoes.first() else {
         return Ok(false);
     };
+
     let interface = route.interface.as_deref().unwrap_or_default();
     let network = format!("{}/{}", route.network, route.prefix);
     let via = route
@@ -94,15 +89,16 @@ fn own(
         routes,
         format!("{network}{via} dev {interface}, from {source}"),
     );
-    let (summary, remedy) = match other_network(advertised, route, interfaces) {
-        Some(own) => (
+
+    let (summary, remedy) = match advertised_on_other_network(advertised, route, interfaces) {
+        Some(local) => (
             format!(
                 "{} advertises {advertised} and {} advertises {}, which are in different networks",
                 host.name,
                 ctx.name_of(peer.node),
                 peer.node
             ),
-            join_one_network(host, (own, source), &ctx.name_of(peer.node), ctx),
+            join_one_network(host, local, source, &ctx.name_of(peer.node), ctx),
         ),
         None => (
             format!(
@@ -125,28 +121,57 @@ fn own(
     Ok(true)
 }
 
-/// The subnet of the advertised address, if the route leads directly into that of another interface. A route with another
-/// source would be needed on both nodes, and clouds drop such packets.
-fn other_network(advertised: IpAddr, route: &Route, interfaces: &[Interface]) -> Option<Address> {
+/// Finds the first silent peer whose route has another source than `advertised`, with that route and source.
+fn find_wrong_source<'a>(
+    advertised: IpAddr,
+    peers: &'a [NodeEchoes<'a>],
+    routes: &'a [Route],
+    interfaces: &[Interface],
+) -> Option<(&'a NodeEchoes<'a>, &'a Route, IpAddr)> {
+    let mut first = None;
+    for peer in peers {
+        if let Some((route, source)) = route_and_source(peer.node, routes, interfaces)
+            && source != advertised
+            && source.is_ipv4() == advertised.is_ipv4()
+        {
+            // If a node answers despite the wrong source, NAT corrects the address on the path.
+            if !peer.is_silent() {
+                return None;
+            }
+            first.get_or_insert((peer, route, source));
+        }
+    }
+    first
+}
+
+/// Returns the advertised address with its prefix, if the peer is directly on the network of another interface. Changing the
+/// route's source does not help then: both nodes would need it, and clouds drop such packets.
+fn advertised_on_other_network(
+    advertised: IpAddr,
+    route: &Route,
+    interfaces: &[Interface],
+) -> Option<Address> {
     let others = interfaces
         .iter()
         .filter(|other| other.name != "lo" && Some(&other.name) != route.interface.as_ref());
-    let own = others
+    let local = others
         .flat_map(|other| &other.addresses)
-        .find(|own| own.addr == advertised)?;
-    (route.gateway.is_none() && own.network() != own.addr).then_some(*own)
+        .find(|local| local.addr == advertised)?;
+    (route.gateway.is_none() && local.network() != local.addr).then_some(*local)
 }
 
-/// A worker joins again in the network of its peer, where it has the address `source`. A manager lets the peer come into its `own`.
+/// A worker joins again with `source`, its address in the peer's network. A manager stays, and the peer rejoins in the network of `local`.
 fn join_one_network(
     host: &Host,
-    (own, source): (Address, IpAddr),
+    local: Address,
+    source: IpAddr,
     peer: &NodeName,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     if !was_manager(host) {
         return rejoin(&host.name, &source.to_string(), ctx);
     }
+
     let examined = ctx
         .snapshot
         .hosts
@@ -165,20 +190,21 @@ fn join_one_network(
     if let Some(addr) = held
         .map(|held| held.addr)
         .chain(listed)
-        .find(|addr| own.covers(*addr))
+        .find(|addr| local.covers(*addr))
     {
         return rejoin(peer, &addr.to_string(), ctx);
     }
+
     let mut remedy = rejoin(peer, "ADDRESS", ctx);
     remedy.warn(&format!(
         "ADDRESS is the one that {peer} has in the network of {}.",
-        own.addr
+        local.addr
     ));
     remedy
 }
 
 /// The route to an address, and the source address that the kernel prefers for it. Packets to an own address do not leave.
-fn source<'r>(
+fn route_and_source<'r>(
     to: IpAddr,
     routes: &'r [Route],
     interfaces: &[Interface],
@@ -187,18 +213,31 @@ fn source<'r>(
         return None;
     }
     let route = Route::to(to, routes)?;
-    let first = || {
-        let interface = interfaces
-            .iter()
-            .find(|interface| Some(&interface.name) == route.interface.as_ref())?;
-        let same = |own: &&Address| own.addr.is_ipv4() == to.is_ipv4();
-        Some(interface.addresses.iter().find(same)?.addr)
-    };
-    Some((route, route.source.or_else(first)?))
+    if let Some(source) = route.source {
+        return Some((route, source));
+    }
+
+    let interface = interfaces
+        .iter()
+        .find(|interface| Some(&interface.name) == route.interface.as_ref())?;
+    let first = interface
+        .addresses
+        .iter()
+        .find(|address| address.addr.is_ipv4() == to.is_ipv4())?;
+    Some((route, first.addr))
 }
 
-/// The packets of another node, if the managers see its connection from an address that gossip does not list for it.
-fn other(
+/// The address of the node's session and, for a manager, its raft address.
+fn listed_addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
+    node.addr.into_iter().chain(
+        node.manager
+            .as_ref()
+            .and_then(|manager| Some(manager.addr?.ip())),
+    )
+}
+
+/// Reports another node whose connection to the managers comes from a different address than gossip lists for it.
+fn report_peer_source(
     host: &Host,
     ctx: &CheckContext<'_>,
     overlays: &Sourced<Vec<Overlay>>,
@@ -214,38 +253,19 @@ fn other(
     if data_path_addr(host)?.is_some() {
         return Ok(());
     }
-    let own = ctx.node_of(host)?.map(|node| &node.id);
-    let of = |node: &Node| {
-        node.addr
-            .into_iter()
-            .chain(node.manager.as_ref().and_then(|m| Some(m.addr?.ip())))
-    };
-    let known = |addr: IpAddr| nodes.iter().any(|node| of(node).any(|other| other == addr));
-    let entered = |node: &Node| of(node).any(|addr| peers.iter().any(|peer| peer.node == addr));
-    let mut unlisted = Vec::new();
-    for peer in peers
-        .iter()
-        .filter(|peer| peer.is_silent() && !known(peer.node))
-    {
-        if gossips(host, peer.node)? {
-            unlisted.push(peer);
-        }
-    }
-    let missing =
-        |node: &&Node| node.state == NodeState::Ready && Some(&node.id) != own && !entered(node);
-    let missing: Vec<&Node> = nodes.iter().filter(missing).collect();
-    // With one of each the assignment is certain.
-    let ([peer], [node]) = (unlisted.as_slice(), missing.as_slice()) else {
+
+    let Some((peer, node)) = match_unlisted_peer(host, peers, nodes, ctx)? else {
         return Ok(());
     };
     let (Some(echo), Some(seen)) = (peer.echoes.first(), node.addr) else {
         return Ok(());
     };
+
     let summary = format!(
         "{} connects to the managers from {seen}, but its VXLAN packets are accepted from {} only",
         node.name, peer.node
     );
-    // A source address that the kernel prefers leaves the advertised one reachable.
+    // If the kernel merely preferred another source, the advertised address would still answer.
     let behind_nat = node.manager.is_none() && matches!(echo.peer.underlay, Some(Echo::Lost));
     let nat = if behind_nat {
         ", which does not answer this node: it is probably behind NAT"
@@ -254,7 +274,7 @@ fn other(
     };
     let finding = out
         .report(
-            *node,
+            node,
             summary + nat,
             Evidence::value(overlays, echo.describe()),
         )
@@ -264,6 +284,7 @@ fn other(
         ))
         .confidence(Confidence::Medium)
         .also_affects(Subject::link(host, ctx.name_of(peer.node)));
+
     if behind_nat {
         let mut remedy = rejoin(&node.name, &seen.to_string(), ctx);
         remedy.impact = format!(
@@ -279,8 +300,43 @@ fn other(
     Ok(())
 }
 
+/// Pairs a silent gossip peer whose address is not in the node list with a Ready node that has no forwarding entry.
+fn match_unlisted_peer<'a>(
+    host: &Host,
+    peers: &'a [NodeEchoes<'a>],
+    nodes: &'a [Node],
+    ctx: &CheckContext<'_>,
+) -> Result<Option<(&'a NodeEchoes<'a>, &'a Node)>, Gap> {
+    let own_id = ctx.node_of(host)?.map(|node| &node.id);
+
+    let listed: Vec<IpAddr> = nodes.iter().flat_map(listed_addresses).collect();
+    let mut unlisted = Vec::new();
+    for peer in peers {
+        if peer.is_silent() && !listed.contains(&peer.node) && is_gossip_peer(host, peer.node)? {
+            unlisted.push(peer);
+        }
+    }
+
+    let has_forwarding_entry =
+        |node: &Node| listed_addresses(node).any(|addr| peers.iter().any(|peer| peer.node == addr));
+    let missing: Vec<&Node> = nodes
+        .iter()
+        .filter(|node| {
+            node.state == NodeState::Ready
+                && Some(&node.id) != own_id
+                && !has_forwarding_entry(node)
+        })
+        .collect();
+
+    // The unlisted address can be matched to a node only if there is exactly one of each.
+    match (unlisted.as_slice(), missing.as_slice()) {
+        ([peer], [node]) => Ok(Some((peer, node))),
+        _ => Ok(None),
+    }
+}
+
 /// Whether gossip lists the address on any network.
-fn gossips(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
+fn is_gossip_peer(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let networks = host.networks.get()?;
     Ok(networks
         .iter()

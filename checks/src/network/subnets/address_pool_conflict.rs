@@ -1,10 +1,9 @@
 use std::net::Ipv4Addr;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::host::{Address, Route};
-use swarm_facts::log::{Line, Program};
+use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
 use swarm_facts::{Gap, Host, Sourced};
-use swarm_model::freshness;
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::gateway_bridge::{create_step, subnet_to_print};
 use swarm_model::remedies::larger_subnet::with_subnet;
@@ -12,6 +11,7 @@ use swarm_model::remedies::remove_network::{create_again_in_use, save_and_remove
 use swarm_model::tasks::present::{got_to_its_image, starts_tasks_again};
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target,
+    freshness,
 };
 
 check! {
@@ -20,7 +20,7 @@ check! {
     /// ## Why it matters
     /// Each node creates the overlay of a task and the bridge docker_gwbridge when the first task arrives. If a bridge network of
     /// Compose or docker0 has the subnet of the overlay, or if the engine has no free address pool, the task is rejected on this
-    /// node and runs on others. A pool is not free where the routes of a VPN cover it, and `default-address-pools` in daemon.json
+    /// node and runs on others. A pool is not free if the routes of a VPN cover it, and `default-address-pools` in daemon.json
     /// may have room for a few networks only.
     ///
     /// ## How to fix it
@@ -39,8 +39,8 @@ check! {
     for each Host: run
 }
 
-/// How many times the error has to be logged, within how many seconds before the end of the log.
-const TIMES: usize = 2;
+/// A single error may come from a network that was just being removed, so the error must repeat.
+const MIN_REPEATS: usize = 2;
 /// The private ranges from which the engine takes its bridge networks.
 const POOLS: [(Ipv4Addr, u8); 2] = [
     (Ipv4Addr::new(172, 16, 0, 0), 12),
@@ -52,32 +52,17 @@ const SWARM_POOL: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 0, 0, 0), 8);
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let networks = host.networks.get()?;
-    let now = log.now(ctx.snapshot.taken);
-    let lines: Vec<&Line> = log
-        .within(now, freshness::RECENT.as_secs())
-        .filter(|line| line.program == Program::Engine)
-        .collect();
-    let no_pool = |line: &Line| shows(Kind::NoPool, line.error());
-    let conflicts = |line: &&&Line| no_pool(line) || shows(Kind::PoolOverlaps, line.error());
-    let Some(last) = lines.iter().rev().find(conflicts) else {
+    let Some(last) = find_repeated_conflict(log, ctx) else {
         return Ok(());
     };
-    if lines
-        .iter()
-        .filter(|line| line.error() == last.error())
-        .count()
-        < TIMES
-    {
-        return Ok(());
-    }
-    let proof = Evidence::log(log, last);
+
     if has_started_since(last, host)
         || has_run_and_exited_since(last, host, ctx)
         || starts_tasks_again(host, last, ctx)
     {
         return Ok(());
     }
-    // Any of these could have shown that the error is over.
+    // These facts could show that the error is over, so there is no verdict without them.
     host.containers.listed()?;
     host.info.if_collected()?;
     if ctx.snapshot.services.peek().is_some() {
@@ -85,28 +70,44 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     // docker_gwbridge is created only when a container starts.
-    if !no_pool(last) && got_to_its_image(log, last) {
+    if !is_no_pool_error(last) && got_to_its_image(log, last) {
         return Ok(());
     }
-    let finding = if no_pool(last) {
-        without_pool(host, proof, out)?
+
+    let proof = Evidence::log(log, last);
+    let finding = if is_no_pool_error(last) {
+        report_no_free_pool(host, proof, out)?
     } else {
-        overlap(host, networks, proof, ctx, out)
+        report_overlap(host, networks, proof, ctx, out)
     };
-    let services = ctx.snapshot.services.get();
-    let service = if services.is_ok() {
-        last.fields.get("service.id")
-    } else {
-        None
-    };
-    let rejected = services
-        .iter()
-        .flat_map(|all| all.iter())
-        .find(|it| Some(&it.id.0) == service);
-    if let Some(service) = rejected {
+    if let Ok(services) = ctx.snapshot.services.get()
+        && let Some(id) = last.fields.get("service.id")
+        && let Some(service) = services.iter().find(|service| service.id.0 == *id)
+    {
         finding.also_affects(service);
     }
     Ok(())
+}
+
+fn is_no_pool_error(line: &Line) -> bool {
+    shows(Kind::NoPool, line.error())
+}
+
+fn find_repeated_conflict<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'a Line> {
+    let now = log.now(ctx.snapshot.taken);
+    let lines: Vec<&Line> = log
+        .within(now, freshness::RECENT.as_secs())
+        .filter(|line| line.program == Program::Engine)
+        .collect();
+
+    let last = lines
+        .iter()
+        .rfind(|line| is_no_pool_error(line) || shows(Kind::PoolOverlaps, line.error()))?;
+    let times = lines
+        .iter()
+        .filter(|line| line.error() == last.error())
+        .count();
+    (times >= MIN_REPEATS).then_some(*last)
 }
 
 /// Whether a task of the service started on the node after the error.
@@ -115,9 +116,12 @@ fn has_started_since(error: &Line, host: &Host) -> bool {
         return false;
     };
     let containers = host.containers.get();
-    containers.is_ok_and(|all| {
-        all.iter()
-            .any(|it| it.service.as_str() == service && it.created > error.at && it.pid != 0)
+    containers.is_ok_and(|containers| {
+        containers.iter().any(|container| {
+            container.service.as_str() == service
+                && container.created > error.at
+                && container.pid != 0
+        })
     })
 }
 
@@ -134,7 +138,7 @@ fn has_run_and_exited_since(error: &Line, host: &Host, ctx: &CheckContext<'_>) -
 }
 
 /// The engine has no free pool for docker_gwbridge.
-fn without_pool<'f>(
+fn report_no_free_pool<'f>(
     host: &Host,
     proof: Evidence,
     out: &'f mut Findings<'_>,
@@ -147,12 +151,13 @@ fn without_pool<'f>(
         .value
         .as_ref()
         .and_then(|file| file.key("default-address-pools"));
-    let wide: Vec<String> = routes
+    let covering_routes: Vec<String> = routes
         .iter()
         .filter(|route| covers_a_pool(route))
-        .map(describe)
+        .map(describe_route)
         .collect();
-    let reason = match (wide.as_slice(), pools) {
+
+    let reason = match (covering_routes.as_slice(), pools) {
         ([], Some(_)) => {
             "default-address-pools in daemon.json has no free subnet for docker_gwbridge".to_owned()
         }
@@ -164,10 +169,11 @@ fn without_pool<'f>(
             )
         }
     };
+
     let summary = format!("{} cannot start tasks because {reason}", host.name);
     let finding = out.report(host, summary, proof);
-    if !wide.is_empty() {
-        finding.with(Evidence::value(routes, wide.join(", ")));
+    if !covering_routes.is_empty() {
+        finding.with(Evidence::value(routes, covering_routes.join(", ")));
     }
     if let Some(pools) = pools {
         finding.with(Evidence::value(
@@ -182,7 +188,7 @@ fn without_pool<'f>(
 }
 
 /// A bridge network of the node has the subnet of an overlay.
-fn overlap<'f>(
+fn report_overlap<'f>(
     host: &Host,
     networks: &Sourced<Vec<Network>>,
     proof: Evidence,
@@ -193,18 +199,25 @@ fn overlap<'f>(
         .iter()
         .filter(|network| is_in_swarm_pool(network))
         .collect();
-    let listed: Vec<String> = in_swarm_pool.iter().copied().map(named).collect();
-    if listed.is_empty()
-        && let Some(pair) = overlapping_overlays(networks)
-    {
-        return shared(host, networks, pair, proof, ctx, out);
-    }
+    let listed: Vec<String> = in_swarm_pool
+        .iter()
+        .copied()
+        .map(name_with_subnets)
+        .collect();
     if listed.is_empty() {
-        return left_behind(host, networks, proof, out);
+        return match overlapping_overlays(networks) {
+            Some(pair) => report_overlapping_overlays(host, networks, pair, proof, ctx, out),
+            None => report_leftover_subnet(host, networks, proof, out),
+        };
     }
+
+    let shown = Evidence::value(
+        networks,
+        format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")),
+    );
     if let Some(remedy) = move_overlays(networks, ctx) {
-        let (overlays, bridges): (Vec<_>, Vec<_>) = clashes(networks)
-            .map(|(it, bridge)| (named(it), named(bridge)))
+        let (overlays, bridges): (Vec<_>, Vec<_>) = overlays_on_bridge_subnets(networks)
+            .map(|(network, bridge)| (name_with_subnets(network), name_with_subnets(bridge)))
             .unzip();
         let summary = format!(
             "{} cannot start tasks: the overlay {} overlaps its bridge network {}",
@@ -212,27 +225,34 @@ fn overlap<'f>(
             overlays.join(", "),
             bridges.join(", ")
         );
-        let shown = Evidence::value(
-            networks,
-            format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")),
-        );
         return out.report(host, summary, proof).with(shown).remedy(remedy);
     }
+
     let summary = format!(
         "{} cannot start tasks because their overlay subnet overlaps the local bridge network {}",
         host.name,
         listed.join(", ")
     );
+    out.report(host, summary, proof)
+        .with(shown)
+        .remedy(move_bridges(host, &in_swarm_pool))
+}
+
+fn move_bridges(host: &Host, bridges: &[&Network]) -> Remedy {
     let node = || host.name.clone();
-    let (predefined, own): (Vec<&Network>, Vec<_>) = in_swarm_pool
+    let (predefined, user_defined): (Vec<&Network>, Vec<_>) = bridges
         .iter()
         .copied()
         .partition(|network| network.name == "bridge");
+
     let mut steps = Vec::new();
-    if !own.is_empty() {
+    if !user_defined.is_empty() {
         steps.push(
-            step!("network/move-bridge-subnet", host)
-                .running(own.iter().map(|it| save_and_remove(&it.name))),
+            step!("network/move-bridge-subnet", host).running(
+                user_defined
+                    .iter()
+                    .map(|network| save_and_remove(&network.name)),
+            ),
         );
     }
     // The engine refuses to remove its network `bridge`.
@@ -244,63 +264,65 @@ fn overlap<'f>(
         ));
         steps.push(Step::restart_engine(node()));
     }
-    let finding = out.report(host, summary, proof);
-    finding.with(Evidence::value(
-        networks,
-        format!("bridge networks in 10.0.0.0/8: {}", listed.join(", ")),
-    ));
+
     let remedy = if predefined.is_empty() {
         remedy!("network/move-own-bridge", host)
     } else {
         remedy!("network/move-predefined-bridge", host)
     };
-    finding.remedy(remedy.then(steps))
+    remedy.then(steps)
 }
 
-fn named(network: &Network) -> String {
+fn name_with_subnets(network: &Network) -> String {
     format!("{} ({})", network.name, network.subnets.join(", "))
 }
 
 /// Each overlay that overlaps a bridge network, with the first such bridge.
-fn clashes(networks: &[Network]) -> impl Iterator<Item = (&Network, &Network)> {
-    let of = |driver: &'static str| {
-        networks
-            .iter()
-            .filter(move |network| network.driver == driver)
-    };
-    let overlap = |one: &Network, other: &Network| {
-        one.cidrs()
-            .into_iter()
-            .any(|subnet| other.cidrs().into_iter().any(|it| it.overlaps(&subnet)))
-    };
-    of("overlay")
-        .filter_map(move |overlay| Some((overlay, of("bridge").find(|it| overlap(overlay, it))?)))
+fn overlays_on_bridge_subnets(networks: &[Network]) -> impl Iterator<Item = (&Network, &Network)> {
+    let overlays = networks
+        .iter()
+        .filter(|network| network.driver == "overlay");
+    overlays.filter_map(|overlay| {
+        let bridge = networks.iter().find(|network| {
+            network.driver == "bridge" && have_common_addresses(overlay, network)
+        })?;
+        Some((overlay, bridge))
+    })
 }
 
-/// A manager knows the overlays and their services. Moving these leaves the containers on the bridges alone.
+fn have_common_addresses(left: &Network, right: &Network) -> bool {
+    left.cidrs()
+        .any(|subnet| right.cidrs().any(|other| other.overlaps(&subnet)))
+}
+
+/// Moving the overlays leaves the containers on the bridges alone. It needs the list of services, which only a manager has.
 fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy> {
     ctx.snapshot.services.get().ok()?;
     let mut moved: Vec<Network> = Vec::new();
-    for (overlay, _) in clashes(networks) {
+    for (overlay, _) in overlays_on_bridge_subnets(networks) {
         let taken: Vec<Address> = moved.iter().flat_map(Network::cidrs).collect();
         moved.push(Network {
             subnets: vec![free_subnet(networks, &taken, 24)],
             ..overlay.clone()
         });
     }
+    if moved.is_empty() {
+        return None;
+    }
+
     let names = moved
         .iter()
-        .map(|it| it.name.as_str())
+        .map(|network| network.name.as_str())
         .collect::<Vec<_>>()
         .join(" and ");
-    (!moved.is_empty()).then(|| {
+    Some(
         remedy!(
             "network/move-overlay-subnets",
             Target::manager(ctx.manager()),
             names
         )
-        .running(create_again_in_use(&moved, ctx))
-    })
+        .running(create_again_in_use(&moved, ctx)),
+    )
 }
 
 /// Two overlays with addresses in common. Engines 27.0.0 to 27.0.2 give a subnet out twice (moby#48069).
@@ -315,6 +337,7 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
             .filter_map(move |subnet| Some((overlay, subnet.parse().ok()?)))
     });
     let mut subnets: Vec<(&Network, Address)> = subnets.collect();
+
     subnets.sort_by_key(|(network, subnet)| {
         (
             subnet.addr,
@@ -332,7 +355,7 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
 }
 
 /// A node can have only one of two overlays with the same subnet.
-fn shared<'f>(
+fn report_overlapping_overlays<'f>(
     host: &Host,
     networks: &Sourced<Vec<Network>>,
     pair: [&Network; 2],
@@ -340,11 +363,12 @@ fn shared<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let both = pair.map(named).join(" and ");
+    let both = pair.map(name_with_subnets).join(" and ");
     let summary = format!(
         "{} cannot start tasks because the subnets of the overlay networks {both} overlap",
         host.name
     );
+
     let [one, other] = pair;
     let moved = if other.ingress { one } else { other };
     let title = format!("Re-create {} with another subnet", moved.name);
@@ -356,7 +380,7 @@ fn shared<'f>(
 }
 
 /// No bridge network is in the range of the swarm. An engine can keep the subnet of a removed overlay, which the managers give out again.
-fn left_behind<'f>(
+fn report_leftover_subnet<'f>(
     host: &Host,
     networks: &Sourced<Vec<Network>>,
     proof: Evidence,
@@ -374,17 +398,17 @@ fn left_behind<'f>(
 
 /// Whether a route other than the default route covers a pool of the engine: VPN clients set `0.0.0.0/1` and `128.0.0.0/1`.
 fn covers_a_pool(route: &Route) -> bool {
-    let leads = Address {
+    let destination = Address {
         addr: route.network,
         prefix: route.prefix,
     };
     route.prefix > 0
         && POOLS
             .iter()
-            .any(|(pool, prefix)| route.prefix <= *prefix && leads.covers((*pool).into()))
+            .any(|(pool, prefix)| route.prefix <= *prefix && destination.covers((*pool).into()))
 }
 
-fn describe(route: &Route) -> String {
+fn describe_route(route: &Route) -> String {
     let interface = route
         .interface
         .as_deref()

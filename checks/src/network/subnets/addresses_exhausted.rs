@@ -1,11 +1,10 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, SignedDuration, TaskState};
-use swarm_model::freshness;
 use swarm_model::networks::address_demand::{Demand, uses};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::larger_subnet::larger_subnet;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, freshness};
 
 check! {
     /// An overlay has fewer addresses than its tasks, services and nodes need.
@@ -41,46 +40,46 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let networks = host.networks.get()?;
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
-    let nodes = ctx.snapshot.nodes.get()?.len() as u64;
-    let now = ctx.snapshot.taken.as_second();
-    let age = |task: &Task| task.since.map_or(i64::MAX, |at| now - at.as_second());
-    let failed = |task: &&Task| {
-        age(task) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error)
-    };
-    let waits = |task: &&Task| {
-        task.state == TaskState::New
-            && task.desired == TaskState::Running
-            && age(task) >= ALLOCATION_GRACE.as_secs()
-    };
-    let running = |service: &Service| {
-        ctx.tasks_of(service)
-            .filter(|task| task.state == TaskState::Running)
-            .count() as u64
-    };
+    let node_count = ctx.snapshot.nodes.get()?.len() as u64;
+
     let overlays = networks
         .iter()
         .filter(|network| network.driver == "overlay");
     let demands: Vec<_> = overlays
-        .filter_map(|network| Demand::of(network, services, nodes))
+        .filter_map(|network| Demand::of(network, services, node_count))
         .collect();
     for demand in demands.iter().filter(|demand| demand.is_full()) {
         let network = demand.network;
-        let lacks = |service: &&&Service| running(service) < service.replicas.unwrap_or(nodes);
-        let short: Vec<_> = demand.services.iter().filter(lacks).collect();
-        let of_short = |task: &&Task| short.iter().any(|service| service.id == task.service);
-        let shares = |other: &Demand<'_>| short.iter().any(|service| uses(service, other.network));
-        let is_tightest = !demands
+        let incomplete: Vec<&Service> = demand
+            .services
             .iter()
-            .any(|other| other.free() < demand.free() && shares(other));
-        let rejected = if is_tightest {
-            tasks.iter().filter(of_short).find(failed)
-        } else {
-            None
+            .copied()
+            .filter(|service| count_running(service, ctx) < service.replicas.unwrap_or(node_count))
+            .collect();
+
+        // A rejection does not name its network, so it counts against the service's network with the fewest free addresses.
+        let has_tighter_network = demands.iter().any(|other| {
+            other.free() < demand.free()
+                && incomplete
+                    .iter()
+                    .any(|service| uses(service, other.network))
+        });
+        let candidates = || {
+            tasks
+                .iter()
+                .filter(|task| incomplete.iter().any(|service| service.id == task.service))
         };
-        let Some(task) = rejected.or(tasks.iter().filter(of_short).find(waits)) else {
+        let rejected = if has_tighter_network {
+            None
+        } else {
+            candidates().find(|task| was_just_rejected(task, ctx))
+        };
+        let Some(task) = rejected.or_else(|| candidates().find(|task| is_stuck_as_new(task, ctx)))
+        else {
             continue;
         };
-        let names = joined(short.iter().map(|service| &service.name));
+
+        let names = joined(incomplete.iter().map(|service| &service.name));
         let summary = format!(
             "network {} ({}) has no free address for tasks of {names} because {}",
             network.name,
@@ -93,6 +92,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             task.error.as_str()
         };
         let shown = format!("task {} is {}: {error}", task.id, task.state);
+
         let finding = out.report(network, summary, Evidence::value(tasks, shown));
         let config = format!(
             "{}: IPAM.Config has Subnet {}",
@@ -100,8 +100,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             network.subnets.join(", ")
         );
         finding.with(Evidence::value(networks, config));
-        finding.also_affects_all(short.iter().map(|service| **service));
+        finding.also_affects_all(incomplete);
         finding.remedy(larger_subnet(network, networks, ctx));
     }
     Ok(())
+}
+
+fn count_running(service: &Service, ctx: &CheckContext<'_>) -> u64 {
+    ctx.tasks_of(service)
+        .filter(|task| task.state == TaskState::Running)
+        .count() as u64
+}
+
+fn seconds_in_state(task: &Task, ctx: &CheckContext<'_>) -> i64 {
+    let now = ctx.snapshot.taken.as_second();
+    task.since.map_or(i64::MAX, |since| now - since.as_second())
+}
+
+fn was_just_rejected(task: &Task, ctx: &CheckContext<'_>) -> bool {
+    seconds_in_state(task, ctx) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error)
+}
+
+fn is_stuck_as_new(task: &Task, ctx: &CheckContext<'_>) -> bool {
+    task.state == TaskState::New
+        && task.desired == TaskState::Running
+        && seconds_in_state(task, ctx) >= ALLOCATION_GRACE.as_secs()
 }

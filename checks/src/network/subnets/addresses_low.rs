@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-/// The used part in percent from which it is reported, unless configured.
+/// By default, a network is reported once this share of its addresses is used.
 const DEFAULT_PERCENT: u8 = 80;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -37,6 +37,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .addresses_used_percent
             .unwrap_or(DEFAULT_PERCENT),
     );
+
     let overlays = networks
         .iter()
         .filter(|network| network.driver == "overlay");
@@ -47,6 +48,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         {
             continue;
         }
+
         let network = demand.network;
         let summary = format!(
             "network {} ({}) has {} free addresses because {}",
@@ -61,6 +63,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             network.subnets.join(", ")
         );
         let names = joined(demand.services.iter().map(|service| &service.name));
+
         out.report(network, summary, Evidence::value(networks, config))
             .with(Evidence::value(
                 services,

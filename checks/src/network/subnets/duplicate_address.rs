@@ -17,7 +17,7 @@ check! {
     /// change of the leader or a restored backup they can assign one twice. On a swarm-scoped macvlan or ipvlan network
     /// each node assigns addresses by itself: with the same IP range on all nodes, the first task on every node gets the
     /// same address. On the ingress network each node has one as well, for its load balancer: requests through the mesh are
-    /// lost for one of two nodes with the same.
+    /// lost for one of two nodes that share an address.
     ///
     /// ## How to fix it
     /// On an overlay, replace the tasks of one service, or give it a new VIP. On macvlan or ipvlan, create the
@@ -36,7 +36,7 @@ check! {
     for each Cluster: run
 }
 
-/// What has an address.
+/// Something that has an address on a network.
 enum Holder<'a> {
     Task(&'a Task, Option<&'a Service>),
     Vip(&'a Service),
@@ -65,7 +65,7 @@ impl Holder<'_> {
         }
     }
 
-    fn text(&self, ctx: &CheckContext<'_>) -> String {
+    fn describe(&self, ctx: &CheckContext<'_>) -> String {
         match self {
             Self::Task(task, service) => {
                 let node = task
@@ -86,10 +86,11 @@ impl Holder<'_> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut holders: BTreeMap<(NetworkId, IpAddr), Vec<Holder<'_>>> = BTreeMap::new();
-    assigned_by_managers(ctx, &mut holders, out);
-    assigned_by_nodes(ctx, &mut holders, out);
-    of_balancers(ctx, &mut holders);
+    let mut holders = Holders::new();
+    add_tasks_and_vips(ctx, &mut holders, out);
+    add_containers(ctx, &mut holders, out);
+    add_balancers(ctx, &mut holders);
+
     for ((network, addr), holders) in &holders {
         if let [first, second, ..] = holders.as_slice() {
             report(network, *addr, holders, (first, second), ctx, out);
@@ -101,7 +102,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 type Holders<'a> = BTreeMap<(NetworkId, IpAddr), Vec<Holder<'a>>>;
 
 /// Addresses on overlays, of live tasks and VIPs.
-fn assigned_by_managers<'a>(
+fn add_tasks_and_vips<'a>(
     ctx: &CheckContext<'a>,
     holders: &mut Holders<'a>,
     out: &mut Findings<'_>,
@@ -110,6 +111,7 @@ fn assigned_by_managers<'a>(
         (Ok(tasks), Ok(services)) => (tasks, services),
         (Err(gap), _) | (_, Err(gap)) => return out.inconclusive(Subject::Cluster, gap),
     };
+
     for task in tasks.value.iter().filter(|task| is_live(task)) {
         let service = ctx.service(&task.service);
         for attachment in &task.attachments {
@@ -122,6 +124,7 @@ fn assigned_by_managers<'a>(
             }
         }
     }
+
     for service in &services.value {
         for (network, vip) in &service.vips {
             holders
@@ -133,36 +136,30 @@ fn assigned_by_managers<'a>(
 }
 
 /// Addresses on swarm-scoped networks of other drivers, of the containers on the examined nodes.
-fn assigned_by_nodes<'a>(
-    ctx: &CheckContext<'a>,
-    holders: &mut Holders<'a>,
-    out: &mut Findings<'_>,
-) {
+fn add_containers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
     for host in &ctx.snapshot.hosts {
-        let seen = host
-            .containers
-            .get()
-            .and_then(|containers| Ok((containers, host.networks.get()?)));
-        let Some((containers, networks)) = out.known(host, seen) else {
+        let Some(containers) = out.known(host, host.containers.get()) else {
             continue;
         };
+        let Some(networks) = out.known(host, host.networks.get()) else {
+            continue;
+        };
+
         for container in containers
             .value
             .iter()
             .filter(|container| container.pid != 0)
         {
             for attachment in &container.attachments {
-                let by_node = |network: &&Network| {
-                    network.id == attachment.network
-                        && network.scope == "swarm"
-                        && !matches!(network.driver.as_str(), "" | "overlay")
-                };
-                let (Some(network), Some(addr)) =
-                    (networks.value.iter().find(by_node), attachment.addr)
-                else {
+                let network = networks.iter().find(|network| {
+                    network.id == attachment.network && is_assigned_by_nodes(network)
+                });
+                let (Some(network), Some(addr)) = (network, attachment.addr) else {
                     continue;
                 };
+
                 let holders = holders.entry((network.id.clone(), addr)).or_default();
+                // The task list may already have contributed this container's task.
                 let is_same = |holder: &Holder<'_>| matches!(holder, Holder::Task(task, _) if task.id == container.task);
                 if holders.iter().any(is_same) {
                     continue;
@@ -179,8 +176,12 @@ fn assigned_by_nodes<'a>(
     }
 }
 
-/// Addresses on the ingress network of the load balancers of the nodes, as gossip of one node has them.
-fn of_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
+fn is_assigned_by_nodes(network: &Network) -> bool {
+    network.scope == "swarm" && !matches!(network.driver.as_str(), "" | "overlay")
+}
+
+/// Adds each node's load balancer on the ingress network, from the gossip records of the first host that has them.
+fn add_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
     let known = ctx.snapshot.hosts.iter().find_map(|host| {
         let seen = host.networks.get().ok()?;
         let network = seen.value.iter().find(|network| network.ingress)?;
@@ -194,6 +195,7 @@ fn of_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
     let Some((seen, network, records, peers)) = known else {
         return;
     };
+
     let balancers = || {
         records
             .iter()
@@ -230,29 +232,45 @@ fn report(
     out: &mut Findings<'_>,
 ) {
     let network = network_name(id.as_str(), ctx);
-    let texts: Vec<String> = holders.iter().map(|holder| holder.text(ctx)).collect();
+    let texts: Vec<String> = holders.iter().map(|holder| holder.describe(ctx)).collect();
     let summary = format!(
         "{addr} on {network} is assigned {}, to {}",
         swarm_model::phrase::times(holders.len()),
         texts.join(" and ")
     );
-    let assigned = |holder: &Holder<'_>| format!("{}: {addr} on {network}", holder.text(ctx));
-    let evidence = |holder: &Holder<'_>| match holder {
-        Holder::Task(..) => Some(Evidence::value(
-            ctx.snapshot.tasks.get().ok()?,
-            assigned(holder),
-        )),
-        Holder::Vip(_) => Some(Evidence::value(
-            ctx.snapshot.services.get().ok()?,
-            assigned(holder),
-        )),
+    let shown = holders
+        .iter()
+        .filter_map(|holder| quote_holder(holder, addr, &network, ctx));
+    let Some(finding) = out.report_all(Subject::Network(network.clone()), summary, shown) else {
+        return;
+    };
+
+    let services: BTreeSet<&str> = holders.iter().filter_map(Holder::service).collect();
+    finding.also_affects_all(
+        services
+            .into_iter()
+            .map(|service| Subject::Service(service.to_owned())),
+    );
+    finding.remedy(choose_remedy(first, second, ctx));
+}
+
+fn quote_holder(
+    holder: &Holder<'_>,
+    addr: IpAddr,
+    network: &str,
+    ctx: &CheckContext<'_>,
+) -> Option<Evidence> {
+    let assigned = format!("{}: {addr} on {network}", holder.describe(ctx));
+    match holder {
+        Holder::Task(..) => Some(Evidence::value(ctx.snapshot.tasks.get().ok()?, assigned)),
+        Holder::Vip(_) => Some(Evidence::value(ctx.snapshot.services.get().ok()?, assigned)),
         Holder::Container {
             network,
             node,
             seen,
             ..
         } => {
-            let (subnets, ranges) = assigned_from(network, seen);
+            let (subnets, ranges) = subnets_and_ranges(network, seen);
             let range = if ranges.is_empty() {
                 "none".into()
             } else {
@@ -260,7 +278,7 @@ fn report(
             };
             let text = format!(
                 "{}: {addr}; {} on {node}: driver {}, subnet {}, IP range {range}",
-                holder.text(ctx),
+                holder.describe(ctx),
                 network.name,
                 network.driver,
                 subnets.join(", ")
@@ -273,18 +291,11 @@ fn report(
             seen,
             format!("{network}: ingress-endpoint of {host} has {addr}"),
         )),
-    };
-    let shown = holders.iter().filter_map(evidence);
-    let Some(finding) = out.report_all(Subject::Network(network.clone()), summary, shown) else {
-        return;
-    };
-    let services: BTreeSet<&str> = holders.iter().filter_map(Holder::service).collect();
-    finding.also_affects_all(
-        services
-            .into_iter()
-            .map(|service| Subject::Service(service.to_owned())),
-    );
-    finding.remedy(match (first, second) {
+    }
+}
+
+fn choose_remedy(first: &Holder<'_>, second: &Holder<'_>, ctx: &CheckContext<'_>) -> Remedy {
+    match (first, second) {
         (Holder::Container { network, seen, .. }, _) => separate_ranges(network, seen),
         (Holder::Vip(service), Holder::Vip(_)) => new_vip(service),
         (Holder::Task(_, service), _) | (_, Holder::Task(_, service)) => {
@@ -306,13 +317,13 @@ fn report(
                 addr: other,
                 ..
             },
-        ) => rejoin([(first, one), (second, other)], ctx),
+        ) => rejoin_either([(first, one), (second, other)], ctx),
         (_, Holder::Container { network, seen, .. }) => separate_ranges(network, seen),
-    });
+    }
 }
 
-/// Lets one of two nodes join again, a worker if one is: the managers then assign it new addresses.
-fn rejoin(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Remedy {
+/// Lets one of two nodes join again, preferably a worker. The managers then assign it new addresses.
+fn rejoin_either(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Remedy {
     let listed = ctx.snapshot.nodes.items();
     let is_manager = |name: &NodeName| {
         listed
@@ -325,7 +336,8 @@ fn rejoin(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Remedy {
     } else {
         second
     };
-    let again = if is_manager(node) {
+
+    let rejoin = if is_manager(node) {
         rejoin_manager
     } else {
         rejoin_worker
@@ -333,7 +345,7 @@ fn rejoin(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Remedy {
     let title = format!("Rejoin {node}, so that its load balancer gets another address").into();
     Remedy {
         title,
-        ..again(node, &addr.to_string(), ctx)
+        ..rejoin(node, &addr.to_string(), ctx)
     }
 }
 
@@ -346,7 +358,7 @@ fn new_vip(service: &Service) -> Remedy {
 }
 
 /// The subnets and IP ranges from which a node assigns addresses: those of its config-only network, if it has one.
-fn assigned_from<'a>(
+fn subnets_and_ranges<'a>(
     network: &'a Network,
     networks: &'a [Network],
 ) -> (&'a [String], &'a [String]) {
@@ -363,10 +375,8 @@ fn separate_ranges(network: &Network, networks: &[Network]) -> Remedy {
         .config_from
         .clone()
         .unwrap_or_else(|| "CONFIG_NETWORK".into());
-    let subnet = assigned_from(network, networks)
-        .0
-        .first()
-        .map_or("SUBNET", String::as_str);
+    let (subnets, _) = subnets_and_ranges(network, networks);
+    let subnet = subnets.first().map_or("SUBNET", String::as_str);
     remedy!(
         "network/split-ip-range",
         Target::AnyManager,

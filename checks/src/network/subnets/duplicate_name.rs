@@ -30,6 +30,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let services = ctx.snapshot.services.get();
+
     let mut by_name: BTreeMap<&str, Vec<&Network>> = BTreeMap::new();
     for network in networks.iter().filter(|network| !network.name.is_empty()) {
         let name = if network.ingress {
@@ -39,13 +40,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
         by_name.entry(name).or_default().push(network);
     }
-    for (name, same) in by_name.into_iter().filter(|(_, same)| same.len() > 1) {
+
+    for (name, duplicates) in by_name
+        .into_iter()
+        .filter(|(_, duplicates)| duplicates.len() > 1)
+    {
         // Two local networks of one name concern this host alone, and swarm does not use them.
-        if same.iter().all(|network| network.scope != "swarm") {
+        if duplicates.iter().all(|network| network.scope != "swarm") {
             continue;
         }
-        let ingress = same.iter().all(|network| network.ingress);
-        let ids: Vec<_> = same
+
+        let ingress = duplicates.iter().all(|network| network.ingress);
+        let ids: Vec<_> = duplicates
             .iter()
             .map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned())
             .collect();
@@ -56,30 +62,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         };
         let summary = format!(
             "{} {kind} have the name {name} ({})",
-            same.len(),
+            duplicates.len(),
             ids.join(", ")
         );
-        let shown = |network: &&Network| {
-            format!(
-                "{} {} driver {} scope {}{}",
-                network.id,
-                network.name,
-                network.driver,
-                network.scope,
-                if network.endpoints.is_empty() {
-                    ", no endpoint here"
-                } else {
-                    ", in use here"
-                }
-            )
-        };
-        let evidence = same
+        let evidence = duplicates
             .iter()
-            .map(|network| Evidence::value(networks, shown(network)));
+            .map(|network| Evidence::value(networks, describe_network(network)));
         let Some(finding) = out.report_all(Subject::Network(name.to_owned()), summary, evidence)
         else {
             continue;
         };
+
         finding.also_affects(host);
         if ingress {
             finding.severity(Severity::Error);
@@ -89,20 +82,41 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 finding.also_affects(service);
             }
         }
-        // The engine refuses to remove a network that a container or a service uses.
-        let mut unused = same
-            .iter()
-            .filter(|network| network.endpoints.is_empty() && !network.ingress);
-        let commands = match (unused.next(), unused.next()) {
-            (Some(only), None) if only.scope != "swarm" => vec![save_and_remove(only.id.as_str())],
-            _ => {
-                let inspect = ids
-                    .iter()
-                    .map(|id| format!("docker network inspect --verbose {}", shell_quote(id)));
-                inspect.chain(["docker network rm ID".to_owned()]).collect()
-            }
-        };
+
+        let commands = removal_commands(&duplicates, &ids);
         finding.remedy(remedy!("network/remove-unused-network", host, name).running(commands));
     }
     Ok(())
+}
+
+fn describe_network(network: &Network) -> String {
+    format!(
+        "{} {} driver {} scope {}{}",
+        network.id,
+        network.name,
+        network.driver,
+        network.scope,
+        if network.endpoints.is_empty() {
+            ", no endpoint here"
+        } else {
+            ", in use here"
+        }
+    )
+}
+
+/// Removes the duplicate if it is clear which one is unused. Otherwise the user has to inspect them and choose.
+fn removal_commands(duplicates: &[&Network], ids: &[String]) -> Vec<String> {
+    // The engine refuses to remove a network that a container or a service uses.
+    let mut unused = duplicates
+        .iter()
+        .filter(|network| network.endpoints.is_empty() && !network.ingress);
+    match (unused.next(), unused.next()) {
+        (Some(only), None) if only.scope != "swarm" => vec![save_and_remove(only.id.as_str())],
+        _ => {
+            let inspect = ids
+                .iter()
+                .map(|id| format!("docker network inspect --verbose {}", shell_quote(id)));
+            inspect.chain(["docker network rm ID".to_owned()]).collect()
+        }
+    }
 }

@@ -29,10 +29,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for host in &ctx.snapshot.hosts {
         let info = host.info.get()?;
         let networks = host.networks.get()?;
-        let several = !info.swarm.control_available || info.swarm.node_count > 1;
+        // Addresses cannot clash in a swarm of one node. A worker always has a manager beside it.
+        let is_only_node = info.swarm.control_available && info.swarm.node_count <= 1;
+        if is_only_node {
+            continue;
+        }
+
         for network in networks
             .iter()
-            .filter(|network| network.driver == "overlay" && network.scope == "swarm" && several)
+            .filter(|network| network.driver == "overlay" && network.scope == "swarm")
         {
             let Some(subnet) = ipv6_subnet(network) else {
                 continue;
@@ -40,6 +45,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             if !reported.insert(&network.id) {
                 continue;
             }
+
             let summary = format!(
                 "the overlay network {} has the IPv6 subnet {subnet}, and each node assigns its addresses by itself",
                 network.name
@@ -47,7 +53,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             let shown = format!("{}: IPAM.Config has Subnet {subnet}", network.name);
             out.report(network, summary, Evidence::value(networks, shown))
                 .confidence(Confidence::Medium)
-                .remedy(remedy(network, ctx));
+                .remedy(recreate_without_ipv6(network, ctx));
         }
     }
     Ok(())
@@ -62,7 +68,7 @@ fn ipv6_subnet(network: &Network) -> Option<&str> {
     network.subnets.iter().find(is_ipv6).map(String::as_str)
 }
 
-fn remedy(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
+fn recreate_without_ipv6(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
     remedy!(
         "network/remove-ipv6",
         Target::AnyManager,

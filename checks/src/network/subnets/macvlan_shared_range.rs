@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
-use swarm_facts::TaskState;
 use swarm_facts::network::Network;
 use swarm_facts::service::{Service, Task};
+use swarm_facts::{NodeId, TaskState};
 use swarm_model::remedies::remove_network::save_and_remove;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
@@ -33,66 +33,37 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
-    let mut judged = BTreeSet::new();
+
+    let mut seen_names = BTreeSet::new();
     for host in &ctx.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else {
             continue;
         };
-        let swarm_wide = |network: &&Network| {
-            network.scope == "swarm" && matches!(network.driver.as_str(), "macvlan" | "ipvlan")
-        };
-        for network in networks
-            .iter()
-            .filter(swarm_wide)
-            .filter(|network| judged.insert(network.name.clone()))
-        {
-            let uses = |service: &&Service| {
-                service
-                    .networks
-                    .iter()
-                    .any(|name| *name == network.name || *name == network.id.0)
-            };
-            let users: Vec<&Service> = services.iter().filter(uses).collect();
-            let runs = |task: &&Task| {
-                task.state == TaskState::Running
-                    && users.iter().any(|service| service.id == task.service)
-            };
-            let on: BTreeSet<_> = tasks
-                .iter()
-                .filter(runs)
-                .filter_map(|task| task.node.clone())
-                .collect();
-            let ranges = ranges(ctx, network);
-            // Without a config-only network not even a single task is on the LAN.
-            let has_settings = network.config_from.is_some();
-            if on.is_empty() || has_settings && (on.len() < 2 || is_separate(&ranges)) {
+
+        for network in networks.iter().filter(|network| is_swarm_macvlan(network)) {
+            if !seen_names.insert(network.name.clone()) {
                 continue;
             }
+
+            let users: Vec<&Service> = services
+                .iter()
+                .filter(|service| is_attached(service, network))
+                .collect();
+            let task_nodes = nodes_running(&users, tasks);
+            let ranges = ranges_by_node(ctx, network);
+            // Without a config-only network, even a single task gets an address outside the LAN.
+            let is_safe =
+                network.config_from.is_some() && (task_nodes.len() < 2 || are_distinct(&ranges));
+            if task_nodes.is_empty() || is_safe {
+                continue;
+            }
+
             let names: Vec<_> = nodes
                 .iter()
-                .filter(|node| on.contains(&node.id))
+                .filter(|node| task_nodes.contains(&node.id))
                 .map(|node| node.name.to_string())
                 .collect();
-            let each = if names.len() > 1 {
-                "every node"
-            } else {
-                "the node"
-            };
-            let what = match ranges.first() {
-                Some((_, range)) => format!("{each} assigns addresses from {range} by itself"),
-                None => format!("{each} assigns its addresses by itself"),
-            };
-            let summary = format!(
-                "the {} network {} has tasks on {}, and {what}",
-                network.driver,
-                network.name,
-                names.join(", ")
-            );
-            let summary = if has_settings {
-                summary
-            } else {
-                format!("{summary}; it lacks --config-from")
-            };
+            let summary = summarize(network, &names, &ranges);
             let shown = format!(
                 "{}: driver {}, scope {}",
                 network.name, network.driver, network.scope
@@ -114,25 +85,69 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn is_swarm_macvlan(network: &Network) -> bool {
+    network.scope == "swarm" && matches!(network.driver.as_str(), "macvlan" | "ipvlan")
+}
+
+fn is_attached(service: &Service, network: &Network) -> bool {
+    service
+        .networks
+        .iter()
+        .any(|name| *name == network.name || *name == network.id.0)
+}
+
+fn nodes_running(services: &[&Service], tasks: &[Task]) -> BTreeSet<NodeId> {
+    tasks
+        .iter()
+        .filter(|task| task.state == TaskState::Running)
+        .filter(|task| services.iter().any(|service| service.id == task.service))
+        .filter_map(|task| task.node.clone())
+        .collect()
+}
+
+fn summarize(network: &Network, names: &[String], ranges: &[(String, String)]) -> String {
+    let each = if names.len() > 1 {
+        "every node"
+    } else {
+        "the node"
+    };
+    let what = match ranges.first() {
+        Some((_, range)) => format!("{each} assigns addresses from {range} by itself"),
+        None => format!("{each} assigns its addresses by itself"),
+    };
+    let summary = format!(
+        "the {} network {} has tasks on {}, and {what}",
+        network.driver,
+        network.name,
+        names.join(", ")
+    );
+
+    if network.config_from.is_some() {
+        summary
+    } else {
+        format!("{summary}; it lacks --config-from")
+    }
+}
+
 /// The range of the network on each examined node: the IP range, otherwise the subnet.
-fn ranges(ctx: &CheckContext<'_>, network: &Network) -> Vec<(String, String)> {
+fn ranges_by_node(ctx: &CheckContext<'_>, network: &Network) -> Vec<(String, String)> {
     let mut ranges = Vec::new();
     for host in &ctx.snapshot.hosts {
         let Ok(networks) = host.networks.get() else {
             continue;
         };
-        let own = networks
+        let local = networks
             .iter()
             .find(|other| other.name == network.name)
             .unwrap_or(network);
-        let config = own
+        let config = local
             .config_from
             .as_ref()
             .and_then(|name| networks.iter().find(|other| other.name == *name));
         // Engine 29 shows no subnet of a config-only network.
         let source = config
             .filter(|config| !config.subnets.is_empty())
-            .unwrap_or(own);
+            .unwrap_or(local);
         if let Some(range) = source.ip_ranges.first().or(source.subnets.first()) {
             ranges.push((host.name.to_string(), range.clone()));
         }
@@ -140,8 +155,8 @@ fn ranges(ctx: &CheckContext<'_>, network: &Network) -> Vec<(String, String)> {
     ranges
 }
 
-/// Whether the examined nodes have different ranges. A single node with a separate range is taken as one of several.
-fn is_separate(ranges: &[(String, String)]) -> bool {
+/// Whether at least two nodes were examined, and each has a different range.
+fn are_distinct(ranges: &[(String, String)]) -> bool {
     let different: BTreeSet<_> = ranges.iter().map(|(_, range)| range).collect();
     different.len() == ranges.len() && ranges.len() > 1
 }

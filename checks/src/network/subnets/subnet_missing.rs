@@ -1,6 +1,7 @@
 use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::log::{Line, Log};
 use swarm_facts::network::Network;
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::{Host, SignedDuration, Sourced};
 use swarm_model::networks::free_subnet::free_subnet;
 use swarm_model::remedies::remove_network::create_again_in_use;
 use swarm_model::{
@@ -37,82 +38,97 @@ const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let young = |network: &Network| {
-        let now = ctx.snapshot.taken.as_second();
-        network
-            .created
-            .is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
-    };
-    // A network that was not allocated has neither a subnet nor a driver.
-    let lacks = |network: &&Network| {
-        network.scope == "swarm"
-            && matches!(network.driver.as_str(), "overlay" | "")
-            && network.subnets.is_empty()
-    };
-    for network in networks
-        .iter()
-        .filter(lacks)
-        .filter(|network| !young(network))
-    {
-        let services = ctx.snapshot.services.get();
-        let asks = |name: &String| *name == network.name || *name == network.id.0;
-        let waiting: Vec<_> = services
-            .iter()
-            .flat_map(|services| services.iter())
-            .filter(|service| service.networks.iter().any(asks))
-            .map(|service| service.name.as_str())
-            .collect();
-        let log = host.log.get();
-        let logged = log.iter().find_map(|log| {
-            let of_network = |line: &&swarm_facts::log::Line| {
-                line.message
-                    .contains(&format!("for network {}", network.id))
-            };
-            Some((log, log.lines.iter().rev().find(of_network)?))
-        });
-        let error = logged.and_then(|(_, line)| line.fields.get("error"));
-        // The managers allocate IPv4 subnets only, and engines from 29 fail at an IPv6 one: `poolID:fd00::/64/invalid Prefix`.
-        let is_ipv6 =
-            error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
-        let reason = match error {
-            Some(_) if is_ipv6 => {
-                " because it has an IPv6 subnet, and the managers assign only IPv4 subnets"
-                    .to_owned()
-            }
-            Some(error) => format!(": {error}"),
-            None => {
-                " because it overlaps another network or the address pool is exhausted".to_owned()
-            }
-        };
-        let stay = if waiting.is_empty() {
-            String::new()
-        } else {
-            format!(", so tasks of {} stay New", waiting.join(", "))
-        };
-        let summary = format!(
-            "the swarm assigned no subnet to the network {}{reason}{stay}",
-            network.name
-        );
-        let first = Evidence::absent(networks, format!("{}: IPAM.Config is empty", network.name));
-        let finding = out.report(network, summary, first);
-        match logged {
-            Some((log, line)) => drop(finding.with(Evidence::log(log, line))),
-            None => drop(finding.confidence(Confidence::Medium)),
+    for network in networks.iter() {
+        if is_unallocated(network) && !is_new(network, ctx) {
+            report(host, network, networks, ctx, out);
         }
-        finding.also_affects_all(
-            waiting
-                .into_iter()
-                .map(|service| Subject::Service(service.to_owned())),
-        );
-        finding.remedy(remedy(host, network, networks, is_ipv6, ctx));
     }
     Ok(())
 }
 
-fn remedy(
+/// A network that was not allocated has no subnet, and may have no driver either.
+fn is_unallocated(network: &Network) -> bool {
+    network.scope == "swarm"
+        && matches!(network.driver.as_str(), "overlay" | "")
+        && network.subnets.is_empty()
+}
+
+fn is_new(network: &Network, ctx: &CheckContext<'_>) -> bool {
+    let now = ctx.snapshot.taken.as_second();
+    network
+        .created
+        .is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
+}
+
+fn find_allocation_error<'a>(
+    host: &'a Host,
+    network: &Network,
+) -> Option<(&'a Sourced<Log>, &'a Line)> {
+    let log = host.log.get().ok()?;
+    let mention = format!("for network {}", network.id);
+    let line = log
+        .lines
+        .iter()
+        .rfind(|line| line.message.contains(&mention))?;
+    Some((log, line))
+}
+
+fn report(
     host: &Host,
     network: &Network,
-    all: &[Network],
+    networks: &Sourced<Vec<Network>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let services = ctx.snapshot.services.get();
+    let names_network = |name: &String| *name == network.name || *name == network.id.0;
+    let waiting: Vec<_> = services
+        .iter()
+        .flat_map(|services| services.iter())
+        .filter(|service| service.networks.iter().any(names_network))
+        .map(|service| service.name.as_str())
+        .collect();
+
+    let logged = find_allocation_error(host, network);
+    let error = logged.and_then(|(_, line)| line.fields.get("error"));
+    // The managers allocate IPv4 subnets only, and engines from 29 fail at an IPv6 one: `poolID:fd00::/64/invalid Prefix`.
+    let is_ipv6 =
+        error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
+    let reason = match error {
+        Some(_) if is_ipv6 => {
+            " because it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
+        }
+        Some(error) => format!(": {error}"),
+        None => " because it overlaps another network or the address pool is exhausted".to_owned(),
+    };
+    let stay = if waiting.is_empty() {
+        String::new()
+    } else {
+        format!(", so tasks of {} stay New", waiting.join(", "))
+    };
+    let summary = format!(
+        "the swarm assigned no subnet to the network {}{reason}{stay}",
+        network.name
+    );
+
+    let evidence = Evidence::absent(networks, format!("{}: IPAM.Config is empty", network.name));
+    let finding = out.report(network, summary, evidence);
+    match logged {
+        Some((log, line)) => finding.with(Evidence::log(log, line)),
+        None => finding.confidence(Confidence::Medium),
+    };
+    finding.also_affects_all(
+        waiting
+            .into_iter()
+            .map(|service| Subject::Service(service.to_owned())),
+    );
+    finding.remedy(recreate_with_subnet(host, network, networks, is_ipv6, ctx));
+}
+
+fn recreate_with_subnet(
+    host: &Host,
+    network: &Network,
+    networks: &[Network],
     is_ipv6: bool,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
@@ -123,11 +139,12 @@ fn remedy(
     };
     let mut commands = create_again_in_use(
         &[Network {
-            subnets: vec![free_subnet(all, &[], 24)],
+            subnets: vec![free_subnet(networks, &[], 24)],
             ..network.clone()
         }],
         ctx,
     );
+
     // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
     if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
         commands.insert(0, "export DOCKER_API_VERSION=1.51".into());

@@ -1,8 +1,7 @@
 use std::net::IpAddr;
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_facts::host::{Address, Interface};
+use swarm_facts::host::{Address, Interface, Route};
 use swarm_facts::network::Network;
-use swarm_facts::service::Service;
 use swarm_facts::{Host, Sourced};
 use swarm_model::links::reachability::by_peer;
 use swarm_model::networks::free_subnet::free_subnet;
@@ -36,12 +35,12 @@ check! {
     for each Host: run
 }
 
-/// A route that is wider than a subnet by more bits is no overlap: 10.0.0.0/8 may lead to a whole company.
+/// A route or network that is wider than the subnet by more than this many bits is ignored: 10.0.0.0/8 may lead to a whole company.
 const WIDER_BITS: u8 = 8;
 
 /// Something on the network of this host that lies in the subnet.
-struct Hit {
-    what: String,
+struct Overlap {
+    description: String,
     /// Whether an address is surely in use.
     in_use: bool,
 }
@@ -52,25 +51,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let routes = host.routes.get()?;
     let resolv_conf = host.resolv_conf.get()?;
     let info = host.info.get()?;
-    let around: Vec<_> = interfaces
+
+    let host_interfaces: Vec<_> = interfaces
         .iter()
         .filter(|interface| !is_docker_bridge(interface, networks))
         .collect();
-    let mut known: Vec<(IpAddr, String)> = Vec::new();
-    for node in ctx.snapshot.nodes.items() {
-        known.extend(
-            node.addr
-                .map(|addr| (addr, format!("{} has {addr}", node.name))),
-        );
-    }
-    for addr in info.swarm.managers.iter().map(|manager| manager.addr.ip()) {
-        if !known.iter().any(|(other, _)| *other == addr) {
-            known.push((addr, format!("a manager has {addr}")));
-        }
-    }
-    // Since 28.0 the engine asks these from the node, where no overlay hides them.
-    let is_asked_inside =
-        EngineVersion::of_host(host).is_none_or(|it| it < EngineVersion(28, 0, 0));
+    let mut known = node_addresses(
+        info.swarm.managers.iter().map(|manager| manager.addr.ip()),
+        ctx,
+    );
+    // Since 28.0, the engine queries the name servers from the host, where no overlay hides them.
+    let resolves_inside_containers =
+        EngineVersion::of_host(host).is_none_or(|version| version < EngineVersion(28, 0, 0));
     let servers = resolv_conf
         .servers
         .iter()
@@ -82,73 +74,118 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for list in [&mut known, &mut servers] {
         list.retain(|(addr, _)| !interfaces.iter().any(|interface| interface.holds(*addr)));
     }
+
     for network in networks.iter() {
         for subnet in network.cidrs() {
-            let mut hits = Vec::new();
-            for interface in &around {
-                hits.extend(
-                    interface
-                        .addresses
-                        .iter()
-                        .filter_map(|addr| on_interface(interface, addr, &subnet)),
-                );
+            let mut overlaps = find_overlapping_links(&host_interfaces, routes, &subnet);
+            overlaps.extend(find_covered_addresses(&known, &subnet));
+            if resolves_inside_containers || network.driver != "overlay" {
+                overlaps.extend(find_covered_addresses(&servers, &subnet));
             }
-            let link =
-                |name: &Option<String>| around.iter().any(|i| Some(&i.name) == name.as_ref());
-            for route in routes
-                .iter()
-                .filter(|route| route.gateway.is_some() && link(&route.interface))
-            {
-                let leads = Address {
-                    addr: route.network,
-                    prefix: route.prefix,
-                };
-                if leads.overlaps(&subnet)
-                    && leads.prefix.saturating_add(WIDER_BITS) >= subnet.prefix
-                {
-                    hits.push(Hit {
-                        what: format!("route to {}/{}", leads.addr, leads.prefix),
-                        in_use: false,
-                    });
-                }
-            }
-            let is_hidden = is_asked_inside || network.driver != "overlay";
-            let hidden_servers = if is_hidden { &servers[..] } else { &[] };
-            let covered = known.iter().chain(hidden_servers);
-            let covered = covered.filter(|(addr, _)| subnet.covers(*addr) && !addr.is_loopback());
-            hits.extend(covered.map(|(_, what)| Hit {
-                what: what.clone(),
-                in_use: true,
-            }));
-            hits.extend(gateway_bridge(networks, network, &subnet));
-            if !hits.is_empty() {
-                report(host, ctx, networks, network, &hits, out);
+            overlaps.extend(overlap_with_gateway_bridge(networks, network, &subnet));
+
+            if !overlaps.is_empty() {
+                report(host, ctx, networks, network, &overlaps, out);
             }
         }
     }
     Ok(())
 }
 
+/// The addresses of all known nodes, each with its description.
+fn node_addresses(
+    managers: impl Iterator<Item = IpAddr>,
+    ctx: &CheckContext<'_>,
+) -> Vec<(IpAddr, String)> {
+    let mut known: Vec<(IpAddr, String)> = Vec::new();
+    for node in ctx.snapshot.nodes.items() {
+        known.extend(
+            node.addr
+                .map(|addr| (addr, format!("{} has {addr}", node.name))),
+        );
+    }
+    for addr in managers {
+        if !known.iter().any(|(other, _)| *other == addr) {
+            known.push((addr, format!("a manager has {addr}")));
+        }
+    }
+    known
+}
+
+/// Finds the networks of these interfaces, and the routes through them, that overlap the subnet.
+fn find_overlapping_links(
+    interfaces: &[&Interface],
+    routes: &[Route],
+    subnet: &Address,
+) -> Vec<Overlap> {
+    let mut overlaps = Vec::new();
+    for interface in interfaces {
+        for addr in &interface.addresses {
+            overlaps.extend(overlap_with_interface(interface, addr, subnet));
+        }
+    }
+
+    for route in routes.iter().filter(|route| route.gateway.is_some()) {
+        let uses_interface = interfaces
+            .iter()
+            .any(|interface| Some(&interface.name) == route.interface.as_ref());
+        let destination = Address {
+            addr: route.network,
+            prefix: route.prefix,
+        };
+        let is_narrow = destination.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
+        if uses_interface && destination.overlaps(subnet) && is_narrow {
+            overlaps.push(Overlap {
+                description: format!("route to {}/{}", destination.addr, destination.prefix),
+                in_use: false,
+            });
+        }
+    }
+    overlaps
+}
+
+fn find_covered_addresses(addresses: &[(IpAddr, String)], subnet: &Address) -> Vec<Overlap> {
+    addresses
+        .iter()
+        .filter(|(addr, _)| subnet.covers(*addr) && !addr.is_loopback())
+        .map(|(_, description)| Overlap {
+            description: description.clone(),
+            in_use: true,
+        })
+        .collect()
+}
+
 /// The bridge by which every task on an overlay reaches the outside, if its subnet overlaps that of the overlay.
-fn gateway_bridge(networks: &[Network], overlay: &Network, subnet: &Address) -> Option<Hit> {
+fn overlap_with_gateway_bridge(
+    networks: &[Network],
+    overlay: &Network,
+    subnet: &Address,
+) -> Option<Overlap> {
     let bridge = networks
         .iter()
         .find(|network| network.name == "docker_gwbridge")?;
-    let own = bridge
-        .subnets
-        .iter()
-        .find(|own| own.parse().is_ok_and(|own: Address| own.overlaps(subnet)))?;
-    let what = format!("docker_gwbridge has {own}");
-    (overlay.driver == "overlay").then_some(Hit { what, in_use: true })
+    let cidr = bridge.subnets.iter().find(|text| {
+        text.parse()
+            .is_ok_and(|cidr: Address| cidr.overlaps(subnet))
+    })?;
+    let description = format!("docker_gwbridge has {cidr}");
+    (overlay.driver == "overlay").then_some(Overlap {
+        description,
+        in_use: true,
+    })
 }
 
 /// An interface with a network that overlaps the subnet.
-fn on_interface(interface: &Interface, addr: &Address, subnet: &Address) -> Option<Hit> {
+fn overlap_with_interface(
+    interface: &Interface,
+    addr: &Address,
+    subnet: &Address,
+) -> Option<Overlap> {
     let in_use = subnet.covers(addr.addr);
     let narrow = addr.prefix.saturating_add(WIDER_BITS) >= subnet.prefix;
     let counts = !addr.addr.is_loopback() && addr.overlaps(subnet) && (in_use || narrow);
-    counts.then(|| Hit {
-        what: format!("{} has {}/{}", interface.name, addr.addr, addr.prefix),
+    counts.then(|| Overlap {
+        description: format!("{} has {}/{}", interface.name, addr.addr, addr.prefix),
         in_use,
     })
 }
@@ -158,11 +195,16 @@ fn is_docker_bridge(interface: &Interface, networks: &[Network]) -> bool {
     let subnets = networks
         .iter()
         .filter(|network| network.driver == "bridge")
-        .flat_map(|n| &n.subnets);
+        .flat_map(|network| &network.subnets);
     let mut subnets = subnets.filter_map(|subnet| subnet.parse::<Address>().ok());
     interface.kind == "bridge"
         && (is_overlay_bridge(&interface.name, networks)
-            || subnets.any(|subnet| interface.addresses.iter().any(|a| subnet.covers(a.addr))))
+            || subnets.any(|subnet| {
+                interface
+                    .addresses
+                    .iter()
+                    .any(|address| subnet.covers(address.addr))
+            }))
 }
 
 /// Whether the interface is the bridge of an overlay, `ov-VNI-ID`: on kernels without namespaces for VXLAN (before 3.16) the
@@ -185,10 +227,13 @@ fn report(
     ctx: &CheckContext<'_>,
     networks: &Sourced<Vec<Network>>,
     network: &Network,
-    hits: &[Hit],
+    overlaps: &[Overlap],
     out: &mut Findings<'_>,
 ) {
-    let what: Vec<_> = hits.iter().map(|hit| hit.what.as_str()).collect();
+    let description: Vec<_> = overlaps
+        .iter()
+        .map(|overlap| overlap.description.as_str())
+        .collect();
     let subnets = network.subnets.join(", ");
     let is_overlay = network.driver == "overlay";
     let (kind, affected) = if is_overlay {
@@ -198,24 +243,27 @@ fn report(
     };
     let summary = format!(
         "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
-        what[..what.len().min(2)].join(", "),
+        description[..description.len().min(2)].join(", "),
         network.name
     );
+
     let shown = format!("{}: IPAM.Config has Subnet {subnets}", network.name);
     let finding = out.report(network, summary, Evidence::value(networks, shown));
-    if !hits.iter().any(|hit| hit.in_use) {
+    if !overlaps.iter().any(|overlap| overlap.in_use) {
         finding
             .severity(Severity::Warning)
             .confidence(Confidence::Medium);
     }
     if !is_overlay && is_bypassed(network, host) {
-        finding.severity(Severity::Warning).summary = format!(
+        finding.severity(Severity::Warning);
+        finding.summary = format!(
             "the bridge network {} uses {subnets} like the network of {}; the other nodes still answer",
             network.name, host.name
         );
     }
+
     if let Ok(interfaces) = host.interfaces.get() {
-        finding.with(Evidence::value(interfaces, what.join(", ")));
+        finding.with(Evidence::value(interfaces, description.join(", ")));
     }
     // The embedded DNS server asks from inside the containers, and a bridge hides the addresses from the host itself.
     if !is_overlay || holds_name_server(host, network) {
@@ -223,7 +271,7 @@ fn report(
     }
     finding.remedy(
         re_create_ingress(host, ctx, networks, network)
-            .unwrap_or_else(|| remedy(host, ctx, networks, network)),
+            .unwrap_or_else(|| move_subnet(host, ctx, networks, network)),
     );
 }
 
@@ -238,7 +286,7 @@ fn is_bypassed(bridge: &Network, host: &Host) -> bool {
                     .interfaces
                     .items()
                     .iter()
-                    .all(|own| !own.holds(reach.peer.addr))
+                    .all(|interface| !interface.holds(reach.peer.addr))
         })
 }
 
@@ -266,18 +314,26 @@ fn re_create_ingress(
     if !network.ingress {
         return None;
     }
-    let here = host
+    let is_manager = host
         .info
         .get()
         .is_ok_and(|info| info.swarm.control_available);
-    let through = |service: &Service| {
-        let ports = service.ports.iter().filter(|port| port.ingress);
-        ports.cloned().collect::<Vec<_>>()
-    };
-    let published = services
-        .iter()
-        .map(|service| (service.name.clone(), through(service)));
-    let published: Vec<_> = published.filter(|(_, ports)| !ports.is_empty()).collect();
+    if !is_manager {
+        return None;
+    }
+
+    let mut published = Vec::new();
+    for service in services.iter() {
+        let ports: Vec<_> = service
+            .ports
+            .iter()
+            .filter(|port| port.ingress)
+            .cloned()
+            .collect();
+        if !ports.is_empty() {
+            published.push((service.name.clone(), ports));
+        }
+    }
     let names: Vec<_> = published.iter().map(|(name, _)| name.as_str()).collect();
     let impact = if names.is_empty() {
         "no service publishes a port through it".to_owned()
@@ -287,7 +343,8 @@ fn re_create_ingress(
             names.join(", ")
         )
     };
-    here.then(|| {
+
+    Some(
         remedy!(
             "network/move-ingress-subnet",
             host,
@@ -297,19 +354,21 @@ fn re_create_ingress(
         .then([Step::RecreateIngress {
             node: host.name.clone().into(),
             network: network.name.clone(),
-            subnet: free(host, networks),
+            subnet: unused_subnet(host, networks),
             published,
-        }])
-    })
+        }]),
+    )
 }
 
-fn remedy(
+fn move_subnet(
     host: &Host,
     ctx: &CheckContext<'_>,
     networks: &Sourced<Vec<Network>>,
     network: &Network,
 ) -> Remedy {
-    let (name, free) = (&network.name, free(host, networks));
+    let name = &network.name;
+    let free = unused_subnet(host, networks);
+
     if network.driver == "overlay" {
         remedy!(
             "network/move-overlay-subnet",
@@ -345,18 +404,18 @@ fn remedy(
 }
 
 /// A subnet that no interface, route or network of this host uses.
-fn free(host: &Host, networks: &[Network]) -> String {
-    let interfaces = host.interfaces.get();
-    let mut taken: Vec<Address> = interfaces
-        .iter()
-        .flat_map(|all| all.iter())
-        .flat_map(|interface| interface.addresses.clone())
-        .collect();
-    let routes = host.routes.get();
-    let routed = routes.iter().flat_map(|all| all.iter()).map(|r| Address {
-        addr: r.network,
-        prefix: r.prefix,
-    });
-    taken.extend(routed.filter(|route| route.prefix > 0));
+fn unused_subnet(host: &Host, networks: &[Network]) -> String {
+    let mut taken: Vec<Address> = Vec::new();
+    if let Ok(interfaces) = host.interfaces.get() {
+        taken.extend(interfaces.iter().flat_map(|interface| &interface.addresses));
+    }
+    if let Ok(routes) = host.routes.get() {
+        for route in routes.iter().filter(|route| route.prefix > 0) {
+            taken.push(Address {
+                addr: route.network,
+                prefix: route.prefix,
+            });
+        }
+    }
     free_subnet(networks, &taken, 24)
 }

@@ -6,7 +6,7 @@ use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::links::open_port::run_on_peer;
 use swarm_model::links::overlay_echo::{NodeEchoes, by_node};
 use swarm_model::links::reachability::{Reach, by_peer};
-use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// Packets from another node arrive at this node, and packets from this node do not arrive there.
@@ -41,37 +41,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .as_ref()
         .map(|overlays| by_node(overlays))
         .unwrap_or_default();
+
     for reach in by_peer(probes) {
         let addr = reach.peer.addr;
-        let heard = capture
-            .as_ref()
-            .ok()
-            .copied()
-            .and_then(|seen| one_way_gossip(seen, addr));
+        let traffic = match capture {
+            Ok(capture) => find_one_way_gossip(capture, addr),
+            Err(_) => None,
+        };
         let echoes = nodes.iter().find(|node| node.node == addr);
-        let echoes = echoes.filter(|node| node.is_silent() && one_way(node));
-        let shut = is_shut(&reach);
-        // A single layer has a separate finding.
-        let layers =
-            usize::from(heard.is_some()) + usize::from(echoes.is_some()) + usize::from(shut);
-        if layers < 2 || heard.is_none() && echoes.is_none() {
+        let echoes = echoes.filter(|node| node.is_silent() && has_one_way_overlay(node));
+        let probes_lost = answers_no_probe(&reach);
+
+        // If only one of gossip, overlays and probes fails, the check of that layer reports it.
+        let layers = usize::from(traffic.is_some())
+            + usize::from(echoes.is_some())
+            + usize::from(probes_lost);
+        if layers < 2 {
             continue;
         }
-        let (here, to) = (host.name.clone(), ctx.name_of_peer(reach.peer));
+
+        let here = host.name.clone();
+        let to = ctx.name_of_peer(reach.peer);
         let mut arriving = Vec::new();
         let mut evidence = Vec::new();
-        if let Some((seen, heard)) = heard {
+        if let Some((capture, traffic)) = traffic {
             arriving.push("gossip datagrams");
-            let seconds = format!(
-                "{}.{}",
-                seen.listened_ms / 1000,
-                seen.listened_ms % 1000 / 100
-            );
-            let shown = format!(
-                "{GOSSIP_PORT}/udp with {addr}, captured for {seconds} s: {} received, {} sent ({} got no reply)",
-                heard.received, heard.sent, heard.unanswered
-            );
-            evidence.push(Evidence::value(seen, shown));
+            evidence.push(quote_capture(capture, traffic, addr));
         }
         if let (Some(node), Ok(overlays)) = (echoes, &overlays) {
             arriving.push("overlay packets");
@@ -82,25 +77,22 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             );
         }
         evidence.push(Evidence::value(probes, reach.describe()));
-        let lost = if shut { "no packet" } else { "no UDP packet" };
+
+        let lost = if probes_lost {
+            "no packet"
+        } else {
+            "no UDP packet"
+        };
         let summary = format!(
             "the path between {here} and {to} works one way only ({} from {to} arrive, but {lost} from {here} is answered)",
             arriving.join(" and "),
         );
-        let mut evidence = evidence.into_iter();
-        let Some(first) = evidence.next() else {
-            continue;
+        let link = Subject::Link {
+            from: here.clone(),
+            to: to.clone(),
         };
-
-        let finding = out.report(
-            Subject::Link {
-                from: here.clone(),
-                to: to.clone(),
-            },
-            summary,
-            first,
-        );
-        evidence.fold(finding, Finding::with).remedy(
+        let first = evidence.remove(0);
+        out.report(link, summary, first).with_all(evidence).remedy(
             remedy!("network/allow-packets-from-node", host, here, to).then([
                 run_on_peer(to.clone()),
                 step!("network/find-incoming-drop", to),
@@ -108,6 +100,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             ]),
         );
     }
+
     match (overlays, capture) {
         (Err(gap), _) => Err(gap),
         (_, Err(gap)) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
@@ -115,21 +108,38 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 }
 
+fn quote_capture(
+    capture: &Sourced<GossipCapture>,
+    traffic: &PeerCapture,
+    addr: IpAddr,
+) -> Evidence {
+    let seconds = format!(
+        "{}.{}",
+        capture.listened_ms / 1000,
+        capture.listened_ms % 1000 / 100
+    );
+    let shown = format!(
+        "{GOSSIP_PORT}/udp with {addr}, captured for {seconds} s: {} received, {} sent ({} got no reply)",
+        traffic.received, traffic.sent, traffic.unanswered
+    );
+    Evidence::value(capture, shown)
+}
+
 /// Whether no probe is answered, not even with a refusal.
-fn is_shut(reach: &Reach<'_>) -> bool {
+fn answers_no_probe(reach: &Reach<'_>) -> bool {
     reach.gossip().is_some() && !reach.host_answers()
 }
 
-fn one_way(node: &NodeEchoes<'_>) -> bool {
+fn has_one_way_overlay(node: &NodeEchoes<'_>) -> bool {
     [false, true]
         .iter()
         .any(|encrypted| node.path(*encrypted) == Some(EchoPath::OneWay))
 }
 
-fn one_way_gossip(
-    seen: &Sourced<GossipCapture>,
+fn find_one_way_gossip(
+    capture: &Sourced<GossipCapture>,
     addr: IpAddr,
 ) -> Option<(&Sourced<GossipCapture>, &PeerCapture)> {
-    let heard = seen.with(addr)?;
-    (seen.gossip(heard) == Gossip::Deaf).then_some((seen, heard))
+    let traffic = capture.with(addr)?;
+    (capture.gossip(traffic) == Gossip::Deaf).then_some((capture, traffic))
 }

@@ -1,7 +1,6 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use swarm_facts::Host;
-use swarm_facts::host::Address;
+use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
 use swarm_model::remedies::rejoin::rejoin;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
@@ -15,7 +14,7 @@ check! {
     /// never reaches it.
     ///
     /// ## How to fix it
-    /// Remove the address from the host that does not own it, and from its network configuration. Usual origins: a cloned
+    /// Remove the address from the host that does not own it, and from its network configuration. Common causes are a cloned
     /// virtual machine, a manually added address, a floating address (VRRP, keepalived) that two hosts hold. An address that
     /// every virtual machine of a hypervisor has (`10.0.2.15`) stays: let the other node join again with another one.
     ///
@@ -34,27 +33,92 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Without an advertised address, or if no interface holds it, the node moved: that is another finding.
     let info = host.info.get()?;
-    let Some(own) = info.swarm.node_addr else {
+    let Some(advertised) = info.swarm.node_addr else {
         return Ok(());
     };
     let interfaces = host.interfaces.get()?;
-    if !interfaces.iter().any(|interface| interface.holds(own)) {
+    if !interfaces
+        .iter()
+        .any(|interface| interface.holds(advertised))
+    {
         return Ok(());
     }
+
+    for (addr, proof_of_owner) in addresses_of_other_nodes(host, advertised)? {
+        // `network/subnet-overlap` reports a bridge that has the address.
+        if is_hidden_by_bridge(host, addr)? {
+            continue;
+        }
+        let taken = interfaces.iter().find_map(|interface| {
+            let address = interface
+                .addresses
+                .iter()
+                .find(|address| address.addr == addr)?;
+            Some((interface, address))
+        });
+        let Some((interface, address)) = taken else {
+            continue;
+        };
+
+        let owner = ctx
+            .known_name(addr)
+            .map_or_else(|| "another node".to_owned(), |name| name.0);
+        let name = &interface.name;
+        let is_on_own_network = is_beside_own(host, addr)?;
+        let summary = if is_on_own_network {
+            format!("{name} of {} has {addr}, the address of {owner}", host.name)
+        } else {
+            format!(
+                "{owner} advertises {addr}, but {name} of {} has the same address",
+                host.name
+            )
+        };
+
+        let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
+        let finding = out.report(host, summary, proof);
+        finding
+            .also_affects(Subject::Node(ctx.name_of(addr)))
+            .with(proof_of_owner);
+        finding.remedy(if is_on_own_network {
+            remedy!(
+                "network/remove-duplicate-address",
+                host,
+                addr,
+                prefix = address.prefix,
+                name
+            )
+        } else {
+            Remedy {
+                title: format!("Rejoin {owner} with an address that no other machine has").into(),
+                ..rejoin(&ctx.name_of(addr), "ADDRESS", ctx)
+            }
+        });
+    }
+    Ok(())
+}
+
+/// Collects the addresses of gossip peers and other managers, each with the evidence that names its owner.
+fn addresses_of_other_nodes(
+    host: &Host,
+    advertised: IpAddr,
+) -> Result<BTreeMap<IpAddr, Evidence>, Gap> {
+    let info = host.info.get()?;
     let networks = host.networks.get()?;
+
     let ingress = networks.iter().filter(|network| network.ingress);
     let peers = ingress.flat_map(|network| network.peers.iter().flatten());
-    let shown = |addr: IpAddr, name: &str| {
+    let describe = |addr: IpAddr, name: &str| {
         Evidence::value(networks, format!("ingress: peer {name} at {addr}"))
     };
     let mut others: BTreeMap<IpAddr, Evidence> = peers
-        .map(|peer| (peer.addr, shown(peer.addr, &peer.name)))
+        .map(|peer| (peer.addr, describe(peer.addr, &peer.name)))
         .collect();
-    // If gossip does not know this node by its advertised address, it may know it by another one.
-    if others.remove(&own).is_none() {
+    // If gossip does not know this node by its advertised address, any of the peers may be this node itself.
+    if others.remove(&advertised).is_none() {
         others.clear();
     }
-    // Gossip loses the other node after a while, and the list of managers stays.
+
+    // Gossip forgets an unreachable node after a while, but the list of managers keeps it.
     for manager in info
         .swarm
         .managers
@@ -72,50 +136,5 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .or_insert_with(|| Evidence::value(info, shown));
         }
     }
-    for (addr, proof_of_owner) in others {
-        // subnet-overlap reports the bridge.
-        if is_hidden_by_bridge(host, addr)? {
-            continue;
-        }
-        let held = |Address { addr: held, .. }: &&Address| *held == addr;
-        let taken = interfaces
-            .iter()
-            .find_map(|one| Some((one, one.addresses.iter().find(held)?)));
-        let Some((interface, address)) = taken else {
-            continue;
-        };
-        let owner = ctx
-            .known_name(addr)
-            .map_or_else(|| "another node".to_owned(), |name| name.0);
-        let name = &interface.name;
-        let beside = is_beside_own(host, addr)?;
-        let summary = if beside {
-            format!("{name} of {} has {addr}, the address of {owner}", host.name)
-        } else {
-            format!(
-                "{owner} advertises {addr}, but {name} of {} has the same address",
-                host.name
-            )
-        };
-        let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
-        let finding = out.report(host, summary, proof);
-        finding
-            .also_affects(Subject::Node(ctx.name_of(addr)))
-            .with(proof_of_owner);
-        finding.remedy(if beside {
-            remedy!(
-                "network/remove-duplicate-address",
-                host,
-                addr,
-                prefix = address.prefix,
-                name
-            )
-        } else {
-            Remedy {
-                title: format!("Rejoin {owner} with an address that no other machine has").into(),
-                ..rejoin(&ctx.name_of(addr), "ADDRESS", ctx)
-            }
-        });
-    }
-    Ok(())
+    Ok(others)
 }

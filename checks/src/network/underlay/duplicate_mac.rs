@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 use swarm_facts::host::Neighbour;
-use swarm_model::links::reachability::by_peer;
+use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
@@ -9,7 +9,7 @@ check! {
     ///
     /// ## Why it matters
     /// The switch or the bridge of the hypervisor forwards frames for one of them to whichever sent last. Both lose
-    /// connections at random, and nothing in Docker reports it. Cloned virtual machines are the usual origin.
+    /// connections at random, and nothing in Docker reports it. Cloned virtual machines are the usual cause.
     ///
     /// ## How to fix it
     /// Give the clone a unique MAC address in the settings of the hypervisor.
@@ -32,68 +32,62 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
     let reaches = by_peer(probes);
-    let mut holders: BTreeMap<(&str, &str), Vec<&Neighbour>> = BTreeMap::new();
+
+    let mut entries_by_mac: BTreeMap<(&str, &str), Vec<&Neighbour>> = BTreeMap::new();
     for entry in neighbours.iter().filter(|entry| !entry.mac.is_empty()) {
-        holders
+        entries_by_mac
             .entry((&entry.interface, &entry.mac))
             .or_default()
             .push(entry);
     }
-    // Without ARP the kernel uses the MAC address of the interface itself for every neighbour.
-    let resolves = |device: &str| {
-        !interfaces
+
+    for ((device, mac), entries) in entries_by_mac {
+        // Without ARP, the kernel uses the interface's own MAC address for every neighbour.
+        let is_arp_off = interfaces
             .iter()
-            .any(|one| one.name == device && one.no_arp)
-    };
-    for ((device, mac), entries) in holders
-        .into_iter()
-        .filter(|((device, _), _)| resolves(device))
-    {
-        // A router that answers ARP for all others, as in clouds, is not a clone.
-        if entries
+            .any(|interface| interface.name == device && interface.no_arp);
+        // In clouds, a router often answers ARP for all other hosts.
+        let is_router = entries
             .iter()
-            .any(|entry| routes.iter().any(|route| route.gateway == Some(entry.addr)))
-        {
+            .any(|entry| routes.iter().any(|route| route.gateway == Some(entry.addr)));
+        if is_arp_off || is_router {
             continue;
         }
-        // A host that left the swarm and joined again is two peers with one address.
-        let mut peers: Vec<_> = entries
+
+        let peers = find_peers(&entries, &reaches, ctx);
+        let is_local_mac = interfaces
             .iter()
-            .filter_map(|entry| reaches.iter().find(|reach| reach.peer.addr == entry.addr))
-            .collect();
-        // A node with a new address is still in the neighbour table under its old one, where nothing answers.
-        let answering: Vec<_> = peers
-            .iter()
-            .filter(|reach| reach.host_answers())
-            .map(|reach| ctx.name_of_peer(reach.peer))
-            .collect();
-        peers.retain(|reach| {
-            reach.host_answers() || !answering.contains(&ctx.name_of_peer(reach.peer))
-        });
-        let own = interfaces
-            .iter()
-            .any(|one| one.name == device && one.mac == mac);
-        let lost = peers.iter().any(|reach| reach.is_lossy());
-        if peers.is_empty() || !own && (peers.len() < 2 || !lost) {
+            .any(|interface| interface.name == device && interface.mac == mac);
+        let clashes_with_us = is_local_mac && !peers.is_empty();
+        // Proxy ARP also gives several peers one MAC address, so require packet loss too.
+        let peers_clash = peers.len() >= 2 && peers.iter().any(|reach| reach.is_lossy());
+        if !clashes_with_us && !peers_clash {
             continue;
         }
+
         let names: Vec<_> = peers
             .iter()
             .map(|reach| ctx.name_of_peer(reach.peer))
             .collect();
-        let mut all: Vec<_> = names.iter().map(ToString::to_string).collect();
-        all.extend(own.then(|| format!("{} (this node)", host.name)));
-        let summary = format!("{} have the same MAC address {mac}", all.join(" and "));
-        let shown = |entry: &&Neighbour| format!("{} dev {device} lladdr {mac}", entry.addr);
-        let shown = entries.iter().map(shown).collect::<Vec<_>>().join("; ");
-        let subject = Subject::Node(if own {
+        let mut labels: Vec<_> = names.iter().map(ToString::to_string).collect();
+        if is_local_mac {
+            labels.push(format!("{} (this node)", host.name));
+        }
+        let summary = format!("{} have the same MAC address {mac}", labels.join(" and "));
+        let shown = entries
+            .iter()
+            .map(|entry| format!("{} dev {device} lladdr {mac}", entry.addr))
+            .collect::<Vec<_>>()
+            .join("; ");
+        let subject = Subject::Node(if is_local_mac {
             host.name.clone()
         } else {
             names[0].clone()
         });
+
         let finding = out.report(subject, summary, Evidence::value(neighbours, shown));
         finding.also_affects_all(names.iter().map(|name| Subject::Node(name.clone())));
-        if own {
+        if is_local_mac {
             finding.with(Evidence::value(interfaces, format!("{device}: {mac}")));
         } else {
             finding.confidence(Confidence::Medium);
@@ -101,8 +95,31 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         finding.remedy(remedy!(
             "network/change-mac-address",
             names[0].clone(),
-            all = all.join(", ")
+            all = labels.join(", ")
         ));
     }
     Ok(())
+}
+
+/// Finds the nodes behind these neighbour entries, without counting a node twice.
+fn find_peers<'a>(
+    entries: &[&Neighbour],
+    reaches: &'a [Reach<'a>],
+    ctx: &CheckContext<'_>,
+) -> Vec<&'a Reach<'a>> {
+    // A host that left the swarm and joined again is two peers with one address, so take only the first.
+    let mut peers: Vec<_> = entries
+        .iter()
+        .filter_map(|entry| reaches.iter().find(|reach| reach.peer.addr == entry.addr))
+        .collect();
+
+    // A node with a new address is still in the neighbour table under its old one, where nothing answers.
+    let answering: Vec<_> = peers
+        .iter()
+        .filter(|reach| reach.host_answers())
+        .map(|reach| ctx.name_of_peer(reach.peer))
+        .collect();
+    peers
+        .retain(|reach| reach.host_answers() || !answering.contains(&ctx.name_of_peer(reach.peer)));
+    peers
 }

@@ -2,8 +2,7 @@ use std::collections::BTreeMap;
 use swarm_catalogue::{Kind, first_sign};
 use swarm_facts::log::{Line, Program};
 use swarm_facts::{Host, SignedDuration};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, freshness};
 
 check! {
     /// A network interface (NIC) of this node loses its link, or hangs and is reset, again and again.
@@ -30,21 +29,24 @@ check! {
     for each Host: run
 }
 
-/// How many events count. A driver logs a hang every two seconds until the reset, which is one event.
-const EVENTS: usize = 3;
-const ONE_EVENT: SignedDuration = SignedDuration::from_secs(30);
+const MIN_EVENTS: usize = 3;
+/// Lines closer together than this are one event, because a driver logs a hang every two seconds until the reset.
+const MIN_EVENT_GAP: SignedDuration = SignedDuration::from_secs(30);
 
 /// The interface and the event of a line: `e1000e 0000:00:1f.6 eno1: Detected Hardware Unit Hang:`, `r8169 0000:02:00.0 enp2s0: Link
 /// is Down`, `NETDEV WATCHDOG: eth0 (e1000e): transmit queue 0 timed out`.
-fn event(line: &Line) -> Option<(String, Kind)> {
-    let message = (line.program == Program::Kernel).then_some(line.message.as_str())?;
-    let (event, found) = first_sign(&[Kind::LinkLost, Kind::InterfaceHang], message)?;
+fn parse_link_event(line: &Line) -> Option<(String, Kind)> {
+    if line.program != Program::Kernel {
+        return None;
+    }
+    let (event, found) = first_sign(&[Kind::LinkLost, Kind::InterfaceHang], &line.message)?;
     Some((found.value("interface")?.to_owned(), event))
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
+
     let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
         let Some(at) = line
@@ -53,16 +55,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         else {
             continue;
         };
-        let Some(key) = event(line) else { continue };
+        let Some(key) = parse_link_event(line) else {
+            continue;
+        };
+
         let lines = events.entry(key).or_default();
         let last = lines.last().and_then(|last| last.at);
-        if last.is_none_or(|last| at.duration_since(last) >= ONE_EVENT) {
+        if last.is_none_or(|last| at.duration_since(last) >= MIN_EVENT_GAP) {
             lines.push(line);
         }
     }
+
     for ((name, event), lines) in events
         .into_iter()
-        .filter(|(_, lines)| !log.shows_less(lines.len(), EVENTS))
+        .filter(|(_, lines)| !log.shows_less(lines.len(), MIN_EVENTS))
     {
         let (Some(first), Some(last)) = (lines.first(), lines.last()) else {
             continue;
@@ -89,7 +95,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Whether the swarm may use the interface: not if it has an address, and another interface has that of the node.
+/// Whether the swarm may use the interface. It does not if the interface has addresses, but not the advertised one.
 fn carries_the_swarm(host: &Host, name: &str) -> bool {
     let (Ok(interfaces), Ok(info)) = (host.interfaces.get(), host.info.get()) else {
         return true;
@@ -97,9 +103,10 @@ fn carries_the_swarm(host: &Host, name: &str) -> bool {
     let Some(advertised) = info.swarm.node_addr else {
         return true;
     };
-    let one = interfaces.iter().find(|interface| interface.name == name);
+
+    let interface = interfaces.iter().find(|interface| interface.name == name);
     // A member of a bond or of a bridge has no address.
-    one.is_none_or(|one| one.addresses.is_empty() || one.holds(advertised))
+    interface.is_none_or(|interface| interface.addresses.is_empty() || interface.holds(advertised))
 }
 
 #[cfg(test)]
@@ -121,7 +128,7 @@ mod tests {
                     since: None,
                 },
             );
-            log.lines.first().and_then(event)
+            log.lines.first().and_then(parse_link_event)
         };
         for (message, name, event) in [
             (

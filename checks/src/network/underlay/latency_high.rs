@@ -12,7 +12,7 @@ check! {
     ///
     /// ## How to fix it
     /// Check what delays the packets: a queueing discipline (`tc qdisc`), a full link, an overloaded host, a VPN or a relay
-    /// on the way. Keep managers in one region. Nodes in distant regions are better a swarm of their own.
+    /// on the way. Keep managers in one region. Nodes in distant regions should form a separate swarm.
     ///
     /// ## When it is wrong
     /// If the delay comes from a short burst of traffic. Run the doctor again.
@@ -31,26 +31,36 @@ const PROBE_TIMEOUT_US: u64 = 500_000;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let paths = paths(host)?;
-    let slow = paths.iter().filter_map(|path| {
-        let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.rtt_us)?;
-        let severity = if burst.rtt_us >= PROBE_TIMEOUT_US {
-            Severity::Error
-        } else {
-            Severity::Warning
+
+    let mut slow = Vec::new();
+    for path in &paths {
+        let Some((_, burst)) = path.bursts().max_by_key(|(_, burst)| burst.rtt_us) else {
+            continue;
         };
-        burst.is_slow().then_some(Affected {
-            path,
-            burst,
-            severity,
-        })
-    });
+        if burst.is_slow() {
+            let severity = if burst.rtt_us >= PROBE_TIMEOUT_US {
+                Severity::Error
+            } else {
+                Severity::Warning
+            };
+            slow.push(Affected {
+                path,
+                burst,
+                severity,
+            });
+        }
+    }
+
     report(
         host,
         ctx,
         paths.len(),
-        &slow.collect::<Vec<_>>(),
+        &slow,
         ("take too long", "latency"),
         out,
     );
-    host.overlays.get().map(drop)
+
+    // The check cannot pass if this fact could not be read.
+    host.overlays.get()?;
+    Ok(())
 }

@@ -3,14 +3,12 @@ use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::link::{Outcome, Peer};
 use swarm_facts::swarm::{LocalState, Node};
-use swarm_model::Target;
-use swarm_model::links::blocked_port::is_assumed_manager;
-use swarm_model::links::blocked_port::report;
+use swarm_model::links::blocked_port::{is_assumed_manager, report};
 use swarm_model::links::reachability::{Reach, by_peer, note_untested};
 use swarm_model::members::node_entries::replacement;
 use swarm_model::remedies::rejoin::was_manager;
 use swarm_model::remedies::retry_join::join_again;
-use swarm_model::{CheckContext, CheckResult, Findings, Remedy};
+use swarm_model::{CheckContext, CheckResult, Findings, Remedy, Target};
 
 check! {
     /// The manager port of another node is not reachable from this node, although its host is.
@@ -41,40 +39,48 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let is_manager =
         |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(ctx, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
+
     let mut blocked: BTreeMap<u16, Vec<_>> = BTreeMap::new();
     for reach in &managers {
         let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else {
             continue;
         };
-        // The engine runs, and this port alone takes no connection.
+        // If the engine answers on another port, a refusal does not come from a stopped engine.
         let is_refused = matches!(outcome, Outcome::Refused { .. }) && reach.engine_answers();
-        if reach.is_blocked(outcome) || is_refused && !is_being_promoted(ctx, reach.peer) {
+        if reach.is_blocked(outcome) || (is_refused && !is_being_promoted(ctx, reach.peer)) {
             blocked.entry(port).or_default().push((*reach, outcome));
         }
     }
+
     for (port, blocked) in blocked {
-        let assumed = blocked
+        let assumed_manager = blocked
             .iter()
             .map(|(reach, _)| *reach)
             .find(|reach| is_assumed_manager(reach, ctx));
-        let assumed = assumed.map(|reach| reach.peer.addr);
+        let assumed_manager = assumed_manager.map(|reach| reach.peer.addr);
         report(
             host,
             ctx,
             port,
             managers.len(),
             &blocked,
-            |remedy| finish_join(remedy, host, assumed),
+            |remedy| with_steps_to_finish_join(remedy, host, assumed_manager),
             out,
         );
     }
     Ok(())
 }
 
-/// An engine that has given up a join does not try again when the port opens. A promoted node does, and must not be restarted
-/// meanwhile: raft counts it before it has a log.
-fn finish_join(mut remedy: Remedy, host: &Host, assumed: Option<IpAddr>) -> Remedy {
-    if let Some(addr) = assumed {
+/// Adds the steps that complete a failed join, because an engine that has given up does not retry when the port opens.
+/// A promoted node does retry, and must not be restarted meanwhile: raft already counts it, although it has no log yet.
+///
+/// `assumed_manager` is a peer that is only presumed to be a manager, which the user should confirm first.
+fn with_steps_to_finish_join(
+    mut remedy: Remedy,
+    host: &Host,
+    assumed_manager: Option<IpAddr>,
+) -> Remedy {
+    if let Some(addr) = assumed_manager {
         remedy.title =
             format!("Check that {addr} is a manager, and open the swarm's ports there").into();
         remedy
@@ -86,21 +92,25 @@ fn finish_join(mut remedy: Remedy, host: &Host, assumed: Option<IpAddr>) -> Reme
         .info
         .get()
         .is_ok_and(|info| info.swarm.state == LocalState::Error);
-    let state = host.swarm_state.get().ok().and_then(|it| it.value.as_ref());
+    let state = host
+        .swarm_state
+        .get()
+        .ok()
+        .and_then(|state| state.value.as_ref());
     let Some(join) = state.filter(|state| has_given_up && state.join_in_progress) else {
         return remedy;
     };
+
     remedy.impact = format!(
         "Leaving deletes the swarm state of the failed join on {}.",
         host.name
     )
     .into();
-    remedy.then(join_again(
-        host,
-        true,
-        join.remote_addr.parse().ok().filter(|_| assumed.is_none()),
-        was_manager(host),
-    ))
+    let manager = match assumed_manager {
+        Some(_) => None,
+        None => join.remote_addr.parse().ok(),
+    };
+    remedy.then(join_again(host, true, manager, was_manager(host)))
 }
 
 /// Whether a promotion is under way, so that nothing listens on the port for a moment.
@@ -116,10 +126,16 @@ fn is_stale_entry(ctx: &CheckContext<'_>, peer: &Peer) -> bool {
     let Ok(nodes) = ctx.snapshot.nodes.get() else {
         return false;
     };
-    let addr = |node: &Node| Some(node.manager.as_ref()?.addr?.ip());
-    let mut there = nodes
+    let entries: Vec<&Node> = nodes
         .iter()
-        .filter(|node| addr(node) == Some(peer.addr))
-        .peekable();
-    there.peek().is_some() && there.all(|node| replacement(node, nodes).is_some())
+        .filter(|node| raft_ip(node) == Some(peer.addr))
+        .collect();
+    !entries.is_empty()
+        && entries
+            .iter()
+            .all(|node| replacement(node, nodes).is_some())
+}
+
+fn raft_ip(node: &Node) -> Option<IpAddr> {
+    Some(node.manager.as_ref()?.addr?.ip())
 }

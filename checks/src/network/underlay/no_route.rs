@@ -18,7 +18,7 @@ check! {
     /// ## How to fix it
     /// Set the interface up, or delete the rejecting or wrong route, and make the change in the network configuration of the
     /// system, so that the next boot does not undo it. Routes of a VPN that cover the network of the nodes are a usual
-    /// origin of wrong ones.
+    /// cause of wrong routes.
     ///
     /// ## When it is wrong
     /// If policy routing rules (`ip rule`) send packets through another table. What the kernel did with a probe is
@@ -76,7 +76,7 @@ enum Reason<'a> {
     },
     /// The kernel drops the packets, and the main table does not show the route that does it.
     Blackhole,
-    /// There is no route; with the one that the interface on the network of the peer should have.
+    /// There is no route. Holds the route that should exist, if an interface is on the peer's network.
     Missing(Option<String>),
 }
 
@@ -85,69 +85,62 @@ const ARP_IGNORED: &str = "8";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
-    let (routes, interfaces) = (host.routes.get()?, host.interfaces.get()?);
-    let mut cases: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
+    let routes = host.routes.get()?;
+    let interfaces = host.interfaces.get()?;
     // Bundles of older versions lack the rules.
     let rules = host.policy_rules.get();
-    let rejecting: Vec<_> = rules
+    let address_rules: Vec<_> = rules
         .iter()
         .flat_map(|rules| &rules.value)
-        .filter(|it| !it.is_by_flow())
+        .filter(|rule| !rule.is_by_flow())
         .collect();
     let sysctls = host.sysctls.get();
-    // The kernel uses the larger of both values.
-    let ignores_arp = |name: &str| {
-        let value = |name: &str| {
-            sysctls
-                .as_ref()
-                .ok()?
-                .value(&format!("net.ipv4.conf.{name}.arp_ignore"))
-        };
-        value("all").max(value(name)) == Some(ARP_IGNORED)
-    };
+
+    let mut peers_by_reason: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
     for reach in by_peer(probes) {
-        // A rule for one source address leaves packets from others alone.
-        let by_rule = rejecting
+        // Policy rules are checked even if the host answers, because a rule for one source address leaves other packets alone.
+        let mut reason = address_rules
             .iter()
-            .find_map(|rule| by_rule(&reach, rule, interfaces));
-        let reason = by_rule
+            .find_map(|rule| blame_rule(&reach, rule, interfaces))
             .or_else(|| {
-                rejecting
+                address_rules
                     .iter()
-                    .find_map(|rule| by_table(&reach, rule, interfaces))
-            })
-            .or_else(|| {
-                if reach.host_answers() {
-                    None
-                } else {
-                    reason(&reach, routes, interfaces, &ignores_arp)
-                }
+                    .find_map(|rule| blame_table(&reach, rule, interfaces))
             });
+        if reason.is_none() && !reach.host_answers() {
+            reason = find_local_reason(&reach, routes, interfaces, host);
+        }
+
         if let Some(reason) = reason {
-            cases.entry(reason).or_default().push(reach);
+            peers_by_reason.entry(reason).or_default().push(reach);
         } else if !reach.host_answers()
             && let Err(gap) = &sysctls
         {
             out.inconclusive(host, gap.clone());
         }
     }
-    for (reason, cut) in &cases {
-        let names: Vec<NodeName> = cut
+
+    for (reason, peers) in &peers_by_reason {
+        let names: Vec<NodeName> = peers
             .iter()
             .map(|reach| ctx.name_of_peer(reach.peer))
             .collect();
         let list = joined(names.iter());
         let summary = format!("{} has no route to {list}: {}", host.name, describe(reason));
-        let Some(first) = cut.first() else { continue };
+        let Some(first) = peers.first() else { continue };
+
         let finding = out.report(host, summary, Evidence::value(probes, first.describe()));
         let shown = describe(reason);
         finding.with_all(match reason {
             Reason::Down(_) | Reason::NoCarrier(_) | Reason::NoArp(_) | Reason::Port { .. } => {
                 Some(Evidence::value(interfaces, shown))
             }
-            Reason::ArpIgnored(_) => sysctls.as_ref().ok().map(|it| Evidence::value(it, shown)),
+            Reason::ArpIgnored(_) => sysctls
+                .as_ref()
+                .ok()
+                .map(|fact| Evidence::value(fact, shown)),
             Reason::Rule { .. } | Reason::Table { .. } => {
-                rules.as_ref().ok().map(|it| Evidence::value(it, shown))
+                rules.as_ref().ok().map(|fact| Evidence::value(fact, shown))
             }
             _ => Some(Evidence::value(routes, shown)),
         });
@@ -160,30 +153,39 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The rule, if it applies to packets from here to the peer and the kernel answered as for such a rule.
-fn by_rule<'a>(
+fn ignores_arp(host: &Host, name: &str) -> bool {
+    let Ok(sysctls) = host.sysctls.get() else {
+        return false;
+    };
+    let value = |name: &str| sysctls.value(&format!("net.ipv4.conf.{name}.arp_ignore"));
+    // The kernel uses the larger of both values.
+    value("all").max(value(name)) == Some(ARP_IGNORED)
+}
+
+/// Blames a rule that matches packets to the peer, if the kernel refused a probe with that rule's error.
+fn blame_rule<'a>(
     reach: &Reach<'_>,
     rule: &PolicyRule,
     interfaces: &[Interface],
 ) -> Option<Reason<'a>> {
     let to = rule.to.as_ref().is_none_or(|to| to.covers(reach.peer.addr));
-    let own = || interfaces.iter().flat_map(|one| &one.addresses);
+    let mut local_addresses = interfaces.iter().flat_map(|interface| &interface.addresses);
     let from = rule
         .from
         .as_ref()
-        .is_none_or(|from| own().any(|address| from.covers(address.addr)));
-    if !to || !from || !refused(reach, &[rule.errno()?]) {
+        .is_none_or(|from| local_addresses.any(|address| from.covers(address.addr)));
+    if !to || !from || !was_refused_with(reach, &[rule.errno()?]) {
         return None;
     }
     Some(Reason::Rule {
         kind: rule.kind,
         priority: rule.priority,
-        selector: selector(rule),
+        selector: format_selector(rule),
     })
 }
 
 /// The selector of a rule as `ip rule` takes it.
-fn selector(rule: &PolicyRule) -> String {
+fn format_selector(rule: &PolicyRule) -> String {
     let part = |name: &str, address: &Option<Address>| {
         address
             .as_ref()
@@ -196,9 +198,9 @@ fn selector(rule: &PolicyRule) -> String {
         .join(" ")
 }
 
-/// The table of the rule, if no connection to the peer gets an answer and the table leads its packets away from the network of the
-/// peer. An echo may still be answered: the kernel chooses its route before its source address.
-fn by_table<'a>(
+/// Blames the rule's table if it routes packets away from the peer's network and connections to the peer get no answer.
+/// An echo may still be answered, because the kernel chooses its route before its source address.
+fn blame_table<'a>(
     reach: &Reach<'_>,
     rule: &PolicyRule,
     interfaces: &'a [Interface],
@@ -207,10 +209,17 @@ fn by_table<'a>(
     let peer = reach.peer.addr;
     let direct = interfaces
         .iter()
-        .find(|one| one.up && one.addresses.iter().any(|own| own.covers(peer)))?;
-    let own = direct.addresses.iter().find(|own| own.covers(peer))?;
+        .find(|interface| interface.up && is_on_network_of(peer, interface))?;
+    let address = direct
+        .addresses
+        .iter()
+        .find(|address| address.covers(peer))?;
+
     let applies = rule.to.as_ref().is_none_or(|to| to.covers(peer))
-        && rule.from.as_ref().is_none_or(|from| from.covers(own.addr));
+        && rule
+            .from
+            .as_ref()
+            .is_none_or(|from| from.covers(address.addr));
     let route = Route::to(peer, &table.routes)?;
     let lost = matches!(
         reach.gossip(),
@@ -218,101 +227,122 @@ fn by_table<'a>(
     );
     (applies && lost && leads_away(route, direct)).then(|| Reason::Table {
         number: table.number,
-        rule: format!("priority {} {}", rule.priority, selector(rule)),
-        route: shown(route),
+        rule: format!("priority {} {}", rule.priority, format_selector(rule)),
+        route: format_route(route),
         direct: &direct.name,
-        network: format!("{}/{}", own.network(), own.prefix),
+        network: format!("{}/{}", address.network(), address.prefix),
     })
 }
 
 /// Whether the kernel refused a probe with one of these.
-fn refused(reach: &Reach<'_>, errnos: &[i32]) -> bool {
+fn was_refused_with(reach: &Reach<'_>, errnos: &[i32]) -> bool {
     reach.outcomes().any(|outcome| {
         matches!(outcome, Outcome::Unreachable { errno } | Outcome::NotSent { errno } if errnos.contains(errno))
     })
 }
 
 /// Why no packet gets to a peer, if the reason is on this node.
-fn reason<'a>(
+fn find_local_reason<'a>(
     reach: &Reach<'_>,
     routes: &[Route],
     interfaces: &'a [Interface],
-    ignores_arp: &impl Fn(&str) -> bool,
+    host: &Host,
 ) -> Option<Reason<'a>> {
     let peer = reach.peer.addr;
-    let best = Route::to(peer, routes);
-    let refused = |errnos: &[i32]| refused(reach, errnos);
-    let in_its_network = |one: &&Interface| one.addresses.iter().any(|own| own.covers(peer));
-    match best {
-        Some(route) if !route.kind.leads() => {
-            let Route {
-                kind,
-                network,
-                prefix,
-                ..
-            } = route;
-            let errno = kind.errno()?;
-            refused(&[errno]).then_some(Reason::Refuses {
-                kind: *kind,
-                network: *network,
-                prefix: *prefix,
-            })
-        }
-        Some(route) => {
-            let has_route = |one: &&Interface| route.interface.as_ref() == Some(&one.name);
-            let interface = interfaces.iter().find(has_route);
-            let direct = interfaces
-                .iter()
-                .filter(|one| one.up && one.running)
-                .find(in_its_network);
-            if let Some(direct) = direct.filter(|direct| leads_away(route, direct)) {
-                let replaced = replaced(route, direct, routes);
-                return Some(Reason::Elsewhere {
-                    route: shown(route),
-                    direct: &direct.name,
-                    replaced,
-                });
-            }
-            let takes_packets = |one: &&Interface| matches!(one.kind.as_str(), "bridge" | "bond");
-            let master = interface.and_then(|one| {
-                interfaces
-                    .iter()
-                    .find(|interface| Some(interface.index) == one.master)
-            });
-            if let Some((one, master)) = interface.zip(master.filter(takes_packets)) {
-                return Some(Reason::Port {
-                    name: &one.name,
-                    of: &master.name,
-                });
-            }
-            match interface {
-                Some(one) if one.no_arp && route.gateway.is_none() && !one.mac.is_empty() => {
-                    Some(Reason::NoArp(&one.name))
-                }
-                Some(one) if one.up && !one.running => Some(Reason::NoCarrier(&one.name)),
-                Some(one) if ignores_arp(&one.name) => Some(Reason::ArpIgnored(&one.name)),
-                _ if refused(&[EINVAL]) => Some(Reason::Blackhole),
-                _ => None,
-            }
-        }
-        None if refused(&[EINVAL]) => Some(Reason::Blackhole),
-        None if refused(&[ENETUNREACH]) => {
-            match interfaces.iter().filter(in_its_network).find(|one| !one.up) {
-                Some(one) => Some(Reason::Down(&one.name)),
-                None => Some(Reason::Missing(interfaces.iter().find_map(|one| {
-                    let own = one.addresses.iter().find(|own| own.covers(peer))?;
-                    Some(format!(
-                        "{}/{} dev {} src {}",
-                        own.network(),
-                        own.prefix,
-                        one.name,
-                        own.addr
-                    ))
-                }))),
-            }
+    match Route::to(peer, routes) {
+        Some(route) if !route.kind.leads() => was_refused_with(reach, &[route.kind.errno()?])
+            .then_some(Reason::Refuses {
+                kind: route.kind,
+                network: route.network,
+                prefix: route.prefix,
+            }),
+        Some(route) => find_detour(peer, route, routes, interfaces)
+            .or_else(|| find_interface_fault(route, interfaces, host))
+            .or_else(|| was_refused_with(reach, &[EINVAL]).then_some(Reason::Blackhole)),
+        None if was_refused_with(reach, &[EINVAL]) => Some(Reason::Blackhole),
+        None if was_refused_with(reach, &[ENETUNREACH]) => {
+            Some(explain_missing_route(peer, interfaces))
         }
         None => None,
     }
+}
+
+fn is_on_network_of(peer: IpAddr, interface: &Interface) -> bool {
+    interface
+        .addresses
+        .iter()
+        .any(|address| address.covers(peer))
+}
+
+fn find_detour<'a>(
+    peer: IpAddr,
+    route: &Route,
+    routes: &[Route],
+    interfaces: &'a [Interface],
+) -> Option<Reason<'a>> {
+    let direct = interfaces
+        .iter()
+        .find(|interface| interface.up && interface.running && is_on_network_of(peer, interface))?;
+    leads_away(route, direct).then(|| Reason::Elsewhere {
+        route: format_route(route),
+        direct: &direct.name,
+        replaced: replaced_route(route, direct, routes),
+    })
+}
+
+fn find_interface_fault<'a>(
+    route: &Route,
+    interfaces: &'a [Interface],
+    host: &Host,
+) -> Option<Reason<'a>> {
+    let interface = interfaces
+        .iter()
+        .find(|interface| route.interface.as_ref() == Some(&interface.name))?;
+    let master = interfaces
+        .iter()
+        .find(|other| Some(other.index) == interface.master);
+    let name = &interface.name;
+
+    if let Some(master) = master
+        && matches!(master.kind.as_str(), "bridge" | "bond")
+    {
+        Some(Reason::Port {
+            name,
+            of: &master.name,
+        })
+    } else if interface.no_arp && route.gateway.is_none() && !interface.mac.is_empty() {
+        Some(Reason::NoArp(name))
+    } else if interface.up && !interface.running {
+        Some(Reason::NoCarrier(name))
+    } else if ignores_arp(host, name) {
+        Some(Reason::ArpIgnored(name))
+    } else {
+        None
+    }
+}
+
+fn explain_missing_route(peer: IpAddr, interfaces: &[Interface]) -> Reason<'_> {
+    if let Some(interface) = interfaces
+        .iter()
+        .find(|interface| !interface.up && is_on_network_of(peer, interface))
+    {
+        return Reason::Down(&interface.name);
+    }
+
+    let expected_route = interfaces.iter().find_map(|interface| {
+        let address = interface
+            .addresses
+            .iter()
+            .find(|address| address.covers(peer))?;
+        Some(format!(
+            "{}/{} dev {} src {}",
+            address.network(),
+            address.prefix,
+            interface.name,
+            address.addr
+        ))
+    });
+    Reason::Missing(expected_route)
 }
 
 /// Whether packets do not leave directly by this interface, which is on the network of the peer.
@@ -321,24 +351,29 @@ fn leads_away(route: &Route, direct: &Interface) -> bool {
 }
 
 /// The route of the interface to its own network, if this route took its place.
-fn replaced(route: &Route, direct: &Interface, routes: &[Route]) -> Option<String> {
+fn replaced_route(route: &Route, direct: &Interface, routes: &[Route]) -> Option<String> {
     let Route {
         network, prefix, ..
     } = route;
-    let own = direct
+    let address = direct
         .addresses
         .iter()
-        .find(|own| own.prefix == *prefix && own.covers(*network))?;
+        .find(|address| address.prefix == *prefix && address.covers(*network))?;
     let same_network = |other: &&Route| other.network == *network && other.prefix == *prefix;
     let is_there = routes
         .iter()
         .filter(same_network)
         .any(|other| !leads_away(other, direct));
-    (!is_there).then(|| format!("{network}/{prefix} dev {} src {}", direct.name, own.addr))
+    (!is_there).then(|| {
+        format!(
+            "{network}/{prefix} dev {} src {}",
+            direct.name, address.addr
+        )
+    })
 }
 
 /// The route as `ip route` takes it.
-fn shown(route: &Route) -> String {
+fn format_route(route: &Route) -> String {
     let gateway = route.gateway.map(|gateway| format!(" via {gateway}"));
     let device = route.interface.as_ref().map(|name| format!(" dev {name}"));
     let parts = [gateway, device].into_iter().flatten().collect::<String>();

@@ -27,37 +27,45 @@ check! {
     for each Host: run
 }
 
-/// The loss in percent from which it is an error.
+/// A loss of at least this many percent is an error.
 const SEVERE_PERCENT: u32 = 50;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let paths = paths(host)?;
-    let lossy = paths.iter().filter_map(|path| {
+
+    let mut lossy = Vec::new();
+    for path in &paths {
         // A host whose engine has stopped may switch off during the burst. Its closed ports have their own finding.
         if path.reach.looks_stopped() {
-            return None;
+            continue;
         }
-        let (_, burst) = path
-            .bursts()
-            .max_by_key(|(_, burst)| burst.loss_percent())?;
-        let severity = if burst.loss_percent() >= SEVERE_PERCENT {
-            Severity::Error
-        } else {
-            Severity::Warning
-        };
-        ctx.thresholds.is_lossy(burst).then_some(Affected {
-            path,
-            burst,
-            severity,
-        })
-    });
+
+        if let Some((_, burst)) = path.bursts().max_by_key(|(_, burst)| burst.loss_percent())
+            && ctx.thresholds.is_lossy(burst)
+        {
+            let severity = if burst.loss_percent() >= SEVERE_PERCENT {
+                Severity::Error
+            } else {
+                Severity::Warning
+            };
+            lossy.push(Affected {
+                path,
+                burst,
+                severity,
+            });
+        }
+    }
+
     report(
         host,
         ctx,
         paths.len(),
-        &lossy.collect::<Vec<_>>(),
+        &lossy,
         ("are lost", "packet loss"),
         out,
     );
-    host.overlays.get().map(drop)
+
+    // The check cannot pass if this fact could not be read.
+    host.overlays.get()?;
+    Ok(())
 }

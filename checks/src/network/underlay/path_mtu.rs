@@ -44,22 +44,30 @@ const OVERHEAD: u32 = 50;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = by_node(overlays);
+
     // Encrypted overlays come last: ESP adds more overhead.
-    let stopped = nodes.iter().filter_map(|node| {
+    let mut limited = Vec::new();
+    for node in &nodes {
         let mut echoes = node.over(false).chain(node.over(true));
-        echoes.find_map(|echo| Some((node.node, *echo, echo.peer.limit(echo.plane.mtu)?)))
-    });
-    let stopped: Vec<_> = stopped.collect();
-    if stopped.is_empty() {
+        if let Some((echo, limit)) =
+            echoes.find_map(|echo| Some((*echo, echo.peer.limit(echo.plane.mtu)?)))
+        {
+            limited.push((node.node, echo, limit));
+        }
+    }
+    if limited.is_empty() {
         return Ok(());
     }
+
     let underlay = underlay(host)?;
     let interfaces = host.interfaces.get()?;
-    let all = stopped.len() == nodes.len()
-        && (stopped.len() > 1 || stopped.iter().all(|(_, _, limit)| limit.reported));
-    for (&(node, echo, limit), group) in grouped(&stopped, all) {
-        let (subject, peers) = ends(host, &ctx.name_of(node), all);
-        let (network, mtu) = (&echo.overlay.name, echo.plane.mtu);
+    let affects_all = limited.len() == nodes.len()
+        && (limited.len() > 1 || limited.iter().all(|(_, _, limit)| limit.reported));
+
+    for (&(node, echo, limit), group) in grouped(&limited, affects_all) {
+        let (subject, peers) = ends(host, &ctx.name_of(node), affects_all);
+        let network = &echo.overlay.name;
+        let mtu = echo.plane.mtu;
         let passes = match limit.passes {
             Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
             None => format!("{} bytes do not pass, small packets do", limit.stops),
@@ -68,16 +76,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({passes})",
             host.name
         );
+
         let finding = out
             .report(subject, summary, Evidence::value(overlays, echo.describe()))
             .with_all(
                 echo.describe_sizes()
                     .map(|shown| Evidence::value(overlays, shown)),
             )
-            .with_all(
-                underlay
-                    .map(|it| Evidence::value(interfaces, format!("{}: mtu {}", it.name, it.mtu))),
-            )
+            .with_all(underlay.map(|interface| {
+                Evidence::value(
+                    interfaces,
+                    format!("{}: mtu {}", interface.name, interface.mtu),
+                )
+            }))
             .with_all(
                 group[1..]
                     .iter()
@@ -86,12 +97,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if limit.reported {
             finding.severity(Severity::Warning);
         }
-        finding.remedy(remedy(
+        finding.remedy(align_mtu(
             host,
             &echo,
             limit,
             underlay,
-            &too_large(&nodes),
+            &oversized_overlays(&nodes),
             ctx,
         ));
     }
@@ -99,7 +110,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// The overlays with packets that do not pass to some node, the ingress network first.
-fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
+fn oversized_overlays<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
     let mut overlays: Vec<&Overlay> = Vec::new();
     let stops = |echo: &&OverlayEcho<'a>| echo.peer.limit(echo.plane.mtu).is_some();
     for echo in nodes.iter().flat_map(|node| &node.echoes).filter(stops) {
@@ -113,23 +124,23 @@ fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
 
 /// An overlay with another MTU.
 fn with_mtu(host: &Host, overlay: &Overlay, mtu: u32) -> Network {
-    let listed = host
-        .networks
-        .get()
-        .ok()
-        .and_then(|all| all.iter().find(|it| it.id == overlay.id).cloned());
-    let (name, ingress, encrypted) = (overlay.name.clone(), overlay.ingress, overlay.encrypted);
+    let listed = host.networks.get().ok().and_then(|networks| {
+        networks
+            .iter()
+            .find(|network| network.id == overlay.id)
+            .cloned()
+    });
     Network {
         id: overlay.id.clone(),
-        name,
-        ingress,
-        encrypted,
+        name: overlay.name.clone(),
+        ingress: overlay.ingress,
+        encrypted: overlay.encrypted,
         mtu: Some(mtu),
         ..listed.unwrap_or_default()
     }
 }
 
-fn remedy(
+fn align_mtu(
     host: &Host,
     echo: &OverlayEcho<'_>,
     limit: Limit,
@@ -142,20 +153,10 @@ fn remedy(
         .iter()
         .map(|overlay| overlay.name.as_str())
         .collect();
-    let mut steps = Vec::new();
     let narrow = underlay.filter(|interface| interface.mtu < wanted);
-    let raise = match narrow {
-        Some(Interface { name, mtu, .. }) => {
-            step!("network/raise-interface-mtu", host, name, mtu, wanted)
-        }
-        None => step!(
-            "network/find-narrow-path",
-            host,
-            wanted,
-            size = wanted - 28,
-            addr = echo.peer.node
-        ),
-    };
+
+    // The first of these is recommended, and the others are offered as alternatives.
+    let mut steps = Vec::new();
     if let Some(passes) = limit.passes {
         let wanted: Vec<_> = overlays
             .iter()
@@ -170,39 +171,49 @@ fn remedy(
             .running(create_again_in_use(&wanted, ctx)),
         );
     }
-    // The other node sees its own interface.
+    // The narrow interface may be on the other node, which only a run there can show.
     if limit.passes.is_none() && narrow.is_none() {
         steps.push(run_on_peer(ctx.name_of(echo.peer.node)));
     }
-    // A tunnel has its MTU because of the packets around its own. The network of a provider can seldom be changed.
+    // A tunnel needs its smaller MTU for its own headers, and the provider's network under it can seldom be changed.
     if !narrow.is_some_and(is_tunnel) {
-        steps.push(raise);
+        steps.push(match narrow {
+            Some(Interface { name, mtu, .. }) => {
+                step!("network/raise-interface-mtu", host, name, mtu, wanted)
+            }
+            None => step!(
+                "network/find-narrow-path",
+                host,
+                wanted,
+                size = wanted - 28,
+                addr = echo.peer.node
+            ),
+        });
     }
-    let other = steps.split_off(steps.len().min(1));
-    steps.extend(other.into_iter().map(Step::instead));
-    // A path that drops large packets in silence also stops the sessions, without which no node gets its tasks back.
-    let silent = if narrow.is_none() && !limit.reported {
-        underlay.zip(limit.passes)
-    } else {
-        None
-    };
-    let first = silent.map(|(it, passes)| {
-        step!(
+    let mut choices = steps.into_iter();
+
+    let mut plan = Vec::new();
+    // A path that silently drops large packets also stalls the sessions, and without those no node gets its tasks back.
+    if narrow.is_none()
+        && !limit.reported
+        && let Some(interface) = underlay
+        && let Some(passes) = limit.passes
+    {
+        plan.push(step!(
             "network/lower-interface-mtu",
             Target::EachNode,
-            interface = it.name,
+            interface = interface.name,
             mtu = passes + OVERHEAD
-        )
-    });
+        ));
+    }
+    plan.extend(choices.next());
     // Tasks reach the outside through docker_gwbridge, which keeps its MTU whatever the overlays have.
-    let outside = narrow
-        .filter(|interface| !is_tunnel(interface) && limit.passes.is_some())
-        .map(|_| remedy!("network/clamp-tcp-mss", host).steps);
-    let main = steps.len().min(1);
-    steps.splice(main..main, outside.unwrap_or_default());
-    remedy!("network/align-mtu", host, names = names.join(", "))
-        .then(first)
-        .then(steps)
+    if narrow.is_some_and(|interface| !is_tunnel(interface)) && limit.passes.is_some() {
+        plan.extend(remedy!("network/clamp-tcp-mss", host).steps);
+    }
+    plan.extend(choices.map(Step::instead));
+
+    remedy!("network/align-mtu", host, names = names.join(", ")).then(plan)
 }
 
 fn is_tunnel(interface: &Interface) -> bool {

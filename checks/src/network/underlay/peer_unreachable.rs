@@ -5,11 +5,13 @@ use swarm_facts::join_progress::since_start;
 use swarm_facts::link::Outcome;
 use swarm_facts::log::Line;
 use swarm_facts::swarm::GOSSIP_PORT;
-use swarm_facts::{GapReason, Host};
+use swarm_facts::{GapReason, Host, NodeName};
 use swarm_model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
 use swarm_model::members::managers::Managers;
 use swarm_model::remedies::rejoin::join_command;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject,
+};
 
 check! {
     /// Another node of the swarm answers on none of its swarm ports.
@@ -40,52 +42,44 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let probes = host.probes.get()?;
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
     let nodes = ctx.snapshot.nodes.get();
-    // Absent for nodes behind a router and in bundles of older versions.
+    // The neighbour table is optional: it has no nodes behind a router, and bundles of older versions lack it.
     let neighbours = host.neighbours.get();
     let is_worker = nodes
         .as_ref()
         .is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
     let knows_no_manager =
         is_worker && Managers::seen_from(host, 0).is_ok_and(|seen| seen.present() == 0);
+
     for reach in by_peer(probes) {
-        // A peer that only gossip remembers was removed or has another address now; otherwise the node list has it.
+        // A peer that is not in the node list was removed or has moved, and only gossip still remembers it.
         if nodes.is_ok() && reach.peer.node_id.is_none() {
             continue;
         }
-        let closed = |outcome: &Outcome| *outcome != Outcome::Open;
-        if !reach.gossip().is_some_and(closed) || !reach.manager().is_none_or(closed) {
+        let has_open_port =
+            reach.gossip() == Some(&Outcome::Open) || reach.manager() == Some(&Outcome::Open);
+        if reach.gossip().is_none() || has_open_port {
             continue;
         }
+
         let refused = matches!(reach.gossip(), Some(Outcome::Refused { .. }));
-        // Where the engine runs, a firewall rejects the port, which has a separate finding.
+        // If the engine runs, it is a firewall that rejects the port, and another check reports that.
         if refused && out.known(host, engine_runs(host, &reach, ctx)) != Some(false) {
             continue;
         }
+
         let to = ctx.name_of_peer(reach.peer);
-        let known = |neighbour: &&Neighbour| {
-            neighbour.addr == reach.peer.addr && neighbour.state != NeighbourState::Stale
-        };
-        let entry = if refused {
-            None
-        } else {
-            neighbours
-                .as_ref()
-                .ok()
-                .and_then(|all| all.iter().find(known))
+        let entry = match &neighbours {
+            Ok(neighbours) if !refused => find_current_entry(neighbours, &reach),
+            _ => None,
         };
         let through = if entry.is_none() && !refused {
             joined_through(host, &reach)
         } else {
             None
         };
-        let (summary, mut remedy) = if refused
-            && knows_no_manager
-            && reach.peer.manager_port.is_some()
-            && ctx
-                .roster()
-                .outsider_at(reach.peer.addr, host.swarm_id())
-                .is_some()
-        {
+        let is_needed_manager = knows_no_manager && reach.peer.manager_port.is_some();
+
+        let (summary, mut remedy) = if refused && is_needed_manager && has_left(host, &reach, ctx) {
             (
                 format!("the manager {to} is no longer in the swarm"),
                 remedy!("swarm/replace-departed-manager", &to),
@@ -107,48 +101,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 remedy!("network/advertise-reachable-address", &to),
             )
         } else {
-            let nothing = format!("{to} does not answer on its swarm ports or to any other probe");
-            let in_gossip = is_in_gossip(host, &reach).unwrap_or(false);
-            let is_rejected = matches!(
-                reach.gossip(),
-                Some(Outcome::Unreachable {
-                    errno: EHOSTUNREACH
-                })
-            ) && reach
-                .outcomes()
-                .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
-            match entry.map(|entry| entry.state) {
-                Some(NeighbourState::Failed) => (
-                    format!(
-                        "{nothing}, and no host on this network answers ARP for {}",
-                        reach.peer.addr
-                    ),
-                    remedy!("network/restore-host-without-arp", &to),
-                ),
-                // Without root there is no echo, which would show that the host answers.
-                state if is_rejected && (state == Some(NeighbourState::Reachable) || in_gossip) => {
-                    (
-                        format!(
-                            "{GOSSIP_PORT}/tcp from {} to {to} is rejected with an ICMP error, as firewalls do",
-                            host.name
-                        ),
-                        remedy!("network/open-peer-firewall", &to),
-                    )
-                }
-                Some(NeighbourState::Reachable) => (
-                    format!(
-                        "{nothing}, although the host answers ARP for {}",
-                        reach.peer.addr
-                    ),
-                    remedy!("network/restore-connectivity", &to),
-                ),
-                _ if in_gossip => (
-                    format!("{nothing}, although gossip lists it"),
-                    remedy!("network/restore-path", &to, here = host.name),
-                ),
-                _ => (nothing, remedy!("network/restore-host", &to)),
-            }
+            explain_silence(host, &reach, &to, entry)
         };
+
         let finding = out.report(
             Subject::link(host, to.clone()),
             summary,
@@ -158,14 +113,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if let Some(port) = reach.peer.manager_port {
             finding.about(Flow::tcp(port));
         }
-        finding.with_all(
-            neighbours
-                .as_ref()
-                .ok()
-                .zip(entry)
-                .map(|(all, it)| Evidence::value(all, describe(it))),
-        );
-        if knows_no_manager && reach.peer.manager_port.is_some() {
+        if let (Ok(neighbours), Some(entry)) = (&neighbours, entry) {
+            finding.with(Evidence::value(neighbours, describe_neighbour(entry)));
+        }
+        if is_needed_manager {
             let shell_join = join_command(None, None);
             remedy
                 .steps
@@ -176,8 +127,69 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The address and port through which this node joined, if no node advertises it and its session with the manager holds: the
-/// manager runs, and is behind NAT.
+fn has_left(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
+    ctx.roster()
+        .outsider_at(reach.peer.addr, host.swarm_id())
+        .is_some()
+}
+
+fn find_current_entry<'a>(neighbours: &'a [Neighbour], reach: &Reach<'_>) -> Option<&'a Neighbour> {
+    neighbours.iter().find(|neighbour| {
+        neighbour.addr == reach.peer.addr && neighbour.state != NeighbourState::Stale
+    })
+}
+
+/// Returns the summary and the remedy for a peer that answers no probe at all.
+fn explain_silence(
+    host: &Host,
+    reach: &Reach<'_>,
+    to: &NodeName,
+    entry: Option<&Neighbour>,
+) -> (String, Remedy) {
+    let nothing = format!("{to} does not answer on its swarm ports or to any other probe");
+    let in_gossip = is_in_gossip(host, reach).unwrap_or(false);
+    let got_icmp_error = reach.gossip()
+        == Some(&Outcome::Unreachable {
+            errno: EHOSTUNREACH,
+        });
+    let is_rejected = got_icmp_error
+        && reach
+            .outcomes()
+            .any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
+
+    match entry.map(|entry| entry.state) {
+        Some(NeighbourState::Failed) => (
+            format!(
+                "{nothing}, and no host on this network answers ARP for {}",
+                reach.peer.addr
+            ),
+            remedy!("network/restore-host-without-arp", to),
+        ),
+        // Without root, no echo can be sent, so ARP or gossip has to show that the host is up.
+        state if is_rejected && (state == Some(NeighbourState::Reachable) || in_gossip) => (
+            format!(
+                "{GOSSIP_PORT}/tcp from {} to {to} is rejected with an ICMP error, as firewalls do",
+                host.name
+            ),
+            remedy!("network/open-peer-firewall", to),
+        ),
+        Some(NeighbourState::Reachable) => (
+            format!(
+                "{nothing}, although the host answers ARP for {}",
+                reach.peer.addr
+            ),
+            remedy!("network/restore-connectivity", to),
+        ),
+        _ if in_gossip => (
+            format!("{nothing}, although gossip lists it"),
+            remedy!("network/restore-path", to, here = host.name),
+        ),
+        _ => (nothing, remedy!("network/restore-host", to)),
+    }
+}
+
+/// Returns the address through which this node joined, if no node advertises it and the session still works.
+/// The manager is then running, but behind NAT.
 fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
     let state = host.swarm_state.get().ok()?.value.as_ref()?;
     let through: SocketAddr = state.remote_addr.parse().ok()?;
@@ -193,7 +205,7 @@ fn joined_through(host: &Host, reach: &Reach<'_>) -> Option<SocketAddr> {
 }
 
 /// The entry of the kernel's neighbour table.
-fn describe(entry: &Neighbour) -> String {
+fn describe_neighbour(entry: &Neighbour) -> String {
     let Neighbour {
         addr,
         interface,

@@ -28,18 +28,21 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let neighbours = host.neighbours.get()?;
+
     for reach in by_peer(probes).iter().filter(|reach| !reach.host_answers()) {
         let of_peer = neighbours
             .iter()
             .filter(|entry| entry.addr == reach.peer.addr);
         for entry in of_peer.filter(|entry| entry.state == NeighbourState::Permanent) {
             let name = ctx.name_of_peer(reach.peer);
-            let (addr, device) = (entry.addr, &entry.interface);
+            let addr = entry.addr;
+            let device = &entry.interface;
             let summary = format!(
                 "{} has a permanent neighbour entry {addr} -> {} on {device} for {name}, but no host answers at that MAC address",
                 host.name, entry.mac
             );
             let shown = format!("{addr} dev {device} lladdr {} PERMANENT", entry.mac);
+
             let finding = out.report(host, summary, Evidence::value(neighbours, shown));
             finding.also_affects(Subject::Node(name));
             finding

@@ -31,7 +31,7 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let listeners = match host.listeners.get() {
-        Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, out),
+        Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, out),
         listeners => listeners?,
     };
     let engine = host.engine.get();
@@ -40,46 +40,36 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .ok()
         .and_then(|engine| engine.process.as_ref())
         .map(|process| process.pid);
-    let (member, manager) = membership(host);
+    let membership = membership(host);
     let data_path = host.data_path_port();
-    let mut wanted = vec![
-        (Protocol::Tcp, GOSSIP_PORT, "gossip"),
-        (Protocol::Udp, GOSSIP_PORT, "gossip"),
-        (Protocol::Udp, data_path, "VXLAN"),
-    ];
-    if manager || !member {
-        wanted.insert(0, (Protocol::Tcp, 2377, "the manager API"));
-    }
-    let mut unclear = false;
-    for (protocol, port, purpose) in wanted {
+
+    let mut has_unknown_owner = false;
+    for (protocol, port, purpose) in needed_ports(&membership, data_path) {
         let holders = listeners
             .iter()
-            .filter(|l| l.protocol == protocol && l.port == port);
-        let mut reported = false;
+            .filter(|listener| listener.protocol == protocol && listener.port == port);
+        // The kernel's VXLAN socket belongs to no process, so its owner always looks unknown.
+        has_unknown_owner |= port != data_path
+            && holders
+                .clone()
+                .any(|listener| matches!(listener.owner, Owner::Unknown));
+
         for Listener { addr, owner, .. } in holders {
-            let (pid, name) = match owner {
-                Owner::Process { pid, name } => (*pid, name),
-                Owner::Kernel => continue,
-                Owner::Unknown => {
-                    // The kernel's VXLAN socket belongs to no process, and looks like a socket that we may not inspect.
-                    unclear |= port != data_path;
-                    continue;
-                }
+            let Owner::Process { pid, name } = owner else {
+                continue;
             };
-            let is_engine = Some(pid) == engine_pid
-                || name.starts_with("dockerd")
-                || name.starts_with("docker-current");
-            if is_engine || reported {
+            if Some(*pid) == engine_pid || is_engine_program(name) {
                 continue;
             }
-            reported = true;
+
             let summary = format!(
                 "{name} (pid {pid}) listens on {port}/{protocol}, the port used by {purpose}"
             );
             let shown = format!("{protocol} {addr}:{port}: pid {pid}, {name}");
             let finding = out.report(host, summary, Evidence::value(listeners, shown));
             finding.about(Flow { protocol, port });
-            if !member && host.join.get().is_err() {
+            // Outside a swarm, the port matters only if the host is meant to join one.
+            if !membership.is_member && host.join.get().is_err() {
                 finding.severity(Severity::Warning);
             }
             finding.remedy(remedy!(
@@ -90,9 +80,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                 name,
                 pid
             ));
+            // One finding for each port is enough.
+            break;
         }
     }
-    if unclear {
+
+    if has_unknown_owner {
         // Without root the owner of a socket is unknown.
         engine?;
         let source = listeners.source.clone();
@@ -105,15 +98,33 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// A copy has no sockets. Its log shows whether the last start of gossip found the port in use.
-fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+/// The ports that the engine listens on, each with its purpose.
+fn needed_ports(membership: &Membership, data_path: u16) -> Vec<(Protocol, u16, &'static str)> {
+    let mut swarm_ports = vec![
+        (Protocol::Tcp, GOSSIP_PORT, "gossip"),
+        (Protocol::Udp, GOSSIP_PORT, "gossip"),
+        (Protocol::Udp, data_path, "VXLAN"),
+    ];
+    if membership.is_manager || !membership.is_member {
+        swarm_ports.insert(0, (Protocol::Tcp, 2377, "the manager API"));
+    }
+    swarm_ports
+}
+
+fn is_engine_program(name: &str) -> bool {
+    name.starts_with("dockerd") || name.starts_with("docker-current")
+}
+
+/// A copied log comes without sockets, but shows whether the last start of gossip found the port in use.
+fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let in_use = format!(":{GOSSIP_PORT}: bind: address already in use");
     let failed =
         |line: &&Line| line.message.contains("rror in agentInit") && line.text().contains(&in_use);
-    let Some(line) = since_gossip_start(log).iter().rev().find(failed) else {
+    let Some(line) = since_gossip_start(log).iter().rfind(failed) else {
         return Err(gap);
     };
+
     let summary = format!(
         "gossip and the ingress network do not start because port {GOSSIP_PORT} is already in use"
     );
@@ -127,17 +138,25 @@ fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Whether this node is in a swarm, and whether it is a manager: from the engine, else from its files.
-fn membership(host: &Host) -> (bool, bool) {
-    match host.info.get() {
-        Ok(info) if info.swarm.state == LocalState::Active => (true, info.swarm.control_available),
-        Ok(info) => (
-            info.swarm.state != LocalState::Inactive,
-            host.certified_manager().unwrap_or(false),
-        ),
-        Err(_) => {
-            let written = host.swarm_state.get().is_ok_and(|state| state.is_some());
-            (written, host.certified_manager().unwrap_or(false))
+struct Membership {
+    is_member: bool,
+    is_manager: bool,
+}
+
+/// Asks the engine, or reads its files if it does not answer.
+fn membership(host: &Host) -> Membership {
+    let is_member = match host.info.get() {
+        Ok(info) if info.swarm.state == LocalState::Active => {
+            return Membership {
+                is_member: true,
+                is_manager: info.swarm.control_available,
+            };
         }
+        Ok(info) => info.swarm.state != LocalState::Inactive,
+        Err(_) => host.swarm_state.get().is_ok_and(|state| state.is_some()),
+    };
+    Membership {
+        is_member,
+        is_manager: host.certified_manager().unwrap_or(false),
     }
 }

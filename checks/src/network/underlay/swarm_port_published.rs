@@ -1,7 +1,7 @@
-use swarm_facts::Gap;
 use swarm_facts::host::Protocol;
-use swarm_facts::service::PublishedPort;
+use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{Gap, Sourced};
 use swarm_model::links::swarm_ports::is_swarm_port;
 use swarm_model::networks::mesh_ports::mesh_ports;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, port_option};
@@ -30,31 +30,31 @@ check! {
     for each Cluster: run
 }
 
+/// A published port that the swarm needs for itself.
+struct Conflict {
+    service: String,
+    port: PublishedPort,
+    proof: Evidence,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut published: Vec<(String, PublishedPort, Evidence)> = Vec::new();
-    match ctx.snapshot.services.get() {
-        Ok(services) => {
-            for service in services.iter() {
-                let ports = service.ports.iter().filter(|port| port.ingress);
-                for port in ports.filter(|port| is_swarm_port(port.published, port.protocol)) {
-                    let shown = format!(
-                        "{}: PublishedPort {} -> {}",
-                        service.name, port.published, port.target
-                    );
-                    let proof = Evidence::value(services, shown);
-                    published.push((service.name.clone(), port.clone(), proof));
-                }
-            }
-        }
-        // A worker knows the ports of the routing mesh.
-        Err(gap) if !gap.why.is_inconclusive() => of_mesh(ctx, &mut published)?,
+    let conflicts = match ctx.snapshot.services.get() {
+        Ok(services) => find_in_services(services),
+        // A worker cannot list services, but it knows the ports of the routing mesh.
+        Err(gap) if !gap.why.is_inconclusive() => find_in_mesh(ctx)?,
         Err(gap) => return Err(gap),
-    }
-    for (service, old, proof) in published {
-        let port = old.published;
+    };
+
+    for Conflict {
+        service,
+        port: spec,
+        proof,
+    } in conflicts
+    {
+        let port = spec.published;
         let commands =
-            port_option::replace(&service, &old, None, &port_option::ports_of(&service, ctx));
-        let protocol = old.protocol.unwrap_or(Protocol::Tcp);
+            port_option::replace(&service, &spec, None, &port_option::ports_of(&service, ctx));
+        let protocol = spec.protocol.unwrap_or(Protocol::Tcp);
         let use_of = if port == GOSSIP_PORT {
             "gossip"
         } else {
@@ -63,6 +63,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "the routing mesh sends traffic meant for {use_of} to {service} because {service} publishes {port}/{protocol}"
         );
+
         let finding = out.report(Subject::Service(service.clone()), summary, proof);
         finding.also_affects_all(&ctx.snapshot.hosts);
         finding.remedy(
@@ -78,10 +79,28 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn of_mesh(
-    ctx: &CheckContext<'_>,
-    published: &mut Vec<(String, PublishedPort, Evidence)>,
-) -> Result<(), Gap> {
+fn find_in_services(services: &Sourced<Vec<Service>>) -> Vec<Conflict> {
+    let mut conflicts = Vec::new();
+    for service in services.iter() {
+        let ports = service.ports.iter().filter(|port| port.ingress);
+        for port in ports.filter(|port| is_swarm_port(port.published, port.protocol)) {
+            let shown = format!(
+                "{}: PublishedPort {} -> {}",
+                service.name, port.published, port.target
+            );
+            let proof = Evidence::value(services, shown);
+            conflicts.push(Conflict {
+                service: service.name.clone(),
+                port: port.clone(),
+                proof,
+            });
+        }
+    }
+    conflicts
+}
+
+fn find_in_mesh(ctx: &CheckContext<'_>) -> Result<Vec<Conflict>, Gap> {
+    let mut conflicts = Vec::new();
     for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
         for port in mesh_ports(host, &[])?
@@ -92,12 +111,12 @@ fn of_mesh(
                 "ingress: {} -> {}:{}",
                 port.published, port.service, port.target
             );
-            published.push((
-                port.service.to_owned(),
-                port.specified(),
-                Evidence::value(networks, shown),
-            ));
+            conflicts.push(Conflict {
+                service: port.service.to_owned(),
+                port: port.specified(),
+                proof: Evidence::value(networks, shown),
+            });
         }
     }
-    Ok(())
+    Ok(conflicts)
 }

@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_facts::host::{Interface, NeighbourState};
+use swarm_facts::host::{Interface, Neighbour, NeighbourState};
 use swarm_model::links::table::{Path, paths};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
@@ -31,49 +31,45 @@ const SHAPING: [&str; 5] = ["netem", "tbf", "htb", "hfsc", "cbq"];
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let interfaces = host.interfaces.get()?;
-    let shaped = |interface: &&Interface| SHAPING.contains(&interface.qdisc.as_str());
-    if !interfaces.iter().any(|interface| shaped(&interface)) {
+    let shaped: Vec<&Interface> = interfaces
+        .iter()
+        .filter(|interface| SHAPING.contains(&interface.qdisc.as_str()))
+        .collect();
+    if shaped.is_empty() {
         return Ok(());
     }
+
     let paths = paths(host)?;
     let neighbours = host.neighbours.get()?;
-    for interface in interfaces.iter().filter(shaped) {
-        let through: Vec<&Path> = paths
+    for interface in shaped {
+        let shaped_paths: Vec<&Path> = paths
             .iter()
             .filter(|path| {
                 interface
                     .addresses
                     .iter()
-                    .any(|own| own.covers(path.reach.peer.addr))
+                    .any(|address| address.covers(path.reach.peer.addr))
             })
             .collect();
-        let answers_arp = |path: &&Path| {
-            neighbours.iter().any(|neighbour| {
-                neighbour.addr == path.reach.peer.addr
-                    && neighbour.state == NeighbourState::Reachable
-            })
-        };
-        // A host that answers ARP runs, although nothing else arrives.
-        let is_seen = through
+
+        // A silent host may simply be down, so it is proof only if it still answers ARP.
+        let has_proof = shaped_paths.iter().any(|path| {
+            path.is_bad(ctx) || (!path.reach.host_answers() && answers_arp(path, neighbours))
+        });
+        let has_good_path = shaped_paths
             .iter()
-            .any(|path| path.is_bad(ctx) || (!path.reach.host_answers() && answers_arp(path)));
-        if !is_seen
-            || !through
-                .iter()
-                .all(|path| path.is_bad(ctx) || !path.reach.host_answers())
-        {
+            .any(|path| !path.is_bad(ctx) && path.reach.host_answers());
+        if !has_proof || has_good_path {
             continue;
         }
+
         let Interface { name, qdisc, .. } = interface;
         let finding = out.report(
             host,
             format!("the queueing discipline {qdisc} of {name} drops or delays packets to every other node"),
             Evidence::value(interfaces, format!("{name} has the queueing discipline {qdisc}")),
         );
-        through
-            .iter()
-            .flat_map(|path| path.evidence(host))
-            .fold(&mut *finding, swarm_model::Finding::with);
+        finding.with_all(shaped_paths.iter().flat_map(|path| path.evidence(host)));
         finding.confidence(Confidence::Medium).remedy(remedy!(
             "network/remove-traffic-limit",
             host,
@@ -81,4 +77,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ));
     }
     Ok(())
+}
+
+fn answers_arp(path: &Path, neighbours: &[Neighbour]) -> bool {
+    neighbours.iter().any(|neighbour| {
+        neighbour.addr == path.reach.peer.addr && neighbour.state == NeighbourState::Reachable
+    })
 }
