@@ -1,5 +1,7 @@
+use super::stale_advertise_addr::is_in_own_network;
 use std::net::IpAddr;
 use swarm_facts::Host;
+use swarm_facts::host::Interface;
 use swarm_facts::overlay::Overlay;
 use swarm_facts::swarm::{LocalState, NodeState, saved_ip};
 use swarm_model::links::local_addresses::{is_private, private_side_of};
@@ -37,12 +39,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(advertised) = info.swarm.node_addr else {
         return Ok(());
     };
+
     let state = host.swarm_state.get()?;
     let interfaces = host.interfaces.get()?;
     let holds = |addr: IpAddr| interfaces.iter().any(|interface| interface.holds(addr));
     if holds(advertised) {
-        return private_side(host, advertised, ctx, out);
+        return report_private_address(host, advertised, ctx, out);
     }
+
     let saved = state
         .value
         .as_ref()
@@ -52,29 +56,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     // NAT does not translate to an address of the host's own network.
-    let in_own_network = interfaces
-        .iter()
-        .flat_map(|i| &i.addresses)
-        .any(|own| own.covers(advertised));
-    if in_own_network {
+    if is_in_own_network(advertised, interfaces) {
         return Ok(());
     }
-    // A manager that sees the node's connection come from the address proves that the NAT works, and so does an answer over an
-    // overlay. The leader connects to itself: only the sessions of other nodes prove it there. IPsec fails all the same.
-    let node = ctx.node_of(host).ok().flatten();
-    let leads = node.is_some_and(|node| node.is_leader());
-    let serves = || {
-        let nodes = ctx.snapshot.nodes.get();
-        nodes.is_ok_and(|nodes| {
-            nodes.len() == 1
-                || nodes.iter().any(|other| {
-                    other.state == NodeState::Ready && Some(&other.id) != node.map(|own| &own.id)
-                })
-        })
-    };
-    let answered = host.overlays.get().is_ok_and(|overlays| answers(overlays));
-    let seen = node.is_some_and(|node| node.addr == Some(advertised));
-    let works = answered || if leads { serves() } else { seen };
+
+    // IPsec fails even through a NAT that works.
+    let works = does_nat_work(host, advertised, ctx);
     let encrypted = host
         .networks
         .get()
@@ -82,6 +69,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if works && !encrypted {
         return Ok(());
     }
+
     let effect = if works {
         ", which encrypted overlay networks cannot cross"
     } else {
@@ -96,6 +84,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         advertised
     );
     let connect = step!("swarm/list-addresses", host);
+
     out.report(
         host,
         summary,
@@ -118,8 +107,41 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+fn does_nat_work(host: &Host, advertised: IpAddr, ctx: &CheckContext<'_>) -> bool {
+    let node = ctx.node_of(host).ok().flatten();
+    if host
+        .overlays
+        .get()
+        .is_ok_and(|overlays| has_answering_peer(overlays))
+    {
+        return true;
+    }
+
+    let Some(node) = node else {
+        return false;
+    };
+    if !node.is_leader() {
+        // The managers list the address from which the node's session arrives.
+        return node.addr == Some(advertised);
+    }
+
+    // The leader connects to itself, so only the sessions of other nodes can prove that it is reachable.
+    let nodes = ctx.snapshot.nodes.items();
+    nodes.len() == 1
+        || nodes
+            .iter()
+            .any(|other| other.state == NodeState::Ready && other.id != node.id)
+}
+
+fn is_public_and_remote(addr: IpAddr, interfaces: &[Interface]) -> bool {
+    addr.is_ipv4()
+        && !addr.is_unspecified()
+        && !is_private(addr)
+        && !is_in_own_network(addr, interfaces)
+}
+
 /// Whether another node answers over an overlay.
-fn answers(overlays: &[Overlay]) -> bool {
+fn has_answering_peer(overlays: &[Overlay]) -> bool {
     let planes = overlays
         .iter()
         .filter_map(|overlay| overlay.data_plane.as_ref().ok());
@@ -129,37 +151,33 @@ fn answers(overlays: &[Overlay]) -> bool {
 }
 
 /// A worker that advertises the private side of a NAT. Its session with the managers works, and no other node can connect to it.
-fn private_side(
+fn report_private_address(
     host: &Host,
     advertised: IpAddr,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
-    let is_near = |addr: IpAddr| {
-        interfaces
-            .iter()
-            .flat_map(|one| &one.addresses)
-            .any(|own| own.covers(addr))
-    };
-    let is_far = |addr: IpAddr| {
-        addr.is_ipv4() && !addr.is_unspecified() && !is_private(addr) && !is_near(addr)
-    };
+    let info = host.info.get()?;
+    let interfaces = host.interfaces.get()?;
     let managers = &info.swarm.managers;
     let Some(manager) = managers.first().map(|manager| manager.addr.ip()) else {
         return Ok(());
     };
-    // A manager's list has the address from which the session comes, and `swarm/stale-advertise-addr` compares it.
+
+    // With a node list, `swarm/stale-advertise-addr` compares the session's address instead.
     if !is_private(advertised)
         || ctx.snapshot.nodes.get().is_ok()
-        || !managers.iter().all(|manager| is_far(manager.addr.ip()))
+        || !managers
+            .iter()
+            .all(|manager| is_public_and_remote(manager.addr.ip(), interfaces))
     {
         return Ok(());
     }
     let overlays = host.overlays.get()?;
-    if answers(overlays) || overlays.iter().all(|overlay| overlay.data_plane.is_err()) {
+    if has_answering_peer(overlays) || overlays.iter().all(|overlay| overlay.data_plane.is_err()) {
         return Ok(());
     }
+
     let node = &host.name;
     let summary = format!(
         "{node} advertises the private address {advertised} to a manager at the public address {manager}: other nodes cannot connect to it"
@@ -176,6 +194,7 @@ fn private_side(
     );
     // The address is a placeholder, so `--fix` must not leave the swarm.
     let remedy = remedy.not_automatic(true);
+
     out.report(
         host,
         summary,

@@ -1,3 +1,4 @@
+use swarm_facts::engine::Info;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
@@ -38,9 +39,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if swarm.state == LocalState::Inactive {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
-    let refused = refused_requests(log).rev().find(|refused| {
+    let refused = refused_requests(log).rfind(|refused| {
         matches!(
             refused.request.as_str(),
             "POST /swarm/join" | "POST /swarm/init"
@@ -50,6 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     else {
         return Ok(());
     };
+
     // A certificate issued since then means that the node left and joined again.
     let certificate = host.certificate.get().ok();
     let issued = certificate
@@ -58,53 +61,26 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if issued.is_some_and(|issued| refused.at.duration_since(issued) < CERTIFICATE_BACKDATING) {
         return Ok(());
     }
-    let cluster = swarm
+
+    let swarm_id = swarm
         .cluster_id
         .clone()
         .filter(|id| !id.is_empty())
-        .or_else(|| {
-            let certificate = certificate?.value.as_ref()?;
-            Some(certificate.organisation.clone())
-        });
+        .or_else(|| Some(certificate?.value.as_ref()?.organisation.clone()));
     let command = if refused.request.ends_with("init") {
         "docker swarm init"
     } else {
         "docker swarm join"
     };
-    let cluster = cluster
-        .map(|id| format!("swarm {id}"))
-        .unwrap_or_else(|| "a swarm".into());
-    let managers: Vec<String> = swarm
-        .managers
-        .iter()
-        .map(|manager| manager.addr.to_string())
-        .collect();
-    let role = if swarm.control_available {
-        "a manager"
-    } else {
-        "a worker"
-    };
     let at = refused.at.strftime("%H:%M UTC");
-    let summary = match swarm.state {
-        LocalState::Active => {
-            format!("{command} was refused at {at}: this node is already {role} of {cluster}")
-        }
-        ref other => format!(
-            "{command} was refused at {at}: this node is already a member of {cluster}, in state {}",
-            other.as_str()
-        ),
-    };
+    let summary = format!(
+        "{command} was refused at {at}: this node is already {}",
+        describe_membership(info, swarm_id)
+    );
+
     let finding = out.report(host, summary, Evidence::log(log, refused.line));
     finding.with(Evidence::value(log, refused.reason));
-    let mut shown = format!(
-        "LocalNodeState {}, NodeID {}",
-        swarm.state.as_str(),
-        swarm.node_id.as_str()
-    );
-    if !managers.is_empty() {
-        shown.push_str(&format!(", managers {}", managers.join(", ")));
-    }
-    finding.with(Evidence::value(info, shown));
+    finding.with(Evidence::value(info, describe_state(info)));
     if let (Some(seen), Some(issued)) = (certificate, issued) {
         let shown = format!(
             "the node certificate is valid from {}",
@@ -117,4 +93,40 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     finding.remedy(leave_first(host));
     Ok(())
+}
+
+fn describe_membership(info: &Info, swarm_id: Option<String>) -> String {
+    let swarm = &info.swarm;
+    let cluster = swarm_id
+        .map(|id| format!("swarm {id}"))
+        .unwrap_or_else(|| "a swarm".into());
+    let role = if swarm.control_available {
+        "a manager"
+    } else {
+        "a worker"
+    };
+
+    match &swarm.state {
+        LocalState::Active => format!("{role} of {cluster}"),
+        other => format!("a member of {cluster}, in state {}", other.as_str()),
+    }
+}
+
+fn describe_state(info: &Info) -> String {
+    let swarm = &info.swarm;
+    let managers: Vec<String> = swarm
+        .managers
+        .iter()
+        .map(|manager| manager.addr.to_string())
+        .collect();
+
+    let mut shown = format!(
+        "LocalNodeState {}, NodeID {}",
+        swarm.state.as_str(),
+        swarm.node_id.as_str()
+    );
+    if !managers.is_empty() {
+        shown.push_str(&format!(", managers {}", managers.join(", ")));
+    }
+    shown
 }

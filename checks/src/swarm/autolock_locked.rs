@@ -26,7 +26,7 @@ check! {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let shown = match host.info.get() {
+    let evidence = match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Locked => {
             let shown = format!(
                 "Swarm.LocalNodeState: locked; Swarm.Error: {}",
@@ -47,6 +47,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         Err(gap) => return Err(gap),
     };
+
     let steps = [
         Step::Unlock {
             node: (&host.name).into(),
@@ -56,7 +57,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     out.report(
         host,
         "the swarm state of this manager is encrypted and locked",
-        shown,
+        evidence,
     )
     .remedy(remedy!("swarm/unlock-manager", host).then(steps));
     Ok(())

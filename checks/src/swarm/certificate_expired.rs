@@ -37,35 +37,56 @@ check! {
     for each Host: run
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum CertificateKind {
+    Node,
+    RootCa,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let read = [
-        (false, host.certificate.get()),
-        (true, host.root_certificate.get()),
+    let certificates = [
+        (CertificateKind::Node, host.certificate.get()),
+        (CertificateKind::RootCa, host.root_certificate.get()),
     ];
-    let (mut gap, mut found) = (None, false);
-    for (is_root, certificate) in read {
+    let mut gap = None;
+    let mut is_reported = false;
+    for (kind, certificate) in certificates {
         match certificate {
             // A wrong clock affects both certificates; one finding is enough.
-            Ok(seen) => found = found || judge(is_root, seen, ctx, host, out),
+            Ok(_) if is_reported => {}
+            Ok(seen) => is_reported = report_if_invalid(kind, seen, ctx, host, out),
             Err(why) => gap = Some(why),
         }
     }
-    if !found
-        && let Err(asked) = host.info.get()
-        && is_copy(host, &asked)
+
+    if !is_reported
+        && let Err(info_gap) = host.info.get()
+        && is_copy(host, &info_gap)
         && host
             .certificate
             .get()
             .is_ok_and(|certificate| certificate.is_none())
     {
-        return of_copy(host, asked, out);
+        return report_from_log(host, info_gap, out);
     }
-    let Some(gap) = gap else { return Ok(()) };
-    // Only root can read the files. The engine reports to every user why its swarm component does not run.
+    match gap {
+        Some(gap) => report_from_engine(host, gap, ctx, out),
+        None => Ok(()),
+    }
+}
+
+/// Only root can read the certificates, but the engine tells every user why its swarm component does not run.
+fn report_from_engine(
+    host: &Host,
+    gap: Gap,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let info = match host.info.get() {
-        Err(asked) if is_copy(host, &asked) => return Err(gap),
+        Err(info_gap) if is_copy(host, &info_gap) => return Err(gap),
         info => info?,
     };
+
     let error = &info.swarm.error;
     if shows(Kind::CertificateDates, error) {
         let summary = "the swarm component does not run because the node certificate is expired or not yet valid";
@@ -87,12 +108,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 }
 
-/// Of a log that was copied without the certificate only the error of the swarm component is known.
-fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+/// If a log was copied without the certificate, the error of the swarm component is the only source.
+fn report_from_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some((line, error)) = component_error(log) else {
         return Err(gap);
     };
+
     let summary = if error.contains("not valid after") {
         "the node certificate expired while dockerd was not running, and the swarm component does not start"
     } else if error.contains("not valid before") {
@@ -105,8 +127,9 @@ fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn judge(
-    is_root: bool,
+/// Reports a certificate that is not valid now. Returns whether it did.
+fn report_if_invalid(
+    kind: CertificateKind,
     seen: &Sourced<Option<Certificate>>,
     ctx: &CheckContext<'_>,
     host: &Host,
@@ -115,7 +138,12 @@ fn judge(
     let Some(certificate) = &seen.value else {
         return false;
     };
-    let (now, name) = (ctx.snapshot.taken, if is_root { "root CA" } else { "node" });
+
+    let now = ctx.snapshot.taken;
+    let name = match kind {
+        CertificateKind::RootCa => "root CA",
+        CertificateKind::Node => "node",
+    };
     let summary = if certificate.not_after < now {
         format!(
             "the {name} certificate expired at {}",
@@ -129,6 +157,7 @@ fn judge(
     } else {
         return false;
     };
+
     let shown = format!(
         "valid from {} to {}; the clock of this host shows {}",
         minute(certificate.not_before),
@@ -146,7 +175,7 @@ fn judge(
     }
     finding.remedy(if certificate.not_before > now {
         set_clock(host)
-    } else if is_root {
+    } else if kind == CertificateKind::RootCa {
         remedy!("swarm/rotate-expired-root-ca", host)
     } else {
         renew(host, ctx)
@@ -174,6 +203,7 @@ fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
             flags: init_flags(host),
         }]);
     }
+
     let shell_old = swarm_model::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
     let (remedy, remove_old_entry) = if is_manager {
         let replace = step!(

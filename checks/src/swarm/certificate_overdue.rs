@@ -1,5 +1,5 @@
 use swarm_facts::Host;
-use swarm_facts::log::Line;
+use swarm_facts::log::{Level, Line};
 use swarm_facts::swarm::LocalState;
 use swarm_model::phrase::minute;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
@@ -28,7 +28,7 @@ check! {
 }
 
 /// The share of the lifetime after which every node has requested a new certificate.
-const LATEST: f64 = 0.8;
+const RENEWAL_DEADLINE: f64 = 0.8;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let now = ctx.snapshot.taken;
@@ -36,12 +36,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(certificate) = &seen.value else {
         return Ok(());
     };
-    let life = certificate
+
+    let lifetime = certificate
         .not_after
         .duration_since(certificate.not_before)
         .as_secs_f64();
     let spent = now.duration_since(certificate.not_before).as_secs_f64();
-    if life <= 0.0 || spent <= life * LATEST || now > certificate.not_after {
+    if lifetime <= 0.0 || spent <= lifetime * RENEWAL_DEADLINE || now > certificate.not_after {
         return Ok(());
     }
     // An engine that does not run renews nothing, and an engine in no swarm has nothing to renew.
@@ -51,7 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
     let summary = format!(
         "the node certificate has used {:.0} % of its lifetime and expires at {}, but should have been renewed by 80 %",
-        100.0 * spent / life,
+        100.0 * spent / lifetime,
         minute(certificate.not_after)
     );
     let shown = format!(
@@ -60,18 +61,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         minute(certificate.not_after)
     );
     let finding = out.report(host, summary, Evidence::value(seen, shown));
-    let failed =
-        |line: &&Line| line.message.contains("renew") && line.message.contains("certificate");
     if let Ok(log) = host.log.get()
-        && let Some(line) = log
-            .lines
-            .iter()
-            .rev()
-            .filter(|line| line.level >= swarm_facts::log::Level::Error)
-            .find(failed)
+        && let Some(line) = log.lines.iter().rfind(|line| is_renewal_error(line))
     {
         finding.with(Evidence::log(log, line));
     }
     finding.remedy(remedy!("swarm/restart-to-renew", host));
     Ok(())
+}
+
+fn is_renewal_error(line: &Line) -> bool {
+    line.level >= Level::Error
+        && line.message.contains("renew")
+        && line.message.contains("certificate")
 }

@@ -1,9 +1,10 @@
+use super::line_age::seconds_ago;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_facts::log::{Line, split_at_part};
-use swarm_facts::swarm::NodeState;
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::log::{Line, Log, split_at_part};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Host, SignedDuration, Timestamp};
 use swarm_model::engine::copied_log::is_copy;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
@@ -12,11 +13,11 @@ check! {
     ///
     /// ## Why it matters
     /// The host has another root CA than this swarm: it is a member of an earlier swarm that was re-created here, or the root
-    /// CA was rotated while the host was off. It tries again permanently, and receives no task. A wrong clock on the host has
-    /// the same effect, because the certificate is not valid by it.
+    /// CA was rotated while the host was off. It keeps retrying, and receives no task. A wrong clock on the host has
+    /// the same effect, because the certificate is not valid by that clock.
     ///
     /// ## How to fix it
-    /// Compare the clock of the host. If it is right, leave the swarm there and join with a present token.
+    /// Compare the clock of the host. If it is right, leave the swarm there and join with a current token.
     ///
     /// ## When it is wrong
     /// When the host belongs to another swarm on purpose and knows a wrong address of a manager. Engines from 23.0 do not log
@@ -32,11 +33,10 @@ check! {
 
 /// How far back lines are counted.
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(5);
-/// After this long without a rejection, a node that is ready accepts the certificate: it pauses at most 8 s between two
-/// attempts.
+/// A node pauses at most 8 s between two attempts, so after this long without a rejection it has stopped rejecting.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 /// The number of rejections that a renewed certificate does not explain.
-const ENOUGH: u32 = 3;
+const MIN_REJECTIONS: u32 = 3;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = match ctx.snapshot.nodes.get() {
@@ -45,45 +45,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(gap) if is_copy(host, &gap) => None,
         Err(gap) => return Err(gap),
     };
+
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
-    let recent =
-        |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
-    let mut by_peer: BTreeMap<IpAddr, (u32, &Line)> = BTreeMap::new();
-    for line in log.lines.iter().filter(recent) {
-        let Some(peer) = peer(&line.message) else {
-            continue;
-        };
-        let entry = by_peer.entry(peer).or_insert((0, line));
-        *entry = (entry.0 + line.repeated.max(1), line);
-    }
+    let by_peer = count_rejections(log, now);
     if by_peer.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
         return Err(log
             .not_applicable("engines from 23.0 do not log that a host rejects their certificate"));
     }
+
     for (addr, (times, line)) in by_peer
         .into_iter()
-        .filter(|(_, (times, _))| *times >= ENOUGH)
+        .filter(|(_, (times, _))| *times >= MIN_REJECTIONS)
     {
         let node = nodes
             .into_iter()
             .flatten()
-            .find(|node| node.addresses().any(|own| own == addr));
-        let accepts = ago(line).is_some_and(|seconds| seconds > MAX_RETRY_INTERVAL.as_secs_f64());
-        // A node that had a session since then is down for another reason.
-        let had_session = |id: &str| {
-            let registered = format!("worker {id} was successfully registered");
-            log.lines
-                .iter()
-                .any(|later| later.at > line.at && later.message == registered)
-        };
-        if accepts
-            && node
-                .is_some_and(|node| node.state == NodeState::Ready || had_session(node.id.as_str()))
-        {
+            .find(|node| node.addresses().any(|listed| listed == addr));
+        let has_stopped = seconds_ago(line, now) > MAX_RETRY_INTERVAL.as_secs_f64();
+        if has_stopped && node.is_some_and(|node| has_connected_since(node, line, log)) {
             continue;
         }
+
         let who = match (node, nodes) {
             (Some(node), _) => format!("{} ({addr})", node.name),
             (None, Some(_)) => format!("{addr}, which is not in this swarm,"),
@@ -92,22 +75,46 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let summary = format!(
             "{who} rejected this manager's certificate {times} times because that node's root CA differs or its clock is wrong"
         );
-        let target = || {
-            node.map_or_else(
-                || Target::Peer(addr.to_string()),
-                |node| node.name.clone().into(),
-            )
+        let target = match node {
+            Some(node) => node.name.clone().into(),
+            None => Target::Peer(addr.to_string()),
         };
         out.report(Subject::Cluster, summary, Evidence::log(log, line))
             .confidence(Confidence::Medium)
-            .remedy(remedy!("swarm/check-clock-and-rejoin", target(), addr));
+            .remedy(remedy!("swarm/check-clock-and-rejoin", target, addr));
     }
     Ok(())
 }
 
+/// The number of recent rejections by each host, with the last line.
+fn count_rejections(log: &Log, now: Timestamp) -> BTreeMap<IpAddr, (u32, &Line)> {
+    let mut by_peer = BTreeMap::new();
+    for line in &log.lines {
+        if seconds_ago(line, now) <= COUNTING_WINDOW.as_secs_f64()
+            && let Some(peer) = parse_rejecting_peer(&line.message)
+        {
+            let (times, last) = by_peer.entry(peer).or_insert((0, line));
+            *times += line.repeated.max(1);
+            *last = line;
+        }
+    }
+    by_peer
+}
+
+/// A node that had a session after the rejection has accepted the certificate, even if it is down now.
+fn has_connected_since(node: &Node, line: &Line, log: &Log) -> bool {
+    let id = node.id.as_str();
+    let registered = format!("worker {id} was successfully registered");
+    node.state == NodeState::Ready
+        || log
+            .lines
+            .iter()
+            .any(|later| later.at > line.at && later.message == registered)
+}
+
 /// The host that ended the handshake: `grpc: Server.Serve failed to complete security handshake from "192.0.2.5:45918": remote
 /// error: tls: bad certificate`. Newer versions of Go send `unknown certificate authority`.
-fn peer(message: &str) -> Option<IpAddr> {
+fn parse_rejecting_peer(message: &str) -> Option<IpAddr> {
     let (_, rest) = split_at_part(message, "failed to complete security handshake from ")?;
     let (addr, error) = rest
         .trim_start_matches(['\\', '"'])
@@ -121,7 +128,7 @@ fn peer(message: &str) -> Option<IpAddr> {
 
 #[cfg(test)]
 mod tests {
-    use super::peer;
+    use super::parse_rejecting_peer;
 
     #[test]
     fn finds_the_host_that_rejects_a_certificate() {
@@ -131,12 +138,12 @@ mod tests {
             )
         };
         assert_eq!(
-            peer(&line("remote error: tls: bad certificate")),
+            parse_rejecting_peer(&line("remote error: tls: bad certificate")),
             Some([192, 0, 2, 5].into())
         );
-        assert_eq!(peer(&line("EOF")), None);
+        assert_eq!(parse_rejecting_peer(&line("EOF")), None);
         assert_eq!(
-            peer(&line(
+            parse_rejecting_peer(&line(
                 "tls: first record does not look like a TLS handshake"
             )),
             None

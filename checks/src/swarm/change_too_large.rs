@@ -1,7 +1,6 @@
 use swarm_facts::Host;
-use swarm_model::freshness;
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, freshness};
 
 check! {
     /// The managers refuse a change because it is larger than a raft message may be.
@@ -32,6 +31,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(refused) = refused else {
         return Ok(());
     };
+
     let summary = format!(
         "the managers refuse {}: the change is too large for one raft message",
         refused.request

@@ -39,6 +39,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if answers.is_empty() {
         return Err(clocks.not_applicable("no other node answered an ICMP timestamp request"));
     }
+
     let skewed: Vec<_> = answers
         .iter()
         .filter(|(_, ahead)| ahead.abs() >= swarm_model::Thresholds::CLOCK_SKEW_MS)
@@ -46,32 +47,34 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some((_, first)) = skewed.first() else {
         return Ok(());
     };
-    let agree = answers
+
+    let others_agree = answers
         .iter()
         .all(|(_, ahead)| (ahead - first).abs() <= AGREEMENT_MS);
-    if answers.len() > 1 && agree {
+    if answers.len() > 1 && others_agree {
         // All others agree, so the clock of this node is wrong.
         let summary = format!(
             "the clock of {} is {} the clocks of {} other nodes",
             host.name,
-            relation(-first),
+            describe_relation(-first),
             answers.len()
         );
         let shown = answers
             .iter()
-            .map(|(addr, ahead)| format!("{}: {}", ctx.name_of(*addr), offset(*ahead)));
+            .map(|(addr, ahead)| format!("{}: {}", ctx.name_of(*addr), describe_offset(*ahead)));
         let evidence = Evidence::value(clocks, shown.collect::<Vec<_>>().join(", "));
         report(host.name.clone(), summary, evidence, *first, out);
         return Ok(());
     }
+
     for (addr, ahead) in skewed {
         let name = ctx.name_of(*addr);
         let summary = format!(
             "the clock of {name} is {} the clock of {}",
-            relation(*ahead),
+            describe_relation(*ahead),
             host.name
         );
-        let evidence = Evidence::value(clocks, format!("{addr}: {}", offset(*ahead)));
+        let evidence = Evidence::value(clocks, format!("{addr}: {}", describe_offset(*ahead)));
         report(name, summary, evidence, *ahead, out).also_affects(host);
     }
     Ok(())
@@ -94,17 +97,17 @@ fn report<'f>(
 }
 
 /// `90.0 s ahead of`.
-fn relation(ahead: i64) -> String {
+fn describe_relation(ahead: i64) -> String {
     let word = if ahead < 0 { "behind" } else { "ahead of" };
-    format!("{} {word}", duration(ahead))
+    format!("{} {word}", format_seconds(ahead))
 }
 
-fn offset(ahead: i64) -> String {
+fn describe_offset(ahead: i64) -> String {
     let word = if ahead < 0 { "behind" } else { "ahead" };
-    format!("{} {word}", duration(ahead))
+    format!("{} {word}", format_seconds(ahead))
 }
 
-fn duration(ms: i64) -> String {
+fn format_seconds(ms: i64) -> String {
     let tenths = ms.unsigned_abs() / 100;
     format!("{}.{} s", tenths / 10, tenths % 10)
 }

@@ -37,51 +37,59 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = match host.info.get() {
-        Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, ctx, out),
+        Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, ctx, out),
         info => info?,
     };
     match info.swarm.state {
         LocalState::Error => {}
-        LocalState::Inactive => return ended_by_command(host, info, out),
+        LocalState::Inactive => return report_stopped_by_command(host, info, out),
         _ => return Ok(()),
     }
+
     let error = info.swarm.error.as_str();
     if shows(Kind::CertificateDates, error) {
-        return started_with_wrong_clock(host, info, ctx, out);
+        return report_start_with_wrong_clock(host, info, ctx, out);
     }
     if has_own_check(error, host, ctx) {
         return Ok(());
     }
     if error.contains("bind: cannot assign requested address")
-        && started_before_address(host, info, out)?
+        && report_start_before_address(host, info, out)?
     {
         return Ok(());
     }
+
     let shown = format!("LocalNodeState: error; Swarm.Error: {error}");
     let finding = report(host, error, Evidence::value(info, shown), ctx, out);
     let is_exit =
         |line: &&Line| line.program == Program::Engine && shows(Kind::ComponentExit, &line.message);
     if let Ok(log) = host.log.get()
-        && let Some(line) = log.lines.iter().rev().find(is_exit)
+        && let Some(line) = log.lines.iter().rfind(is_exit)
     {
         finding.with(Evidence::log(log, line));
     }
     Ok(())
 }
 
-/// Of a copy the error is known only from its log.
-fn of_copy(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// With a copied log there is no engine to ask, so the error comes from the log.
+fn report_from_log(
+    host: &Host,
+    gap: Gap,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     let Some((line, error)) = component_error(log) else {
         return Err(gap);
     };
+
     let joining =
         JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
-    if !shows(Kind::CertificateDates, error)
-        && !joining
-        && !is_locked(error)
-        && !is_about_state(error, host)
-    {
+    let has_own_check = shows(Kind::CertificateDates, error)
+        || joining
+        || is_locked(error)
+        || is_about_state(error, host);
+    if !has_own_check {
         report(host, error, Evidence::log(log, line), ctx, out);
     }
     Ok(())
@@ -90,7 +98,7 @@ fn of_copy(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>
 fn report<'f>(
     host: &Host,
     error: &str,
-    first: Evidence,
+    evidence: Evidence,
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
@@ -105,10 +113,12 @@ fn report<'f>(
         }
         None => format!("the swarm component does not run: {}", innermost(error)),
     };
-    out.report(host, summary, first).known_error(&cause).remedy(
-        remedy!("swarm/fix-and-restart", host)
-            .then([first_step(host, cause), Step::restart_engine(&host.name)]),
-    )
+    out.report(host, summary, evidence)
+        .known_error(&cause)
+        .remedy(
+            remedy!("swarm/fix-and-restart", host)
+                .then([first_step(host, cause), Step::restart_engine(&host.name)]),
+        )
 }
 
 /// What to do before the restart.
@@ -118,24 +128,30 @@ fn first_step(host: &Host, cause: Option<ErrorMatch>) -> Step {
         .unwrap_or_else(|| step!("swarm/read-component-error", host))
 }
 
-/// A command such as `docker swarm init --force-new-cluster` first ends the component. If the new one fails, the engine is in no swarm,
-/// and keeps the state with which it starts again. `docker swarm leave` removes that state.
-fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -> CheckResult {
-    let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
+/// A command such as `docker swarm init --force-new-cluster` first stops the component. If the new one fails, the engine reports
+/// no swarm but keeps its state files. That tells it apart from `docker swarm leave`, which removes them.
+fn report_stopped_by_command(
+    host: &Host,
+    info: &Sourced<Info>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let state = host.swarm_state.get()?;
+    let certificate = host.certificate.get()?;
     let joined = state
         .value
         .as_ref()
         .is_some_and(|state| !state.join_in_progress);
-    let Some(holds) = certificate.value.as_ref() else {
+    let Some(certificate) = certificate.value.as_ref() else {
         return Ok(());
     };
     if !joined {
         return Ok(());
     }
+
     let node = host.name.clone();
     let summary = format!(
         "the swarm component does not run, although the state of node {} is complete: a failed command such as --force-new-cluster stopped it",
-        holds.common_name
+        certificate.common_name
     );
     let shown = "docker-state.json and the node certificate exist";
     out.report(
@@ -154,7 +170,7 @@ fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -
 
 /// The component loads the certificate once. On a host without a battery-backed clock dockerd starts before the time is set,
 /// and the component stays down although the certificate is valid by now. `swarm/certificate-expired` reports one that is not.
-fn started_with_wrong_clock(
+fn report_start_with_wrong_clock(
     host: &Host,
     info: &Sourced<Info>,
     ctx: &CheckContext<'_>,
@@ -167,6 +183,7 @@ fn started_with_wrong_clock(
         .as_ref()
         .filter(|valid| valid.not_before <= now && now <= valid.not_after);
     let Some(valid) = valid else { return Ok(()) };
+
     let summary =
         "the swarm component does not run because this host's clock was wrong when dockerd started";
 
@@ -175,8 +192,8 @@ fn started_with_wrong_clock(
         minute(valid.not_before),
         minute(valid.not_after)
     );
-    let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
-    out.report(host, summary, first).with(Evidence::value(certificate, shown)).remedy(start_later(
+    let evidence = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
+    out.report(host, summary, evidence).with(Evidence::value(certificate, shown)).remedy(start_later(
         host,
         "let dockerd start after the time is set: add After=time-sync.target to its unit, and enable the service that waits for it",
         [
@@ -188,25 +205,24 @@ fn started_with_wrong_clock(
 }
 
 /// The component listens once, when dockerd starts. At boot that may be before DHCP or a VPN gives the host its address.
-fn started_before_address(
+/// Returns whether that was reported.
+fn report_start_before_address(
     host: &Host,
     info: &Sourced<Info>,
     out: &mut Findings<'_>,
 ) -> Result<bool, Gap> {
     let error = info.swarm.error.as_str();
-    let listen = error
-        .split_once("listen tcp ")
-        .and_then(|(_, rest)| rest.split_once(": "));
-    let listen = listen.and_then(|(addr, _)| addr.parse::<SocketAddr>().ok());
     let interfaces = host.interfaces.get()?;
-    let holder = listen.and_then(|addr| {
-        interfaces
-            .iter()
-            .find(|interface| interface.holds(addr.ip()))
-    });
-    let Some((listen, holder)) = listen.zip(holder) else {
+    let Some(listen) = parse_listen_address(error) else {
         return Ok(false);
     };
+    let Some(holder) = interfaces
+        .iter()
+        .find(|interface| interface.holds(listen.ip()))
+    else {
+        return Ok(false);
+    };
+
     let addr = listen.ip();
     let summary = format!(
         "the swarm component does not run because this host did not have {addr} yet when dockerd started ({} has it now)",
@@ -230,7 +246,13 @@ fn started_before_address(
     Ok(true)
 }
 
-/// For a component that needs only another start, now and at the next boot.
+fn parse_listen_address(error: &str) -> Option<SocketAddr> {
+    let (_, rest) = error.split_once("listen tcp ")?;
+    let (addr, _) = rest.split_once(": ")?;
+    addr.parse().ok()
+}
+
+/// Restarts the component now, and delays dockerd's start at the next boot.
 fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
     let node = &host.name;
     remedy!("swarm/restart-component", node).then([Step::manual(

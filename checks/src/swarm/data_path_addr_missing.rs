@@ -35,8 +35,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Ok(addr) = saved.data_path_addr.parse::<IpAddr>() else {
         return Ok(());
     };
+
     let info = host.info.get()?;
-    // The advertised address is stale-advertise-addr.
+    // If this is also the advertised address, `swarm/stale-advertise-addr` reports it.
     let advertised = saved
         .advertise_addr
         .parse::<SocketAddr>()
@@ -49,24 +50,29 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if interfaces.iter().any(|interface| interface.holds(addr)) {
         return Ok(());
     }
-    let network = interfaces
-        .iter()
-        .find(|i| i.addresses.iter().any(|own| own.covers(addr)));
-    let device = network
+
+    let on_same_network = interfaces.iter().find(|interface| {
+        interface
+            .addresses
+            .iter()
+            .any(|address| address.covers(addr))
+    });
+    let device = on_same_network
         .or_else(|| uplink_without_address(interfaces))
-        .map(|i| i.name.as_str());
+        .map(|interface| interface.name.as_str());
     let summary = format!(
         "overlay traffic cannot reach this node because no interface has its data path address {addr}"
     );
-    let held: Vec<String> = interfaces
-        .iter()
-        .filter(|interface| interface.name != "lo")
-        .flat_map(|i| {
-            i.addresses
-                .iter()
-                .map(move |own| format!("{} {}/{}", i.name, own.addr, own.prefix))
-        })
-        .collect();
+    let mut held = Vec::new();
+    for interface in interfaces.iter().filter(|interface| interface.name != "lo") {
+        for address in &interface.addresses {
+            held.push(format!(
+                "{} {}/{}",
+                interface.name, address.addr, address.prefix
+            ));
+        }
+    }
+
     let finding = out
         .report(
             host,

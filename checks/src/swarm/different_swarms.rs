@@ -1,6 +1,5 @@
 use std::collections::BTreeMap;
 use swarm_facts::engine::Info;
-use swarm_facts::swarm::RemoteManager;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::conditions::Role;
 use swarm_model::{
@@ -38,46 +37,26 @@ struct Membership {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    split(ctx, out);
+    report_split_swarms(ctx, out);
+
     let mut by_swarm: BTreeMap<String, Vec<(&Host, Evidence)>> = BTreeMap::new();
     for host in &ctx.snapshot.hosts {
-        let (by_engine, by_certificate) = (engine_swarm(host), certificate_swarm(host));
-        if let (Ok(Some(engine)), Ok(Some(certificate))) = (&by_engine, &by_certificate)
-            && engine.swarm != certificate.swarm
-        {
-            let summary = format!(
-                "the engine of {} reports swarm {}, but its certificate is for swarm {}",
-                host.name, engine.swarm, certificate.swarm
-            );
-            out.report(host, summary, engine.evidence.clone())
-                .with(certificate.evidence.clone())
-                .remedy(rejoin(host));
-            continue;
-        }
-        let mut known = None;
-        for seen in [by_engine, by_certificate] {
-            match seen {
-                Ok(membership) => known = known.or(membership),
-                Err(gap) if gap.why.is_inconclusive() => {
-                    out.inconclusive(Subject::Node(host.name.clone()), gap)
-                }
-                Err(_) => {}
-            }
-        }
-        if let Some(one) = known {
+        if let Some(membership) = read_membership(host, out) {
             by_swarm
-                .entry(one.swarm)
+                .entry(membership.swarm)
                 .or_default()
-                .push((host, one.evidence));
+                .push((host, membership.evidence));
         }
     }
-    // The first host speaks for the swarm that is examined.
+
+    // The first host's swarm is taken as the intended one.
     let mut swarms = ctx.snapshot.hosts.iter().filter_map(Host::swarm_id);
-    let Some(most) = swarms.find_map(|id| by_swarm.get_key_value(id)) else {
+    let Some((intended, members)) = swarms.find_map(|id| by_swarm.get_key_value(id)) else {
         return Ok(());
     };
-    let (intended, names) = (most.0.clone(), names(most.1));
-    for (swarm, hosts) in by_swarm.iter().filter(|(swarm, _)| **swarm != intended) {
+    let names = describe_members(members);
+
+    for (swarm, hosts) in by_swarm.iter().filter(|(swarm, _)| *swarm != intended) {
         for (host, evidence) in hosts {
             let summary = format!(
                 "{} is a member of swarm {swarm}; {names} of swarm {intended}",
@@ -87,12 +66,42 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             finding.remedy(rejoin(host));
 
             // Nobody can join a swarm without a leader, so a lost quorum has to be repaired first.
-            if is_leaderless(most.1) {
+            if is_leaderless(members) {
                 finding.role = Role::showing(&[Condition::Join]);
             }
         }
     }
     Ok(())
+}
+
+/// Reads the host's swarm ID. If the engine and the certificate disagree, reports that and returns `None`.
+fn read_membership(host: &Host, out: &mut Findings<'_>) -> Option<Membership> {
+    let by_engine = engine_swarm(host);
+    let by_certificate = certificate_swarm(host);
+    if let (Ok(Some(engine)), Ok(Some(certificate))) = (&by_engine, &by_certificate)
+        && engine.swarm != certificate.swarm
+    {
+        let summary = format!(
+            "the engine of {} reports swarm {}, but its certificate is for swarm {}",
+            host.name, engine.swarm, certificate.swarm
+        );
+        out.report(host, summary, engine.evidence.clone())
+            .with(certificate.evidence.clone())
+            .remedy(rejoin(host));
+        return None;
+    }
+
+    let mut known = None;
+    for seen in [by_engine, by_certificate] {
+        match seen {
+            Ok(membership) => known = known.or(membership),
+            Err(gap) if gap.why.is_inconclusive() => {
+                out.inconclusive(Subject::Node(host.name.clone()), gap)
+            }
+            Err(_) => {}
+        }
+    }
+    known
 }
 
 /// Whether the swarm has an examined manager, and none of its managers could read the swarm's ID from raft.
@@ -106,40 +115,38 @@ fn is_leaderless(members: &[(&Host, Evidence)]) -> bool {
     has_manager && !has_leader
 }
 
-/// Managers that `docker swarm init --force-new-cluster` took out of a swarm whose other managers go on: both swarms have one ID, and one
-/// node list each.
-fn split(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+/// Reports managers that `docker swarm init --force-new-cluster` split off from a swarm whose other managers still run.
+/// Both halves then have the same ID, but separate node lists.
+fn report_split_swarms(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     for host in &ctx.snapshot.hosts {
         let Ok(info) = host.info.get() else { continue };
         let swarm = &info.swarm;
-        let only_itself =
-            |managers: &[RemoteManager]| matches!(managers, [one] if one.node_id == swarm.node_id);
-        let alone = swarm.control_available && only_itself(&swarm.managers);
+        let knows_only_itself =
+            matches!(swarm.managers.as_slice(), [manager] if manager.node_id == swarm.node_id);
+        if !(swarm.control_available && knows_only_itself) {
+            continue;
+        }
         let Some(other) = ctx
             .snapshot
             .hosts
             .iter()
-            .find(|other| alone && goes_on_without(other, info))
+            .find(|other| manages_same_swarm(other, info))
         else {
             continue;
         };
+
         let summary = format!(
             "{} leads a swarm of its own, split off from the one of {}: docker swarm init --force-new-cluster was run there while other \
              managers were active",
             host.name, other.name
         );
-        let shown = |info: &Sourced<Info>| {
-            let managers: Vec<_> = info
-                .swarm
-                .managers
-                .iter()
-                .map(|manager| manager.addr.to_string())
-                .collect();
-            format!("Swarm.RemoteManagers: {}", managers.join(", "))
-        };
-        let finding = out.report(host, summary, Evidence::value(info, shown(info)));
+        let finding = out.report(
+            host,
+            summary,
+            Evidence::value(info, describe_managers(info)),
+        );
         if let Ok(info) = other.info.get() {
-            finding.with(Evidence::value(info, shown(info)));
+            finding.with(Evidence::value(info, describe_managers(info)));
         }
         finding.remedy(remedy!(
             "swarm/rejoin-original-swarm",
@@ -150,11 +157,23 @@ fn split(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     }
 }
 
-/// Whether a host is a manager of the same swarm ID beside the one that knows only itself.
-fn goes_on_without(other: &Host, alone: &Info) -> bool {
-    let (Ok(info), alone) = (other.info.get(), &alone.swarm) else {
+fn describe_managers(info: &Sourced<Info>) -> String {
+    let managers: Vec<_> = info
+        .swarm
+        .managers
+        .iter()
+        .map(|manager| manager.addr.to_string())
+        .collect();
+    format!("Swarm.RemoteManagers: {}", managers.join(", "))
+}
+
+/// Whether `other` is another manager with the same swarm ID as the one that knows only itself.
+fn manages_same_swarm(other: &Host, alone: &Info) -> bool {
+    let Ok(info) = other.info.get() else {
         return false;
     };
+
+    let alone = &alone.swarm;
     let swarm = &info.swarm;
     swarm.control_available
         && swarm.node_id != alone.node_id
@@ -188,7 +207,7 @@ fn certificate_swarm(host: &Host) -> Result<Option<Membership>, Gap> {
     }))
 }
 
-fn names(hosts: &[(&Host, Evidence)]) -> String {
+fn describe_members(hosts: &[(&Host, Evidence)]) -> String {
     let list = hosts
         .iter()
         .map(|(host, _)| host.name.as_str())

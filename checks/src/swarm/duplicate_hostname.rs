@@ -29,19 +29,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for node in nodes.iter().filter(|node| node.state == NodeState::Ready) {
         by_name.entry(node.name.as_str()).or_default().push(node);
     }
-    for (name, mut same) in by_name.into_iter().filter(|(_, same)| same.len() > 1) {
-        same.sort_by(|one, other| one.id.cmp(&other.id));
-        let one = |node: &&Node| match node.addr {
-            Some(addr) => format!("{} ({addr})", node.id),
-            None => node.id.to_string(),
-        };
-        let list = joined(same.iter().map(one));
+
+    for (name, mut duplicates) in by_name
+        .into_iter()
+        .filter(|(_, duplicates)| duplicates.len() > 1)
+    {
+        duplicates.sort_by_key(|node| &node.id);
+        let list = joined(duplicates.iter().map(|node| describe_node(node)));
         let summary = format!(
             "{} ready nodes have the hostname {name}: {list}",
-            same.len()
+            duplicates.len()
         );
         let shown = format!("Description.Hostname: {name} for {list}");
-        let last = same
+
+        let last_id = duplicates
             .last()
             .map_or("NODE-ID", |node| node.id.as_str())
             .to_owned();
@@ -52,9 +53,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         )
         .remedy(remedy!(
             "swarm/set-unique-hostname",
-            swarm_facts::NodeName(last),
+            swarm_facts::NodeName(last_id),
             name
         ));
     }
     Ok(())
+}
+
+fn describe_node(node: &Node) -> String {
+    match node.addr {
+        Some(addr) => format!("{} ({addr})", node.id),
+        None => node.id.to_string(),
+    }
 }

@@ -1,15 +1,15 @@
+use super::line_age::is_recent;
 use std::cell::LazyCell;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::engine::copied_log::{agent_id, is_copy};
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target, freshness};
 
 /// How far back lost sessions are counted; one is lost every few seconds.
 const COUNTING_WINDOW: SignedDuration = freshness::RETRIED;
 /// The number of lost sessions that a restarted manager does not explain.
-const ENOUGH: u32 = 3;
+const MIN_FAILURES: u32 = 3;
 
 check! {
     /// Two hosts use the same node identity, usually because one is a clone of the other's disk.
@@ -45,50 +45,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         },
         Err(gap) => return Err(gap),
     };
+
     let now = log.now(ctx.snapshot.taken);
-    let invalid = |error: &str| error.contains("session invalid");
-    let starts = LazyCell::new(|| {
-        log.lines
-            .iter()
-            .filter(|line| line.is_engine_start())
-            .filter_map(|line| line.at)
-            .collect::<Vec<_>>()
-    });
-    let recent: Vec<(&Line, &str)> = log
-        .lines
-        .iter()
-        .filter(|line| {
-            line.at
-                .is_some_and(|at| now.duration_since(at).as_secs() <= COUNTING_WINDOW.as_secs())
-        })
-        .filter_map(|line| Some((line, lost_session(line, id)?)))
-        .filter(|(line, error)| invalid(error) || !follows_restarts(line, &starts))
-        .collect();
-    let count = |of_invalid: bool| -> u32 {
-        recent
-            .iter()
-            .filter(|(_, error)| invalid(error) == of_invalid)
-            .map(|(line, _)| line.repeated.max(1))
-            .sum()
-    };
-    let times = count(true);
-    // One of the two is rate limited, and the other loses one session after another.
-    let throttled = if times > 0 {
-        recent.iter().rev().find(|(_, error)| !invalid(error))
-    } else {
+    let (lost, rejected): (Vec<_>, Vec<_>) = recent_failures(log, id, now)
+        .into_iter()
+        .partition(Failure::is_lost_session);
+    let times = count_lines(&lost);
+
+    // Both kinds together show that the two hosts compete: one is rate limited, and the other loses one session after another.
+    let throttled = if lost.is_empty() {
         None
+    } else {
+        rejected.last()
     };
-    if times < ENOUGH && throttled.is_none() && count(false) < ENOUGH {
+    if times < MIN_FAILURES && throttled.is_none() && count_lines(&rejected) < MIN_FAILURES {
         return Ok(());
     }
-    let last = recent
-        .iter()
-        .rev()
-        .find(|(_, error)| invalid(error))
-        .or(recent.last());
-    let Some((last, error)) = last else {
+    let Some(last) = lost.last().or(rejected.last()) else {
         return Ok(());
     };
+
+    // Of the two hosts, the clone is the one that lacks the advertised address.
     let clone = match addr {
         Some(addr) => {
             let interfaces = host.interfaces.get()?;
@@ -105,23 +82,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "another host uses the identity of this node, {id}, and takes over its session with the managers"
         ),
     };
-    let finding = out.report(host, summary, quote(log, last, error));
-    finding.with(Evidence::value(
-        log,
-        match times {
-            0 => format!(
-                "{} registrations rejected within {} s",
-                count(false),
-                COUNTING_WINDOW.as_secs()
-            ),
-            _ => format!(
-                "{times} sessions lost within {} s",
-                COUNTING_WINDOW.as_secs()
-            ),
-        },
-    ));
-    if let Some((line, error)) = throttled {
-        finding.with(quote(log, line, error));
+
+    let finding = out.report(host, summary, last.quote(log));
+    finding.with(Evidence::value(log, describe_count(&lost, &rejected)));
+    if let Some(rejection) = throttled {
+        finding.with(rejection.quote(log));
     } else {
         finding.confidence(Confidence::Medium);
     }
@@ -131,6 +96,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("an interface with {addr}, which the node advertises"),
         ));
     }
+
     let other_site = match ctx.roster().clone_of(id) {
         _ if clone.is_some() => host.into(),
         Some(other) => Target::Node(other.name.clone()),
@@ -144,11 +110,75 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+fn describe_count(lost: &[Failure<'_>], rejected: &[Failure<'_>]) -> String {
+    let window = COUNTING_WINDOW.as_secs();
+    match count_lines(lost) {
+        0 => format!(
+            "{} registrations rejected within {window} s",
+            count_lines(rejected)
+        ),
+        times => format!("{times} sessions lost within {window} s"),
+    }
+}
+
+/// A lost session, or a registration that the managers rejected.
+struct Failure<'a> {
+    line: &'a Line,
+    error: &'a str,
+}
+
+impl Failure<'_> {
+    fn is_lost_session(&self) -> bool {
+        self.error.contains("session invalid")
+    }
+
+    /// Quotes the line with its error appended.
+    fn quote(&self, log: &Sourced<Log>) -> Evidence {
+        let Self { line, error } = self;
+        let mut evidence = Evidence::log(log, line);
+        if let Evidence::Line { text, .. } = &mut evidence {
+            *text = format!("{text}: {error}");
+        }
+        evidence
+    }
+}
+
+fn count_lines(failures: &[Failure<'_>]) -> u32 {
+    failures
+        .iter()
+        .map(|failure| failure.line.repeated.max(1))
+        .sum()
+}
+
+fn recent_failures<'a>(log: &'a Log, id: &str, now: Timestamp) -> Vec<Failure<'a>> {
+    let starts = LazyCell::new(|| {
+        log.lines
+            .iter()
+            .filter(|line| line.is_engine_start())
+            .filter_map(|line| line.at)
+            .collect::<Vec<_>>()
+    });
+
+    let mut failures = Vec::new();
+    for line in &log.lines {
+        if is_recent(line, now, COUNTING_WINDOW)
+            && let Some(error) = session_error(line, id)
+        {
+            let failure = Failure { line, error };
+            if failure.is_lost_session() || !follows_restarts(line, &starts) {
+                failures.push(failure);
+            }
+        }
+    }
+    failures
+}
+
 /// Whether this engine alone reached the rate limit: the managers reject the fourth registration in a row that comes within 8 s of
 /// the one before (swarmkit `manager/dispatcher/nodes.go`, `CheckRateLimit`).
 fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
     const STARTS: usize = 3;
     const MAX_TIME_AFTER_START: SignedDuration = SignedDuration::from_secs(45);
+
     let Some(at) = line.at else { return false };
     let first = starts
         .partition_point(|start| *start <= at)
@@ -159,29 +189,12 @@ fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
 }
 
 /// The error with which this node lost its session.
-fn lost_session<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
-    let about = line.program == Program::Engine && line.message == "agent: session failed";
-    let error = line.fields.get("error")?;
-    if !about {
+fn session_error<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
+    if line.program != Program::Engine || line.message != "agent: session failed" {
         return None;
     }
-    let own = line.fields.get("node.id").is_none_or(|of| of == id);
-    (own && shows(Kind::SessionTaken, error)).then_some(error.as_str())
-}
 
-fn quote(log: &Sourced<Log>, line: &Line, error: &str) -> Evidence {
-    match Evidence::log(log, line) {
-        Evidence::Line {
-            source,
-            line,
-            at,
-            text,
-        } => Evidence::Line {
-            source,
-            line,
-            at,
-            text: format!("{text}: {error}"),
-        },
-        other => other,
-    }
+    let error = line.fields.get("error")?;
+    let is_this_node = line.fields.get("node.id").is_none_or(|logged| logged == id);
+    (is_this_node && shows(Kind::SessionTaken, error)).then_some(error.as_str())
 }

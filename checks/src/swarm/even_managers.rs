@@ -37,6 +37,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if count == 0 || count % 2 == 1 {
         return Ok(());
     }
+
     let failures = match (count - 1) / 2 {
         0 => "no failure".to_owned(),
         more => counted(more, "failure"),
@@ -46,12 +47,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         count - 1
     );
     let names = joined(managers.iter().map(|node| &node.name));
+
     let manager = Target::manager(ctx.manager());
-    // `docker node promote` refuses a hostname that two entries have.
-    let is_unique = |node: &Node| nodes.iter().filter(|other| other.name == node.name).count() == 1;
-    let is_fit =
-        |node: &&Node| node.manager.is_none() && node.state == NodeState::Ready && is_unique(node);
-    let remedy = match nodes.iter().find(is_fit) {
+    let remedy = match nodes.iter().find(|node| can_be_promoted(node, nodes)) {
         Some(worker) => remedy!("swarm/promote-worker", manager, worker = worker.name),
         None => remedy!("swarm/demote-or-add-manager", manager),
     };
@@ -62,4 +60,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     )
     .remedy(remedy);
     Ok(())
+}
+
+fn can_be_promoted(node: &Node, nodes: &[Node]) -> bool {
+    // `docker node promote` refuses a hostname that two entries have.
+    let is_unique = nodes.iter().filter(|other| other.name == node.name).count() == 1;
+    node.manager.is_none() && node.state == NodeState::Ready && is_unique
 }

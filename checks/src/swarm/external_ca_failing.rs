@@ -1,8 +1,8 @@
+use super::line_age::is_recent;
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
-use swarm_model::freshness;
 use swarm_model::phrase::counted;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, freshness};
 
 check! {
     /// The external CA of the swarm does not sign certificates.
@@ -32,25 +32,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !info.swarm.control_available {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
     let failed: Vec<(&Line, &str)> = log
         .lines
         .iter()
         .filter(|line| line.program == Program::Engine)
-        .filter(|line| {
-            line.at
-                .is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
-        })
-        .filter_map(|line| Some((line, failed_request(line)?)))
+        .filter(|line| is_recent(line, now, freshness::EVENT))
+        .filter_map(|line| Some((line, request_error(line)?)))
         .collect();
     let Some((last, error)) = failed.last() else {
         return Ok(());
     };
+
     let requests = counted(failed.len(), "request");
     let summary = format!(
         "{requests} to the external CA failed in the last hour: {}",
-        cause(error)
+        strip_operation(error)
     );
     out.report(Subject::Cluster, summary, Evidence::log(log, last))
         .with(Evidence::value(log, error))
@@ -60,7 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// The error of a failed request: `failed to sign CSR` with the error of the external signer, or `external CA # 1 is
 /// unreachable or invalid`.
-fn failed_request(line: &Line) -> Option<&str> {
+fn request_error(line: &Line) -> Option<&str> {
     let error = line.fields.get("error").map(String::as_str)?;
     let signing = line.message == "failed to sign CSR"
         && error.contains("unable to perform certificate signing request");
@@ -70,7 +69,7 @@ fn failed_request(line: &Line) -> Option<&str> {
 }
 
 /// The part of the error after the name of the operation.
-fn cause(error: &str) -> &str {
+fn strip_operation(error: &str) -> &str {
     error
         .split_once("unable to perform certificate signing request: ")
         .map_or(error, |(_, cause)| cause)

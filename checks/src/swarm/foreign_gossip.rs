@@ -1,3 +1,4 @@
+use super::line_age::seconds_ago;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::log::Line;
@@ -37,22 +38,18 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let nodes = ctx.snapshot.nodes.get()?;
     let log = host.log.get()?;
     let known: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
-    let recent = |line: &&Line| {
-        let ago = line
-            .at
-            .map(|at| ctx.snapshot.taken.duration_since(at).as_secs_f64());
-        ago.is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64())
-    };
+
     let foreign: Vec<(IpAddr, &Line)> = log
         .lines
         .iter()
-        .filter(recent)
+        .filter(|line| seconds_ago(line, ctx.snapshot.taken) <= COUNTING_WINDOW.as_secs_f64())
         .filter_map(|line| Some((undecrypted(&line.message)?, line)))
         .filter(|(addr, _)| !known.contains(addr))
         .collect();
     let Some((_, last)) = foreign.last() else {
         return Ok(());
     };
+
     let senders: BTreeSet<IpAddr> = foreign.iter().map(|(addr, _)| *addr).collect();
     let list = joined(senders.iter());
     let summary = match senders.len() {
@@ -63,6 +60,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             "{list} send gossip with the keys of another swarm and are not nodes of this one"
         ),
     };
+
     let steps = senders
         .iter()
         .map(|addr| step!("swarm/leave-and-join", Target::Peer(addr.to_string())));

@@ -4,8 +4,8 @@ use swarm_facts::engine::Info;
 use swarm_facts::host::{Address, NeighbourState};
 use swarm_facts::link::Outcome;
 use swarm_facts::log::{Line, Log, Program};
-use swarm_facts::swarm::LocalState;
-use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_facts::swarm::{LocalState, SwarmState};
+use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 use swarm_model::KnownRemedy as _;
 use swarm_model::links::reachability::{Reach, by_peer};
 use swarm_model::members::join_failure::{
@@ -55,40 +55,35 @@ struct Attempt<'a> {
     evidence: Evidence,
 }
 
+/// A failed join whose cause is known.
+struct FailedJoin<'a> {
+    host: &'a Host,
+    state: &'a LocalState,
+    /// The engine's error.
+    reason: &'a str,
+    failure: JoinFailure,
+    /// The manager that the join went through, as the engine recorded it.
+    manager: Option<String>,
+    /// `manager` as a socket address, if it is one.
+    target: Option<SocketAddr>,
+    /// A promoted worker failed to join raft.
+    is_promotion: bool,
+    /// The engine gave up because of a blocked port, which is open now.
+    has_port_opened: bool,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let state = &info.swarm.state;
-    let now = ctx.snapshot.taken;
-    let joining = host.swarm_state.get();
-    let begun = joining
-        .as_ref()
-        .ok()
-        .and_then(|state| state.value.as_ref())
-        .filter(|s| s.join_in_progress);
-    let attempt = match state {
-        LocalState::Active | LocalState::Locked => return Ok(()),
-        LocalState::Error => {
-            if begun.is_none() && !is_about_raft(&info.swarm.error) {
-                // Without the file it is not known whether a join failed.
-                joining?;
-                return Ok(());
-            }
-            let shown = format!("Swarm.Error: {}", info.swarm.error);
-            Some(Attempt {
-                reason: &info.swarm.error,
-                evidence: Evidence::value(info, shown),
-            })
-        }
-        LocalState::Pending => last_attempt(host.log.get()?, now, MAX_RETRY_AGE, true),
-        _ => last_attempt(host.log.get()?, now, MAX_FAILURE_AGE, false),
-    };
-    let Some(Attempt { reason, evidence }) = attempt else {
+    let Some(Attempt { reason, evidence }) = find_failed_attempt(host, info, ctx)? else {
         return Ok(());
     };
-    let manager = begun
+
+    let unfinished_join = unfinished_join(host);
+    let manager = unfinished_join
         .map(|state| state.remote_addr.clone())
         .filter(|addr| !addr.is_empty());
-    let Some(failure) = recognise(reason, manager.as_deref(), host, ctx) else {
+    let Some(failure) = recognise_failure(reason, manager.as_deref(), host, ctx) else {
         return Ok(());
     };
     let manager = manager.or_else(|| failure.addr.clone());
@@ -97,65 +92,135 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .and_then(|addr| addr.parse::<SocketAddr>().ok());
     let failure = failure.when(When::Proxy, uses_proxy(info, manager.as_deref()));
     let failure = narrow_by_address(failure, reason, target, host);
-    let is_over =
+    let has_port_opened =
         !failure.as_manager && failure.error.is(Kind::BlockedPort) && is_open_now(target, host);
-
-    let through = manager
-        .as_ref()
-        .map(|addr| format!(" through {addr}"))
-        .unwrap_or_default();
-    let is_quoted = failure.error.row.id == "join/unknown";
-    let why = if is_quoted {
-        format!(": {}", failure.story)
-    } else {
-        because(&failure.story)
-    };
-    let summary = match state {
-        LocalState::Error if is_over => format!(
-            "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
-        ),
-        LocalState::Pending => format!("the join{through} does not complete{why}"),
-        LocalState::Error if begun.is_none() => {
-            format!("the promotion of {} to a manager failed{why}", host.name)
-        }
-        _ => format!("the join{through} failed{why}"),
+    let has_given_up = *state == LocalState::Error;
+    let join = FailedJoin {
+        host,
+        state,
+        reason,
+        failure,
+        manager,
+        target,
+        is_promotion: has_given_up && unfinished_join.is_none(),
+        has_port_opened: has_given_up && has_port_opened,
     };
 
-    let finding = out.report(host, summary, evidence);
+    let finding = out.report(host, join.summary(), evidence);
     finding.with(Evidence::value(
         info,
         format!("LocalNodeState: {}", state.as_str()),
     ));
-    if let (Ok(seen), Some(begun)) = (&joining, begun) {
-        let shown = format!("JoinInProgress: true, RemoteAddr {}", begun.remote_addr);
+    if let (Ok(seen), Some(unfinished_join)) = (host.swarm_state.get(), unfinished_join) {
+        let shown = format!(
+            "JoinInProgress: true, RemoteAddr {}",
+            unfinished_join.remote_addr
+        );
         finding.with(Evidence::value(seen, shown));
     }
-    finding.known_error(&failure.error);
-    if failure.error.row.ambiguous {
+    finding.known_error(&join.failure.error);
+    if join.failure.error.row.ambiguous {
         finding.confidence(Confidence::Medium);
     }
-    let known = join_target(&host.name, ctx);
-    let again = known.map(|addr| addr.to_string());
-    let better = known.and_then(|manager| nearer_address(manager, &failure, host));
-    let manager = if is_about_raft(reason) {
-        // The manager of the failed join may be none any more.
-        again.filter(|addr| failure.addr.as_ref() != Some(addr))
-    } else {
-        manager
-    };
-    finding.remedy(match (state, better.zip(known)) {
-        (_, Some((addr, manager))) => remedy!("swarm/join-with-near-address", host, addr, manager),
-        (LocalState::Error, _) if is_over && begun.is_some() => remedy!("swarm/repeat-join", host)
-            .then(join_again(host, true, target, failure.as_manager)),
-        // The component tries again by itself.
-        (LocalState::Error, _) if begun.is_none() => promotion_remedy(host, &failure),
-        _ => retry_join(host, Some(state), manager.as_deref(), &failure),
-    });
+    finding.remedy(join.remedy(ctx));
     Ok(())
 }
 
+/// The saved swarm state, if it says that a join is in progress.
+fn unfinished_join(host: &Host) -> Option<&SwarmState> {
+    let state = host.swarm_state.get().ok()?.value.as_ref()?;
+    state.join_in_progress.then_some(state)
+}
+
+fn find_failed_attempt<'a>(
+    host: &'a Host,
+    info: &'a Sourced<Info>,
+    ctx: &CheckContext<'_>,
+) -> Result<Option<Attempt<'a>>, Gap> {
+    let is_joining = unfinished_join(host).is_some();
+    match &info.swarm.state {
+        LocalState::Active | LocalState::Locked => Ok(None),
+        LocalState::Error if is_joining || is_about_raft(&info.swarm.error) => {
+            let shown = format!("Swarm.Error: {}", info.swarm.error);
+            Ok(Some(Attempt {
+                reason: &info.swarm.error,
+                evidence: Evidence::value(info, shown),
+            }))
+        }
+        LocalState::Error => {
+            // Without the state file, it is not known whether a join failed.
+            host.swarm_state.get()?;
+            Ok(None)
+        }
+        state => Ok(last_attempt(host.log.get()?, ctx.snapshot.taken, state)),
+    }
+}
+
+impl FailedJoin<'_> {
+    fn summary(&self) -> String {
+        let through = self
+            .manager
+            .as_ref()
+            .map(|addr| format!(" through {addr}"))
+            .unwrap_or_default();
+        let why = describe_cause(&self.failure);
+
+        if self.has_port_opened {
+            format!(
+                "the join{through} failed while the port was closed; it is open now, and the engine does not try again"
+            )
+        } else if *self.state == LocalState::Pending {
+            format!("the join{through} does not complete{why}")
+        } else if self.is_promotion {
+            format!(
+                "the promotion of {} to a manager failed{why}",
+                self.host.name
+            )
+        } else {
+            format!("the join{through} failed{why}")
+        }
+    }
+
+    fn remedy(self, ctx: &CheckContext<'_>) -> Remedy {
+        let Self { host, failure, .. } = self;
+        let known = join_target(&host.name, ctx);
+        if let Some(manager) = known
+            && let Some(addr) = nearer_address(manager, &failure, host)
+        {
+            return remedy!("swarm/join-with-near-address", host, addr, manager);
+        }
+        if self.is_promotion {
+            // After a promotion, the component retries by itself, so no new join is needed.
+            return promotion_remedy(host, &failure);
+        }
+        if self.has_port_opened {
+            let steps = join_again(host, true, self.target, failure.as_manager);
+            return remedy!("swarm/repeat-join", host).then(steps);
+        }
+
+        let manager = if is_about_raft(self.reason) {
+            // The node that the failed join went through may no longer be a manager, so suggest another one.
+            known
+                .map(|addr| addr.to_string())
+                .filter(|addr| failure.addr.as_ref() != Some(addr))
+        } else {
+            self.manager
+        };
+        retry_join(host, Some(self.state), manager.as_deref(), &failure)
+    }
+}
+
+fn describe_cause(failure: &JoinFailure) -> String {
+    // An unknown error is quoted in the engine's words, which do not fit after "because".
+    if failure.error.row.id == "join/unknown" {
+        format!(": {}", failure.story)
+    } else {
+        because(&failure.story)
+    }
+}
+
 /// The failure behind a message. An unknown message counts only if it answered a request to join.
-fn recognise(
+fn recognise_failure(
     reason: &str,
     manager: Option<&str>,
     host: &Host,
@@ -168,13 +233,14 @@ fn recognise(
         .log
         .get()
         .is_ok_and(|log| log.lines.iter().any(is_refusal));
+
     match join_failure(reason, manager, ctx.errors) {
         None if was_asked && !is_about_raft(reason) => unknown_failure(reason, ctx.errors),
         known => known,
     }
 }
 
-/// A more exact failure where the manager's address is this node's own, or that of a neighbour which answers ARP.
+/// Refines the failure if the manager's address belongs to this node, or to a neighbour that answers ARP.
 fn narrow_by_address(
     failure: JoinFailure,
     reason: &str,
@@ -182,12 +248,14 @@ fn narrow_by_address(
     host: &Host,
 ) -> JoinFailure {
     let target = target.map(|target| target.ip());
-    let is_itself = own_addresses(host).any(|own| Some(own.addr) == target) && !failure.as_manager;
+    let is_itself =
+        own_addresses(host).any(|address| Some(address.addr) == target) && !failure.as_manager;
     let answers = host.neighbours.items().iter().any(|neighbour| {
         Some(neighbour.addr) == target
             && neighbour.state != NeighbourState::Failed
             && !neighbour.mac.is_empty()
     });
+
     failure
         .when(When::OwnAddress, is_itself)
         .when(When::NeighbourAnswers, answers && !is_about_raft(reason))
@@ -201,10 +269,10 @@ fn is_open_now(target: Option<SocketAddr>, host: &Host) -> bool {
     by_peer(host.probes.items()).iter().any(is_open)
 }
 
-/// This node's address in the manager's own network, where the managers have failed to reach another one.
+/// This node's address in the manager's network, if the managers failed to reach it at a different one.
 fn nearer_address(manager: SocketAddr, failure: &JoinFailure, host: &Host) -> Option<IpAddr> {
     let near = own_addresses(host)
-        .find(|own| own.covers(manager.ip()))?
+        .find(|address| address.covers(manager.ip()))?
         .addr;
     (failure.unreached?.ip() != near).then_some(near)
 }
@@ -219,21 +287,27 @@ fn own_addresses(host: &Host) -> impl Iterator<Item = &Address> {
 /// Whether dockerd sends its connections to the managers through a proxy.
 fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
     let proxy = &info.proxy;
-    let set = !proxy.http.is_empty() || !proxy.https.is_empty();
+    let has_proxy = !proxy.http.is_empty() || !proxy.https.is_empty();
     let ip = manager
         .and_then(|addr| addr.rsplit_once(':'))
         .map(|(ip, _)| ip);
     let bypassed = ip.is_some_and(|ip| proxy.bypass.split(',').any(|entry| entry.trim() == ip));
-    set && !bypassed
+    has_proxy && !bypassed
 }
 
 /// The last attempt, unless it is too old or the host joined since.
 fn last_attempt<'a>(
     log: &'a Sourced<Log>,
     now: swarm_facts::Timestamp,
-    max_age: SignedDuration,
-    in_progress: bool,
+    state: &LocalState,
 ) -> Option<Attempt<'a>> {
+    let in_progress = *state == LocalState::Pending;
+    let max_age = if in_progress {
+        MAX_RETRY_AGE
+    } else {
+        MAX_FAILURE_AGE
+    };
+
     for line in log
         .lines
         .iter()

@@ -1,9 +1,10 @@
 use swarm_facts::join_progress::{JoinProgress, Step as JoinStep};
+use swarm_facts::log::Log;
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Gap, GapReason, Host, SignedDuration};
 use swarm_model::engine::copied_log::component_error;
 use swarm_model::members::join_evidence::{add_evidence, message, progress};
-use swarm_model::members::join_failure::{is_about_raft, join_failure};
+use swarm_model::members::join_failure::{JoinFailure, is_about_raft, join_failure};
 use swarm_model::remedies::rejoin::{join_command, join_target, role_name, was_manager};
 use swarm_model::remedies::retry_join::retry_join;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
@@ -39,88 +40,51 @@ check! {
 const MAX_STEP_DURATION: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let info = host.info.get();
-    match &info {
-        // Its certificate is there: it was not accepted into raft, or a later start of the component failed.
-        Ok(info)
-            if info.swarm.state == LocalState::Error
-                && (is_about_raft(&info.swarm.error) || has_joined(host)) =>
-        {
-            return Ok(());
-        }
-        Ok(info) if matches!(info.swarm.state, LocalState::Pending | LocalState::Error) => {}
-        Ok(info) => {
-            let reason = format!("the node's swarm state is {}", info.swarm.state.as_str());
-            return Err(Gap {
-                source: info.source.clone(),
-                why: GapReason::NotApplicable { reason },
-            });
-        }
-        // For a copied log there is no engine to ask; the log is all there is.
-        Err(gap) if !matches!(gap.why, GapReason::NotApplicable { .. }) => return Err(gap.clone()),
-        Err(_) => {}
+    if !may_be_joining(host)? {
+        return Ok(());
     }
+
     let log = host.log.get()?;
     let Some(join) = JoinProgress::of(log) else {
         return Ok(());
     };
-    let copied = info.is_err();
+    let info = host.info.get();
+    let is_copied_log = info.is_err();
     let error = info.ok().filter(|info| !info.swarm.error.is_empty());
     if join.missing.is_none() && join.error.is_none() {
         return Ok(());
     }
-    // A member whose session fails is no stalled join, and must not leave its swarm: `swarm/session-failed` reports it. A copied log
-    // shows that the node was joining only by the request.
-    let is_session = join
-        .error
-        .is_some_and(|line| line.message.starts_with("agent: session failed"));
-    if copied && (is_session || join.missing.is_some() && !JoinProgress::is_requested(log)) {
-        return Ok(());
-    }
-    // People copy parts of a log. A step that is absent proves nothing unless the part begins with the request.
-    if copied && join.error.is_none() && !JoinProgress::has_request(log) {
+    if is_copied_log && !copied_log_shows_stalled_join(&join, log) {
         return Ok(());
     }
     // An error after a completed join is not a stalled join.
     if join.missing.is_none() && error.is_some() {
         return Ok(());
     }
-    // `swarm/join-failed` explains this error where it can ask the engine.
+
+    // Only a copied log needs this explanation. If the engine can be asked, `swarm/join-failed` gives it.
     let failure = component_error(log)
-        .filter(|(line, _)| copied && join.error == Some(*line))
+        .filter(|(line, _)| is_copied_log && join.error == Some(*line))
         .and_then(|(_, error)| join_failure(error, None, ctx.errors));
-    let trouble = match &failure {
-        Some(failure) => Some(format!(": {}", failure.story)),
-        None => join.error.map(|line| format!(": {}", message(line))),
-    };
-    let without = match join.reached {
-        Some((step, _)) if step >= JoinStep::CertificateReceived => {
-            ", so it has no ingress network"
-        }
-        _ => "",
-    };
-    let summary = format!(
-        "{}{without}{}",
-        progress(&join),
-        trouble.unwrap_or_default()
-    );
+
     let last = join
         .error
         .or(join.reached.map(|(_, line)| line))
         .or(join.response);
     let Some(last) = last else { return Ok(()) };
-    let age = |at: swarm_facts::Timestamp| ctx.snapshot.taken.as_second() - at.as_second();
-    if join.error.is_none()
-        && last
-            .at
-            .is_some_and(|at| age(at) < MAX_STEP_DURATION.as_secs())
-    {
-        return Ok(());
-    }
-    // A step that is absent from the log proves nothing where lines are missing.
     if join.error.is_none() {
-        swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
+        let now = ctx.snapshot.taken.as_second();
+        let is_under_way = last
+            .at
+            .is_some_and(|at| now - at.as_second() < MAX_STEP_DURATION.as_secs());
+        if is_under_way {
+            return Ok(());
+        }
+        // If the log has gaps, the absence of a step proves nothing.
+        Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
+
+    let summary = summarize(&join, failure.as_ref());
     let finding = out.report(host, summary, Evidence::log(log, last));
     add_evidence(&join, log, finding);
     if let Some(info) = error {
@@ -130,20 +94,66 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ));
     }
     finding.known_error(failure.as_ref().map(|failure| &failure.error));
-    finding
-        .confidence(Confidence::Medium)
-        .remedy(match failure {
-            Some(failure) => {
-                let manager = if is_about_raft(&last.message) {
-                    None
-                } else {
-                    failure.addr.clone()
-                };
-                retry_join(host, None, manager.as_deref(), &failure)
-            }
-            None => remedy(host, &join, ctx),
-        });
+
+    let remedy = match failure {
+        Some(failure) => {
+            let manager = if is_about_raft(&last.message) {
+                None
+            } else {
+                failure.addr.clone()
+            };
+            retry_join(host, None, manager.as_deref(), &failure)
+        }
+        None => repeat_join(host, &join, ctx),
+    };
+    finding.confidence(Confidence::Medium).remedy(remedy);
     Ok(())
+}
+
+fn may_be_joining(host: &Host) -> Result<bool, Gap> {
+    let info = match host.info.get() {
+        Ok(info) => info,
+        // With a copied log there is no engine to ask, so the log alone decides.
+        Err(gap) if matches!(gap.why, GapReason::NotApplicable { .. }) => return Ok(true),
+        Err(gap) => return Err(gap),
+    };
+
+    match &info.swarm.state {
+        // The node has its certificate, so the join got through. Raft refused the node, or a later start failed.
+        LocalState::Error if is_about_raft(&info.swarm.error) || has_joined(host) => Ok(false),
+        LocalState::Pending | LocalState::Error => Ok(true),
+        state => Err(info.not_applicable(format!("the node's swarm state is {}", state.as_str()))),
+    }
+}
+
+fn copied_log_shows_stalled_join(join: &JoinProgress<'_>, log: &Log) -> bool {
+    // A member whose session fails must not be advised to leave its swarm. `swarm/session-failed` reports it.
+    let is_session_error = join
+        .error
+        .is_some_and(|line| line.message.starts_with("agent: session failed"));
+    if is_session_error {
+        return false;
+    }
+    // Without the engine, only the request shows that the node was joining.
+    if join.missing.is_some() && !JoinProgress::is_requested(log) {
+        return false;
+    }
+    // People copy parts of a log. A step that is absent proves nothing unless the part begins with the request.
+    join.error.is_some() || JoinProgress::has_request(log)
+}
+
+fn summarize(join: &JoinProgress<'_>, failure: Option<&JoinFailure>) -> String {
+    let trouble = match failure {
+        Some(failure) => Some(format!(": {}", failure.story)),
+        None => join.error.map(|line| format!(": {}", message(line))),
+    };
+    let without = match join.reached {
+        Some((step, _)) if step >= JoinStep::CertificateReceived => {
+            ", so it has no ingress network"
+        }
+        _ => "",
+    };
+    format!("{}{without}{}", progress(join), trouble.unwrap_or_default())
 }
 
 /// Whether the last join of the node ended well.
@@ -157,7 +167,7 @@ fn has_joined(host: &Host) -> bool {
     })
 }
 
-fn remedy(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> Remedy {
+fn repeat_join(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> Remedy {
     let role = role_name(was_manager(host));
     let first = match join.reached.map(|(step, _)| step) {
         None | Some(JoinStep::Started | JoinStep::CertificateRequested) => {

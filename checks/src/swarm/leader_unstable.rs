@@ -1,10 +1,10 @@
+use super::line_age::is_recent;
 use std::collections::BTreeSet;
 use swarm_catalogue::{Kind, match_signature};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
 use swarm_model::engine::copied_log::may_be_manager;
-use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, freshness};
 
 check! {
     /// The managers elect a new leader again and again.
@@ -29,45 +29,32 @@ check! {
     for each Host: run
 }
 
-/// The number of elections in that time that a rolling restart of three managers does not explain.
-const ENOUGH: usize = 5;
+/// A rolling restart of three managers causes fewer elections in an hour than this.
+const MIN_ELECTIONS: usize = 5;
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Only managers write these lines, so the log of a copy is enough.
     if !may_be_manager(host)? {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
     let recent: Vec<&Line> = log
         .lines
         .iter()
         .filter(|line| line.program == Program::Engine)
-        .filter(|line| {
-            line.at
-                .is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
-        })
+        .filter(|line| is_recent(line, now, freshness::EVENT))
         .collect();
-    let elections = elections(&recent);
+    let elections = find_elections(&recent);
     let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();
     let wedged = recent
         .iter()
-        .rev()
-        .find(|line| line.message.starts_with("data store lock held too long"));
+        .rfind(|line| line.message.starts_with("data store lock held too long"));
+
     let (summary, line) = match (elections.last(), wedged) {
-        (Some((_, last)), _) if terms.len() >= ENOUGH => {
-            let (first, latest) = (terms.first().copied(), terms.last().copied());
-            let range = first
-                .zip(latest)
-                .map(|(a, b)| format!(" (terms {a} to {b})"))
-                .unwrap_or_default();
-            (
-                format!(
-                    "the managers elected a leader {} times in the last hour{range}",
-                    terms.len()
-                ),
-                *last,
-            )
+        (Some((_, last)), _) if terms.len() >= MIN_ELECTIONS => {
+            (summarize_elections(&terms), *last)
         }
         (_, Some(wedged)) => (
             "the leader transferred leadership because its data store was locked too long"
@@ -76,9 +63,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ),
         _ => return Ok(()),
     };
+
     let finding = out.report(Subject::Cluster, summary, Evidence::log(log, line));
-    let ignored = |line: &&&Line| line.message.contains("lease is not expired");
-    if let Some(line) = recent.iter().rev().find(ignored) {
+    if let Some(line) = recent
+        .iter()
+        .rfind(|line| line.message.contains("lease is not expired"))
+    {
         finding.with(Evidence::log(log, line));
     }
     finding.remedy(remedy!(
@@ -88,17 +78,30 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The elections, each with its term. The first one after a start of this engine says nothing about the others.
-fn elections<'a>(lines: &[&'a Line]) -> Vec<(u64, &'a Line)> {
-    let mut started = false;
+fn summarize_elections(terms: &BTreeSet<u64>) -> String {
+    let range = match (terms.first(), terms.last()) {
+        (Some(first), Some(last)) => format!(" (terms {first} to {last})"),
+        _ => String::new(),
+    };
+    format!(
+        "the managers elected a leader {} times in the last hour{range}",
+        terms.len()
+    )
+}
+
+/// Lists the elections with their terms. The first one after this engine starts is skipped, because it shows no instability.
+fn find_elections<'a>(lines: &[&'a Line]) -> Vec<(u64, &'a Line)> {
+    let mut has_just_started = false;
     let mut elections = Vec::new();
     for line in lines {
-        started |= line.is_engine_start();
+        has_just_started |= line.is_engine_start();
         if let Some(term) = match_signature(Kind::Elected, &line.message)
-            .and_then(|it| it.value("term")?.parse().ok())
-            && !std::mem::take(&mut started)
+            .and_then(|found| found.value("term")?.parse().ok())
         {
-            elections.push((term, *line));
+            if !has_just_started {
+                elections.push((term, *line));
+            }
+            has_just_started = false;
         }
     }
     elections

@@ -28,29 +28,33 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get()?;
-    let Some(written) = &state.value else {
+    let Some(saved) = &state.value else {
         return Ok(());
     };
     let (Ok(listen), Ok(advertised)) = (
-        written.listen_addr.parse::<SocketAddr>(),
-        written.advertise_addr.parse::<SocketAddr>(),
+        saved.listen_addr.parse::<SocketAddr>(),
+        saved.advertise_addr.parse::<SocketAddr>(),
     ) else {
         return Ok(());
     };
+
     let other_address = !listen.ip().is_unspecified() && listen.ip() != advertised.ip();
     let other_port = listen.port() != advertised.port();
-    if (!other_address && !other_port) || advertised.ip().is_loopback() {
+    let differs = other_address || other_port;
+    if !differs || advertised.ip().is_loopback() {
         return Ok(());
     }
+
     let info = host.info.get()?;
     let interfaces = host.interfaces.get()?;
-    // Behind NAT the two always differ.
-    let own = interfaces
+    // Behind NAT, the two addresses always differ, so the advertised one must be on an interface.
+    let is_local = interfaces
         .iter()
         .any(|interface| interface.holds(advertised.ip()));
-    if !info.swarm.control_available || !own {
+    if !info.swarm.control_available || !is_local {
         return Ok(());
     }
+
     let summary = format!("this manager advertises {advertised} but listens only on {listen}");
     let finding = out.report(
         host,
@@ -63,11 +67,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !listen.ip().is_loopback() {
         finding.confidence(Confidence::Medium);
     }
-    let only = info.swarm.managers.len() <= 1;
+
+    let is_only_manager = info.swarm.managers.len() <= 1;
     let through = join_target(&host.name, ctx)
         .map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
-    let (ip, port) = (advertised.ip(), advertised.port());
-    finding.remedy(if only {
+    let ip = advertised.ip();
+    let port = advertised.port();
+    finding.remedy(if is_only_manager {
         remedy!(
             "swarm/listen-after-new-cluster",
             host,

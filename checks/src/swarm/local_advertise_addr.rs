@@ -1,11 +1,9 @@
-use std::net::IpAddr;
-use std::net::{Ipv4Addr, SocketAddr};
-use swarm_facts::NodeId;
+use super::line_age::is_recent;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use swarm_facts::engine::Info;
 use swarm_facts::host::Interface;
-use swarm_facts::log::Line;
-use swarm_facts::swarm::LocalState;
-use swarm_facts::swarm::NodeState;
-use swarm_facts::{Gap, Host, NodeName, SignedDuration};
+use swarm_facts::swarm::{LocalState, NodeState, RemoteManager};
+use swarm_facts::{Gap, Host, NodeId, NodeName, SignedDuration};
 use swarm_model::links::gossip::gossip_datagrams::member_without_udp;
 use swarm_model::links::local_addresses::{
     is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder,
@@ -53,19 +51,19 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A worker has no node list.
-    if let Err(gap) = lost_from_gossip(host, ctx, out)
+    if let Err(gap) = report_lost_workers(host, ctx, out)
         && gap.why.is_inconclusive()
     {
         out.inconclusive(Subject::Cluster, gap);
     }
-    known_managers(host, ctx, out)?;
-    own_address(host, ctx, out)?;
-    address_of_every_guest(host, ctx, out)?;
-    separate_network(host, ctx, out)
+    report_other_managers(host, ctx, out)?;
+    report_own_address(host, ctx, out)?;
+    report_default_vm_address(host, ctx, out)?;
+    report_separate_network(host, ctx, out)
 }
 
-/// The address that this node advertises.
-fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// Reports this node if it advertises a loopback, link-local or Docker bridge address.
+fn report_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
         return Ok(());
@@ -73,6 +71,7 @@ fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
     let Some(addr) = info.swarm.node_addr else {
         return Ok(());
     };
+
     let interfaces = host.interfaces.get()?;
     let holder = interfaces.iter().find(|interface| interface.holds(addr));
     let what = match holder.filter(|interface| is_docker_bridge(interface)) {
@@ -81,8 +80,9 @@ fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
         None if !is_routable(addr) && !addr.is_unspecified() => "a link-local address".to_owned(),
         None => return Ok(()),
     };
+
     let summary = format!("this node advertises {addr}, {what}, which other nodes cannot reach");
-    let alone = info.swarm.managers.len() <= 1
+    let is_only_node = info.swarm.managers.len() <= 1
         && info.swarm.control_available
         && info.swarm.node_count <= 1;
     let finding = out
@@ -91,21 +91,30 @@ fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
             summary,
             Evidence::value(info, format!("Swarm.NodeAddr: {addr}")),
         )
-        .remedy(remedy(host, info.swarm.control_available, None, ctx));
+        .remedy(advertise_other_address(
+            host,
+            info.swarm.control_available,
+            None,
+            ctx,
+        ));
     if let Some(holder) = holder {
         finding.with(Evidence::value(
             interfaces,
             format!("{}: {addr}", holder.name),
         ));
     }
-    if alone {
+    if is_only_node {
         finding.severity(Severity::Info);
     }
     Ok(())
 }
 
-/// An address in a network without any manager, while gossip receives no answers.
-fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// Reports this node if it advertises an address in a network without any manager, and its gossip gets no answers.
+fn report_separate_network(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
         return Ok(());
@@ -120,39 +129,20 @@ fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
     else {
         return Ok(());
     };
-    let managers = info
-        .swarm
-        .managers
-        .iter()
-        .filter(|manager| manager.node_id != info.swarm.node_id);
-    let mut paths: Vec<(&Interface, IpAddr)> = Vec::new();
-    for manager in managers {
-        let leads = |interface: &&Interface| {
-            interface
-                .addresses
-                .iter()
-                .any(|own| own.covers(manager.addr.ip()))
-        };
-        match interfaces.iter().find(leads) {
-            Some(path) if path.name != advertised.name => paths.push((path, manager.addr.ip())),
-            // A manager in the network of the advertised address can answer it; behind a router it is not known.
-            _ => return Ok(()),
-        }
-    }
-    let Some((path, manager)) = paths.first() else {
+
+    let Some((path, manager)) = find_other_path(info, advertised, interfaces) else {
         return Ok(());
     };
+
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
-    let unanswered = |line: &&Line| {
-        member_without_udp(&line.message).is_some()
-            && line
-                .at
-                .is_some_and(|at| now.duration_since(at).as_secs() <= MAX_WARNING_AGE.as_secs())
-    };
-    let Some(line) = log.lines.iter().rev().find(unanswered) else {
+    let unanswered = log.lines.iter().rfind(|line| {
+        member_without_udp(&line.message).is_some() && is_recent(line, now, MAX_WARNING_AGE)
+    });
+    let Some(line) = unanswered else {
         return Ok(());
     };
+
     let summary = format!(
         "gossip to this node gets no answer because it advertises {addr} of {} but reaches manager {manager} through {}",
         advertised.name, path.name
@@ -167,12 +157,48 @@ fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>)
     )
     .with(Evidence::log(log, line))
     .confidence(Confidence::Medium)
-    .remedy(remedy(host, info.swarm.control_available, Some(path), ctx));
+    .remedy(advertise_other_address(
+        host,
+        info.swarm.control_available,
+        Some(path),
+        ctx,
+    ));
     Ok(())
 }
 
-/// The addresses of the managers that this node knows.
-fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// If every other manager is on the network of another interface than `advertised`, returns the first with its interface.
+fn find_other_path<'a>(
+    info: &Info,
+    advertised: &Interface,
+    interfaces: &'a [Interface],
+) -> Option<(&'a Interface, IpAddr)> {
+    let managers = info
+        .swarm
+        .managers
+        .iter()
+        .filter(|manager| manager.node_id != info.swarm.node_id);
+
+    let mut first = None;
+    for manager in managers {
+        let addr = manager.addr.ip();
+        // A manager behind a router, or in the advertised network, may well reach the advertised address.
+        let path = interfaces
+            .iter()
+            .find(|interface| interface.addresses.iter().any(|local| local.covers(addr)))?;
+        if path.name == advertised.name {
+            return None;
+        }
+        first.get_or_insert((path, addr));
+    }
+    first
+}
+
+/// Reports other managers whose advertised address also exists on this host.
+fn report_other_managers(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let info = host.info.get()?;
     for manager in info
         .swarm
@@ -181,18 +207,7 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
         .filter(|manager| manager.node_id != info.swarm.node_id)
     {
         let addr = manager.addr.ip();
-        // stale-manager-entry reports an entry that this host left behind.
-        let listed = ctx.snapshot.nodes.get().ok();
-        let replaced = listed.and_then(|nodes| {
-            let node = nodes.iter().find(|node| node.id == manager.node_id)?;
-            replacement(node, nodes)
-        });
-        // duplicate-ip reports the address of a manager that this host was given as well.
-        if replaced.is_some() || is_former_self(manager, host)? || is_beside_own(host, addr)? {
-            continue;
-        }
-        // subnet-overlap reports the bridge, and stale-advertise-addr a host that got this address in place of its own.
-        if is_hidden_by_bridge(host, addr)? || supplanted(host) == Some(addr) {
+        if has_other_check(manager, host, ctx)? {
             continue;
         }
         let Some(holder) = local_holder(host, addr) else {
@@ -215,6 +230,7 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
         } else {
             rejoin_manager(&name, &new, ctx)
         };
+
         let summary = format!(
             "manager {name} advertises {addr}, which is also the address of {holder} on {0}, so {0} dials itself",
             host.name
@@ -234,6 +250,26 @@ fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -
     Ok(())
 }
 
+fn has_other_check(
+    manager: &RemoteManager,
+    host: &Host,
+    ctx: &CheckContext<'_>,
+) -> Result<bool, Gap> {
+    // `swarm/stale-manager-entry` reports an entry that a host left behind.
+    let nodes = ctx.snapshot.nodes.items();
+    let entry = nodes.iter().find(|node| node.id == manager.node_id);
+    let is_replaced = entry.is_some_and(|node| replacement(node, nodes).is_some());
+    if is_replaced || is_former_self(manager, host)? {
+        return Ok(true);
+    }
+
+    // In this order: `network/duplicate-ip`, `network/subnet-overlap` and `swarm/stale-advertise-addr`.
+    let addr = manager.addr.ip();
+    Ok(is_beside_own(host, addr)?
+        || is_hidden_by_bridge(host, addr)?
+        || supplanted(host) == Some(addr))
+}
+
 fn name_of_manager(id: &NodeId, ctx: &CheckContext<'_>) -> Option<NodeName> {
     if let Ok(Some(node)) = ctx.node(id) {
         return Some(node.name.clone());
@@ -247,7 +283,7 @@ fn name_of_manager(id: &NodeId, ctx: &CheckContext<'_>) -> Option<NodeName> {
 }
 
 /// The only manager advertises the address that VirtualBox and QEMU give to each guest, and has lost a node on another network.
-fn address_of_every_guest(
+fn report_default_vm_address(
     host: &Host,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -259,7 +295,7 @@ fn address_of_every_guest(
         return Ok(());
     }
 
-    let own: Vec<_> = host
+    let local: Vec<_> = host
         .interfaces
         .get()?
         .iter()
@@ -272,7 +308,7 @@ fn address_of_every_guest(
         .iter()
         .filter(|node| node.state == NodeState::Down)
     {
-        let facing = own
+        let facing = local
             .iter()
             .find(|address| node.addr.is_some_and(|addr| address.covers(addr)));
         let Some(facing) = facing.filter(|address| address.addr != OF_EVERY_GUEST) else {
@@ -305,8 +341,8 @@ fn move_swarm(manager: &NodeName, old: IpAddr, new: &str) -> Remedy {
     remedy!("swarm/change-advertised-address", manager, old, new)
 }
 
-/// Workers that gossip lost, as a manager sees them.
-fn lost_from_gossip(
+/// On a manager, reports workers that gossip lost because they advertise an address that this host has too.
+fn report_lost_workers(
     host: &Host,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -316,6 +352,7 @@ fn lost_from_gossip(
         let Some(holder) = local_holder(host, worker.old) else {
             continue;
         };
+
         let node = worker.node.name.clone();
         let summary = format!(
             "gossip lost {node}, which connects from {} but advertised {}, an address that {holder} on this host also has",
@@ -333,8 +370,8 @@ fn lost_from_gossip(
     Ok(())
 }
 
-/// `path` is the interface that leads to the managers, where it is known.
-fn remedy(
+/// `path` is the interface that leads to the managers, if it is known.
+fn advertise_other_address(
     host: &Host,
     is_manager: bool,
     path: Option<&Interface>,
@@ -346,6 +383,7 @@ fn remedy(
         None => uplink_address(interfaces).map(|(_, address)| address),
     };
     let new = address.map_or_else(|| "ADDRESS".to_owned(), |address| address.addr.to_string());
+
     let managers = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes.iter().filter(|node| node.manager.is_some()).count(),
         Err(_) => host.info.get().map_or(0, |info| info.swarm.managers.len()),

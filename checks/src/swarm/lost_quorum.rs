@@ -6,7 +6,6 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::MANAGER_PORT;
 use swarm_facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
 use swarm_model::engine::copied_log::is_copy;
-use swarm_model::freshness;
 use swarm_model::members::identity::{Identity, Membership};
 use swarm_model::members::managers::{Managers, Standing};
 use swarm_model::phrase::join_names;
@@ -14,7 +13,7 @@ use swarm_model::remedies::init_flags::init_flags;
 use swarm_model::remedies::new_cluster::forced_cluster;
 use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject,
-    Target,
+    Target, freshness,
 };
 
 check! {
@@ -27,15 +26,14 @@ check! {
     /// ## How to fix it
     /// Restore enough of the old managers: their hosts, engines, disks and clocks, and port 2377 between them.
     ///
-    /// Only if they
-    /// are permanently lost, run `docker swarm init --force-new-cluster` on one surviving manager, the one with the newest
+    /// Only if they are permanently lost, run `docker swarm init --force-new-cluster` on one surviving manager, the one with the newest
     /// state, and never on two. With autolock enabled Docker refuses that command ("Swarm is encrypted") and leaves the
     /// engine in no swarm until it is started and unlocked again; only the old managers help then. After the end of a
     /// network partition, an election may take two minutes.
     ///
     /// That command restarts the tasks on its manager. If the overlay networks stay down afterwards, restart dockerd.
-    /// A former manager that returns
-    /// rejoins by itself, as a manager. Remove its entry only if it cannot return: two removed managers start the old swarm again.
+    /// A former manager that returns rejoins by itself, as a manager. Remove its entry only if it cannot return: two removed
+    /// managers start the old swarm again.
     ///
     /// ## When it is wrong
     /// During an election, which takes seconds, and up to two minutes after a network partition.
@@ -51,15 +49,15 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let before = out.found.len();
-    find_leaderless(host, ctx, out)?;
+    report_if_leaderless(host, ctx, out)?;
     if let Some(finding) = out.found.get_mut(before) {
-        name_departed(finding, host, ctx);
+        name_departed_managers(finding, host, ctx);
     }
     Ok(())
 }
 
 /// Names the managers that have left, and offers a new cluster if too few others can come back.
-fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) {
+fn name_departed_managers(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) {
     let Ok(mut managers) = Managers::seen_from(host, 1) else {
         return;
     };
@@ -87,7 +85,7 @@ fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) {
             }
         }
     }
-    if departed.is_empty() || managers.present() >= managers.needed() {
+    if departed.is_empty() || has_majority(&managers) {
         return;
     }
 
@@ -98,7 +96,7 @@ fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) {
             managers.present(),
             managers.known()
         );
-        finding.remedy(restore(&managers, Some(host)));
+        finding.remedy(restore_managers(&managers, Some(host)));
         return;
     }
 
@@ -127,7 +125,11 @@ fn evidence_of_departure(outsider: &Identity) -> Evidence {
     Evidence::Value { source, shown }
 }
 
-fn find_leaderless(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+fn report_if_leaderless(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     match host.info.get() {
         Ok(info) if shows(Kind::Leaderless, &info.swarm.error) => {
             report(
@@ -137,9 +139,10 @@ fn find_leaderless(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
             );
             return Ok(());
         }
-        Err(gap) if is_copy(host, &gap) => return from_log(host, gap, None, out),
+        Err(gap) if is_copy(host, &gap) => return report_from_log(host, gap, None, out),
         _ => {}
     }
+
     let Err(gap) = ctx.snapshot.nodes.get() else {
         return Ok(());
     };
@@ -155,32 +158,45 @@ fn find_leaderless(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
         GapReason::TimedOut { .. } if host.ping.get().is_ok() => match host.certified_manager() {
             Ok(true) => report(host, Evidence::gap(&gap), out).confidence(Confidence::Medium),
             Ok(false) => return Err(gap),
-            Err(unread) => return from_log(host, unread, Some(ctx.snapshot.taken), out),
+            Err(unread) => return report_from_log(host, unread, Some(ctx.snapshot.taken), out),
         },
-        GapReason::Denied { .. } => return from_log(host, gap, Some(ctx.snapshot.taken), out),
-        GapReason::NotApplicable { .. } => return from_worker(host, gap, out),
+        GapReason::Denied { .. } => {
+            return report_from_log(host, gap, Some(ctx.snapshot.taken), out);
+        }
+        GapReason::NotApplicable { .. } => return report_from_worker(host, gap, out),
         _ => return Err(gap),
     };
     Ok(())
 }
 
-/// How long before the end of a log it is searched for a leader. Managers without one begin an election every 10 to
-/// 20 s.
+/// How far back from its end a log is searched. Managers without a leader start an election every 10 to 20 s.
 const SEARCH_WINDOW: SignedDuration = freshness::RETRIED;
-/// How many elections without a result, or answers that there is no leader, a restart of managers does not explain.
-const FAILED: usize = 3;
+/// A restart of managers can explain fewer failed elections or "no leader" errors than this.
+const MIN_LEADERLESS_LINES: usize = 3;
 /// How old the last sign of a missing leader may be on a running node.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(30);
 
-/// Whether the log ends without a leader. Little else is known of a copy, which has no `now`, or to a user who is not root.
-fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_>) -> CheckResult {
+/// Reports a log that ends without a leader, and returns `gap` otherwise. The log is the only source for a user who is not
+/// root, and for a copied log, which has no `now`.
+fn report_from_log(
+    host: &Host,
+    gap: Gap,
+    now: Option<Timestamp>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
-    let lines = last_without_leader(log, now);
-    let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= MAX_LINE_AGE.as_secs());
-    let Some(last) = lines.first().filter(is_fresh) else {
+    let lines = recent_leaderless_lines(log, now);
+    let Some(last) = lines.first() else {
         return Err(gap);
     };
-    let mut refused: Vec<String> = lines.iter().filter_map(|line| unreached(line)).collect();
+    if now.is_some_and(|now| last.age(now) > MAX_LINE_AGE.as_secs()) {
+        return Err(gap);
+    }
+
+    let mut refused: Vec<String> = lines
+        .iter()
+        .filter_map(|line| unreachable_manager(line))
+        .collect();
     refused.sort();
     refused.dedup();
     let others = match refused.as_slice() {
@@ -196,6 +212,7 @@ fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_
     } else {
         " when the log ends"
     };
+
     let summary = format!("the managers have no leader{when}{others}");
     out.report(Subject::Cluster, summary, Evidence::log(log, last))
         .confidence(Confidence::Medium)
@@ -206,9 +223,9 @@ fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_
     Ok(())
 }
 
-/// The lines at the end of a log, the newest first, that show managers without a leader: elections, refusals, and connections to other
-/// managers that fail. None where a leader was elected since.
-fn last_without_leader(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
+/// Collects the recent signs of a missing leader, newest first: elections, refusals and failed connections to other managers.
+/// Lines before the last successful election do not count.
+fn recent_leaderless_lines(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
     let Some(end) = now.or(log.ends) else {
         return Vec::new();
     };
@@ -221,55 +238,64 @@ fn last_without_leader(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
     let lines: Vec<&Line> = lines
         .take_while(|line| !shows(Kind::Elected, &line.message))
         .collect();
-    let is_sign = |line: &Line| {
-        shows(Kind::Leaderless, line.error())
-            || line
-                .message
-                .contains(" is starting a new election at term ")
-    };
-    // The first election begins up to 20 s after the loss.
+
+    // The first election starts up to 20 s after the leader is lost, so there may be no failed election yet.
     let is_just_lost = now.is_some()
         && lines
             .iter()
             .any(|line| line.message.contains(" lost leader "))
-        && lines.iter().any(|line| unreached(line).is_some());
-    // A worker whose session fails writes only about connections.
-    if !is_just_lost && lines.iter().filter(|line| is_sign(line)).count() < FAILED {
+        && lines.iter().any(|line| unreachable_manager(line).is_some());
+    // Failed connections alone prove nothing, because a worker whose session fails logs them too.
+    if !is_just_lost
+        && lines
+            .iter()
+            .filter(|line| shows_missing_leader(line))
+            .count()
+            < MIN_LEADERLESS_LINES
+    {
         return Vec::new();
     }
     lines
         .into_iter()
-        .filter(|line| is_sign(line) || unreached(line).is_some())
+        .filter(|line| shows_missing_leader(line) || unreachable_manager(line).is_some())
         .collect()
 }
 
+fn shows_missing_leader(line: &Line) -> bool {
+    shows(Kind::Leaderless, line.error())
+        || line
+            .message
+            .contains(" is starting a new election at term ")
+}
+
 /// The address of a manager to which a connection failed.
-fn unreached(line: &Line) -> Option<String> {
+fn unreachable_manager(line: &Line) -> Option<String> {
     let (addr, _) = line.dialled()?;
     (addr.port() == MANAGER_PORT).then(|| addr.to_string())
 }
 
 /// A worker's engine does not report that the managers have no leader. The worker sees that most managers are unreachable
 /// while another answers, so it is not the worker that is cut off.
-fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
+fn report_from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let managers = Managers::seen_from(host, 0)?;
-    if managers.present() == 0 || managers.present() >= managers.needed() {
+    if managers.present() == 0 || has_majority(&managers) {
         return Err(gap);
     }
-    let first = Evidence::value(host.probes.get()?, managers.states());
+
+    let evidence = Evidence::value(host.probes.get()?, managers.states());
     let summary = format!(
         "the managers have no quorum because only {}",
         managers.count()
     );
-    out.report(Subject::Cluster, summary, first)
+    out.report(Subject::Cluster, summary, evidence)
         .confidence(Confidence::Medium)
-        .remedy(restore(&managers, None));
+        .remedy(restore_managers(&managers, None));
     Ok(())
 }
 
-/// Restores the unreachable managers. Where too few hosts are up for a quorum, a new cluster on `own` is the last step; where
-/// enough are up, a new cluster would split the swarm.
-fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
+/// Restores the unreachable managers. If too few hosts are up for a quorum, the last step forces a new cluster on `survivor`.
+/// If enough are up, that step is left out, because it would split the swarm.
+fn restore_managers(managers: &Managers, survivor: Option<&Host>) -> Remedy {
     let mut steps = Vec::new();
     for manager in managers
         .silent()
@@ -287,6 +313,7 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
             .iter()
             .map(|addr| step!("swarm/remove-earlier-manager", Target::AnyManager, addr)),
     );
+
     if managers.present() + managers.recoverable() >= managers.needed() {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
         if managers
@@ -306,14 +333,15 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
         }
         return remedy!("swarm/restore-unreachable-managers", Target::AnyManager).then(steps);
     }
-    let node = own.map_or(Target::RemainingManager, |host| {
+
+    let node = survivor.map_or(Target::RemainingManager, |host| {
         Target::Node(host.name.clone())
     });
     let lost = managers
         .silent()
         .map(|manager| manager.label.to_string())
         .collect();
-    let flags = own.map(init_flags).unwrap_or_default();
+    let flags = survivor.map(init_flags).unwrap_or_default();
     steps.push(Step::ForceNewCluster { node, lost, flags });
     remedy!(
         "swarm/restore-managers-or-force-cluster",
@@ -327,18 +355,18 @@ fn run_on_another_manager(host: &Host) -> Remedy {
     remedy!("swarm/ask-another-manager", host)
 }
 
-/// Whether no probe of any other node was answered. From here, that looks the same as their loss.
-fn reaches_nobody(host: &Host) -> bool {
+/// Whether no other node answered any probe. This node cannot tell whether they are down or it is cut off itself.
+fn reaches_no_peer(host: &Host) -> bool {
     let is_answered =
         |probe: &Probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. });
     !host.probes.items().is_empty() && host.probes.lacks(is_answered)
 }
 
-fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
+fn report<'f>(host: &Host, evidence: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
     if Identity::of_host(host).membership == Membership::Outside {
         let summary = format!("the swarm that {} tries to join has no leader", host.name);
         return out
-            .report(Subject::Cluster, summary, first)
+            .report(Subject::Cluster, summary, evidence)
             .confidence(Confidence::Medium)
             .remedy(remedy!(
                 "swarm/restore-other-managers",
@@ -347,89 +375,83 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
     }
 
     let managers = Managers::seen_from(host, 1);
-    let enough = managers
-        .as_ref()
-        .is_ok_and(|managers| managers.present() >= managers.needed());
     let (subject, summary) = match &managers {
-        Ok(managers) if enough => {
-            let others = managers.present().saturating_sub(1);
-            let all = match managers.known() {
-                1 => "and it is the only manager".to_owned(),
-                2 => "although the other manager accepts connections".to_owned(),
-                _ => format!(
-                    "although {others} of the {} other managers accept connections",
-                    managers.known() - 1
-                ),
-            };
-            (
-                Subject::Node(host.name.clone()),
-                format!("this manager sees no leader, {all}"),
-            )
-        }
-        // From outside, an engine that has left looks like one that is stopped.
-        Ok(Managers { others, .. })
-            if others.len() == 1 && others[0].standing == Standing::EngineOff =>
-        {
-            let other = &others[0].label;
-            (
-                Subject::Cluster,
-                format!(
-                    "the swarm has no leader because its other manager, {other}, has left it or its dockerd is stopped"
-                ),
-            )
-        }
-        Ok(Managers { others, .. })
-            if others.len() == 1 && others[0].standing == Standing::OtherSwarm =>
-        {
-            let other = &others[0].label;
-            (
-                Subject::Cluster,
-                format!(
-                    "the swarm has no leader because its other manager, {other}, now manages another swarm"
-                ),
-            )
-        }
-        Ok(managers) if reaches_nobody(host) => (
-            Subject::Cluster,
-            format!(
-                "this manager sees no leader because only {}. It may be the one that is cut off",
-                managers.count()
-            ),
+        Ok(managers) if has_majority(managers) => (
+            Subject::Node(host.name.clone()),
+            summarize_with_majority(managers),
         ),
-        Ok(managers) => (
-            Subject::Cluster,
-            format!(
-                "this manager sees no leader because only {}",
-                managers.count()
-            ),
-        ),
+        Ok(managers) => (Subject::Cluster, summarize_without_majority(managers, host)),
         Err(_) => (Subject::Cluster, "the managers have no leader".to_owned()),
     };
-    let finding = out.report(subject, summary, first);
-    if let (Ok(managers), Ok(probes)) = (&managers, host.probes.get()) {
-        finding.with(Evidence::value(probes, managers.states()));
-        // A new cluster has to start from the surviving manager with the newest log.
-        if let Ok(log) = host.raft_log.get()
-            && let Some(end) = &log.value
-        {
-            finding.with(Evidence::value(
-                log,
-                format!("the raft log of {} ends with {end}", host.name),
-            ));
-        }
-        if enough && managers.known() == 1 {
-            finding
-                .confidence(Confidence::Medium)
-                .remedy(remedy!("swarm/relieve-only-manager", host));
-        } else if enough {
-            finding
-                .confidence(Confidence::Medium)
-                .remedy(run_on_another_manager(host));
-        } else {
-            finding.remedy(restore(managers, Some(host)));
-        }
-    } else {
-        finding.remedy(run_on_another_manager(host));
+    let finding = out.report(subject, summary, evidence);
+
+    let (Ok(managers), Ok(probes)) = (&managers, host.probes.get()) else {
+        return finding.remedy(run_on_another_manager(host));
+    };
+    finding.with(Evidence::value(probes, managers.states()));
+    // A new cluster has to start from the surviving manager with the newest log.
+    if let Ok(log) = host.raft_log.get()
+        && let Some(end) = &log.value
+    {
+        finding.with(Evidence::value(
+            log,
+            format!("the raft log of {} ends with {end}", host.name),
+        ));
     }
-    finding
+
+    if !has_majority(managers) {
+        return finding.remedy(restore_managers(managers, Some(host)));
+    }
+    let remedy = if managers.known() == 1 {
+        remedy!("swarm/relieve-only-manager", host)
+    } else {
+        run_on_another_manager(host)
+    };
+    finding.confidence(Confidence::Medium).remedy(remedy)
+}
+
+fn has_majority(managers: &Managers) -> bool {
+    managers.present() >= managers.needed()
+}
+
+fn summarize_with_majority(managers: &Managers) -> String {
+    let others = managers.present().saturating_sub(1);
+    let detail = match managers.known() {
+        1 => "and it is the only manager".to_owned(),
+        2 => "although the other manager accepts connections".to_owned(),
+        _ => format!(
+            "although {others} of the {} other managers accept connections",
+            managers.known() - 1
+        ),
+    };
+    format!("this manager sees no leader, {detail}")
+}
+
+fn summarize_without_majority(managers: &Managers, host: &Host) -> String {
+    if let [manager] = managers.others.as_slice() {
+        let other = &manager.label;
+        // From outside, an engine that has left looks like one that is stopped.
+        if manager.standing == Standing::EngineOff {
+            return format!(
+                "the swarm has no leader because its other manager, {other}, has left it or its dockerd is stopped"
+            );
+        }
+        if manager.standing == Standing::OtherSwarm {
+            return format!(
+                "the swarm has no leader because its other manager, {other}, now manages another swarm"
+            );
+        }
+    }
+
+    if reaches_no_peer(host) {
+        format!(
+            "this manager sees no leader because only {}. It may be the one that is cut off",
+            managers.count()
+        )
+    } else {
+        format!(
+            "this manager sees no leader because only {}",
+            managers.count()
+        )
+    }
 }

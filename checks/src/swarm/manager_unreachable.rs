@@ -2,7 +2,7 @@ use swarm_facts::swarm::Node;
 use swarm_model::members::managers::Managers;
 use swarm_model::members::moved_manager::unlisted_caller;
 use swarm_model::members::node_entries::replacement;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Step, Target};
 
 check! {
     /// The leader does not reach a manager.
@@ -39,11 +39,12 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if manager.reachable || manager.leader || replacement(node, nodes).is_some() {
         return Ok(());
     }
+
     let all = nodes.iter().filter(|node| node.manager.is_some()).count();
     let left = nodes
         .iter()
         .filter_map(|node| node.manager.as_ref())
-        .filter(|m| m.reachable || m.leader)
+        .filter(|manager| manager.reachable || manager.leader)
         .count();
     let needed = all / 2 + 1;
     let margin = match left.saturating_sub(needed) {
@@ -56,6 +57,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         "the leader cannot reach {}, so {margin} ({left} of {all} managers are reachable and {needed} are needed)",
         node.name
     );
+
     let raft = manager
         .addr
         .map(|addr| addr.to_string())
@@ -67,36 +69,8 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         node.state.as_str()
     );
     let finding = out.report(node, summary, Evidence::value(nodes, shown));
-    let mut advice = step!("swarm/check-host", &node.name);
-    for host in &ctx.snapshot.hosts {
-        let Ok(managers) = Managers::seen_from(host, 1) else {
-            continue;
-        };
-        let Some(seen) = managers
-            .others
-            .iter()
-            .find(|other| other.id.as_ref() == Some(&node.id))
-        else {
-            continue;
-        };
-        if let Ok(probes) = host.probes.get() {
-            finding.with(Evidence::value(
-                probes,
-                format!("from {}: {}", host.name, seen.standing.story()),
-            ));
-        }
-        advice = seen.standing.advice(&node.name);
-        // A hint only, which the run on that node confirms or refutes.
-        if let Ok(Some(client_service)) = unlisted_caller(host, ctx) {
-            let shown = format!(
-                "{} is connected to 2377/tcp of {} and is no listed node",
-                client_service.value, host.name
-            );
-            finding.with(Evidence::value(&client_service, shown));
-            finding.suspect(format!("it may have moved to {}", client_service.value));
-            advice = step!("swarm/compare-raft-address", &node.name);
-        }
-    }
+    let advice = add_probe_results(finding, node, ctx);
+
     let mut steps = vec![advice];
     if left >= needed {
         steps.push(step!(
@@ -109,4 +83,41 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     finding.remedy(remedy!("swarm/restore-manager", &node.name).then(steps));
     Ok(())
+}
+
+/// Adds what the examined hosts saw when they probed the manager, and returns the step that fits the last result.
+fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>) -> Step {
+    let mut advice = step!("swarm/check-host", &node.name);
+    for host in &ctx.snapshot.hosts {
+        let Ok(managers) = Managers::seen_from(host, 1) else {
+            continue;
+        };
+        let Some(seen) = managers
+            .others
+            .iter()
+            .find(|other| other.id.as_ref() == Some(&node.id))
+        else {
+            continue;
+        };
+
+        if let Ok(probes) = host.probes.get() {
+            finding.with(Evidence::value(
+                probes,
+                format!("from {}: {}", host.name, seen.standing.story()),
+            ));
+        }
+        advice = seen.standing.advice(&node.name);
+
+        // An unlisted caller may be the manager at a new address. Only a run on that node can confirm that.
+        if let Ok(Some(caller)) = unlisted_caller(host, ctx) {
+            let shown = format!(
+                "{} is connected to 2377/tcp of {} and is no listed node",
+                caller.value, host.name
+            );
+            finding.with(Evidence::value(&caller, shown));
+            finding.suspect(format!("it may have moved to {}", caller.value));
+            advice = step!("swarm/compare-raft-address", &node.name);
+        }
+    }
+    advice
 }

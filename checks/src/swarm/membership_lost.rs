@@ -5,8 +5,8 @@ use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::members::departure::Departure;
 use swarm_model::phrase::{counted, minute};
 use swarm_model::{
-    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Severity, Step, Target,
-    freshness,
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity, Step,
+    Target, freshness,
 };
 
 check! {
@@ -44,17 +44,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if state.value.is_some() || host.certificate.get()?.value.is_some() {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let Some(EarlierMembership { id, line, started }) = earlier_membership(log) else {
         report_departure(host, log, ctx, out);
         return Ok(());
     };
-    let at = |at: Option<Timestamp>| {
-        at.map_or_else(
-            || "an unknown time".to_owned(),
-            |at| at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
-        )
-    };
+
     let root = if info.data_root.is_empty() {
         DEFAULT_ROOT
     } else {
@@ -72,40 +68,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         ),
         None => format!(
             "node {id} lost its swarm between {} and {}: its data root {root} has no swarm state",
-            at(line.at),
-            at(started.at)
+            format_time(line.at),
+            format_time(started.at)
         ),
     };
+
     let manager = Target::manager(ctx.manager().filter(|manager| *manager != host.name));
     let remedy = match remapping {
-        Some(file) => {
-            let (node, file) = (Target::from(&host.name), file.path.clone());
-            let pointer = format!("/{REMAP}");
-            let edit = Step::EditJson {
-                node: node.clone(),
-                file,
-                pointer,
-                to: None,
-                rejected: false,
-            };
-            remedy!("swarm/end-remapping", host).then([edit, Step::restart_engine(node)])
-        }
-        None => {
-            let mut remedy = remedy!(
-                "swarm/restore-data-root",
-                host,
-                root,
-                id,
-                other_site = manager
-            );
-            if root != DEFAULT_ROOT {
-                remedy
-                    .steps
-                    .insert(1, step!("swarm/copy-data-root", host, root));
-            }
-            remedy
-        }
+        Some(file) => end_remapping(host, file.path.clone()),
+        None => restore_data_root(host, root, id, manager),
     };
+
     let finding = out.report(
         host,
         summary,
@@ -121,6 +94,42 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .confidence(Confidence::Medium)
         .remedy(remedy);
     Ok(())
+}
+
+fn format_time(at: Option<Timestamp>) -> String {
+    at.map_or_else(
+        || "an unknown time".to_owned(),
+        |at| at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
+    )
+}
+
+fn end_remapping(host: &Host, file: String) -> Remedy {
+    let node = Target::from(&host.name);
+    let pointer = format!("/{REMAP}");
+    let edit = Step::EditJson {
+        node: node.clone(),
+        file,
+        pointer,
+        to: None,
+        rejected: false,
+    };
+    remedy!("swarm/end-remapping", host).then([edit, Step::restart_engine(node)])
+}
+
+fn restore_data_root(host: &Host, root: &str, id: &str, manager: Target) -> Remedy {
+    let mut remedy = remedy!(
+        "swarm/restore-data-root",
+        host,
+        root,
+        id,
+        other_site = manager
+    );
+    if root != DEFAULT_ROOT {
+        remedy
+            .steps
+            .insert(1, step!("swarm/copy-data-root", host, root));
+    }
+    remedy
 }
 
 fn report_departure(
@@ -141,11 +150,10 @@ fn report_departure(
     if managers > Some(1) || ctx.age_of(line.at) > freshness::EVENT || host.join.peek().is_some() {
         return;
     }
-    let (name, at, nodes) = (
-        &host.name,
-        line.at.map(minute).unwrap_or_default(),
-        counted(abandoned, "node"),
-    );
+
+    let name = &host.name;
+    let at = line.at.map(minute).unwrap_or_default();
+    let nodes = counted(abandoned, "node");
     let (summary, severity) = match managers {
         Some(_) => (
             format!("the only manager, {name}, left the swarm at {at} and left {nodes} behind"),
@@ -156,6 +164,7 @@ fn report_departure(
             Severity::Warning,
         ),
     };
+
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding
         .severity(severity)
@@ -182,44 +191,58 @@ struct EarlierMembership<'a> {
 /// How long a leaving node may still log lines.
 const LEAVE_GRACE: SignedDuration = SignedDuration::from_secs(15);
 
-/// The membership with which the engine stopped, where nothing is logged about a swarm since.
+/// Finds the membership that the engine had when it last stopped, if it has logged nothing about a swarm since.
 fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
-    let now = log.lines.iter().rposition(Line::is_engine_start)?;
-    let started = log.lines.get(now)?;
-    let (past, present) = log.lines.split_at(now);
-    let of_node =
-        |line: &Line| line.program == Program::Engine && line.fields.contains_key("node.id");
-    // A later join was followed by a leave, and a failed swarm component has state left.
-    let swarm = |line: &Line| {
-        of_node(line) || line.message.contains("swarm") || line.message.contains("cluster exited")
-    };
-    if present.iter().skip(1).any(swarm) {
+    let last_start = log.lines.iter().rposition(Line::is_engine_start)?;
+    let (past, present) = log.lines.split_at(last_start);
+    let (started, since_start) = present.split_first()?;
+    // A later join must have been followed by a leave, and a failed swarm component still has its state.
+    if since_start.iter().any(mentions_swarm) {
         return None;
     }
-    let life = past.get(past.iter().rposition(Line::is_engine_start).unwrap_or(0)..)?;
-    let asked = life
-        .iter()
-        .position(|line| line.message.starts_with("Processing signal '"));
-    let ended = life
-        .iter()
-        .rposition(|line| shows(Kind::AgentEnds, &line.message));
-    let left = ended.filter(|ended| asked.is_none_or(|asked| asked > *ended));
-    let last = life.iter().rposition(of_node)?;
-    let line = life.get(last)?;
-    if let Some(left) = left.and_then(|left| life.get(left)) {
-        let after = line
-            .at
-            .zip(left.at)
-            .map(|(line, left)| line.duration_since(left).as_secs());
-        if after.is_none_or(|seconds| seconds <= LEAVE_GRACE.as_secs()) {
-            return None;
-        }
+
+    let previous_run = past.get(past.iter().rposition(Line::is_engine_start).unwrap_or(0)..)?;
+    let line = previous_run.iter().rfind(|line| is_from_swarm_node(line))?;
+    if has_left_on_purpose(previous_run, line) {
+        return None;
     }
+
     Some(EarlierMembership {
         id: line.fields.get("node.id")?,
         line,
         started,
     })
+}
+
+fn is_from_swarm_node(line: &Line) -> bool {
+    line.program == Program::Engine && line.fields.contains_key("node.id")
+}
+
+fn mentions_swarm(line: &Line) -> bool {
+    is_from_swarm_node(line)
+        || line.message.contains("swarm")
+        || line.message.contains("cluster exited")
+}
+
+/// Whether the agent ended before the engine was asked to stop, and the node logged nothing much later.
+fn has_left_on_purpose(previous_run: &[Line], last_of_node: &Line) -> bool {
+    let Some(end) = previous_run
+        .iter()
+        .rposition(|line| shows(Kind::AgentEnds, &line.message))
+    else {
+        return false;
+    };
+    let was_shutdown = previous_run[..=end]
+        .iter()
+        .any(|line| line.message.starts_with("Processing signal '"));
+    if was_shutdown {
+        return false;
+    }
+
+    match (last_of_node.at, previous_run[end].at) {
+        (Some(last), Some(left)) => last.duration_since(left).as_secs() <= LEAVE_GRACE.as_secs(),
+        _ => true,
+    }
 }
 
 #[cfg(test)]

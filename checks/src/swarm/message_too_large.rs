@@ -31,25 +31,30 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ("service list", snapshot.services.get().err()),
         ("node list", snapshot.nodes.get().err()),
     ];
-    let mut open = None;
+
+    let mut other_gap = None;
     for (name, gap) in lists
         .into_iter()
         .filter_map(|(name, gap)| Some((name, gap?)))
     {
-        let Some((size, limit)) = sizes(&gap) else {
-            open = open.or(Some(gap));
+        let Some((size, limit)) = parse_size_and_limit(&gap) else {
+            other_gap = other_gap.or(Some(gap));
             continue;
         };
+
         let summary =
             format!("the {name} is too large for one message: {size} bytes, the limit is {limit}");
         out.report(Subject::Cluster, summary, Evidence::gap(&gap))
             .remedy(remedy!("swarm/lower-task-history", Target::AnyManager));
     }
-    open.map_or(Ok(()), Err)
+    match other_gap {
+        Some(gap) => Err(gap),
+        None => Ok(()),
+    }
 }
 
 /// Size and limit of `grpc: received message larger than max (4825921 vs. 4194304)`.
-fn sizes(gap: &Gap) -> Option<(u64, u64)> {
+fn parse_size_and_limit(gap: &Gap) -> Option<(u64, u64)> {
     let GapReason::Refused { what, .. } = &gap.why else {
         return None;
     };

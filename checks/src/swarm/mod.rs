@@ -19,6 +19,7 @@ mod foreign_gossip;
 mod join_failed;
 mod join_stalled;
 mod leader_unstable;
+mod line_age;
 mod listen_addr_mismatch;
 mod local_advertise_addr;
 mod lost_quorum;

@@ -7,36 +7,39 @@ use swarm_facts::{Gap, Host};
 use swarm_model::links::local_addresses::{is_public, stopped_uplink};
 use swarm_model::members::identity::{Identity, Roster};
 use swarm_model::phrase::join_names;
-use swarm_model::{Command, Confidence, Evidence, Finding, Findings, Repair, Subject};
+use swarm_model::{Command, Confidence, Evidence, Finding, Findings, Repair, Step, Subject};
 
-/// Reports the nodes that have the addresses of one another, as DHCP hands them out after a restart of all.
+/// Reports nodes that have each other's addresses, which happens when DHCP reassigns them after all hosts restart.
 pub(super) fn report_swapped(
     swapped: &[&Identity],
     host: &Host,
     out: &mut Findings<'_>,
 ) -> Result<(), Gap> {
-    let Some(own) = Identity::of_host(host).uplink else {
+    let Some(local_uplink) = Identity::of_host(host).uplink else {
         return Ok(());
     };
+
     let names: Vec<_> = swapped.iter().map(|node| &node.name).collect();
     let summary = match swapped {
-        [one] => format!(
+        [first] => format!(
             "{} has the IP address of a manager in place of its own",
-            one.name
+            first.name
         ),
-        [one, other] if (one.joined, one.present) == (other.present, other.joined) => {
+        [first, second] if (first.joined, first.present) == (second.present, second.joined) => {
             format!("{} have swapped IP addresses", join_names(&names))
         }
         _ => format!("the IP addresses of {} are mixed up", join_names(&names)),
     };
-    let (mut evidence, mut steps) = (Vec::new(), Vec::new());
+
+    let mut evidence = Vec::new();
+    let mut steps = Vec::new();
     for node in swapped {
         let Some((old, present)) = node.moved() else {
             continue;
         };
-        evidence.push(whereabouts(node, host)?);
+        evidence.push(evidence_of_move(node, host)?);
         // A node that was not examined is on the same network as this one.
-        let uplink = node.uplink.as_ref().unwrap_or(&own);
+        let uplink = node.uplink.as_ref().unwrap_or(&local_uplink);
         let shell_device = match &node.uplink {
             Some(uplink) => swarm_model::shell_quote(&uplink.device),
             None => format!("$(ip -o addr show to {present} | cut -d ' ' -f 2)"),
@@ -50,12 +53,9 @@ pub(super) fn report_swapped(
             shell_device
         ));
     }
+
     // An engine that starts while another host still has its address would not find the others.
-    steps.extend(
-        swapped
-            .iter()
-            .map(|node| swarm_model::Step::restart_engine(&node.name)),
-    );
+    steps.extend(swapped.iter().map(|node| Step::restart_engine(&node.name)));
     if let Some(finding) = out.report_all(Subject::Cluster, summary, evidence) {
         finding.remedy(remedy!("swarm/give-addresses-back", host).then(steps));
     }
@@ -65,28 +65,29 @@ pub(super) fn report_swapped(
 /// The network that all nodes seem to have left.
 pub(super) fn lost_network(roster: &Roster, host: &Host) -> Option<Address> {
     let network = roster.lost_network()?;
-    // A worker alone cannot tell this from a move of its own.
+    // A worker cannot tell whether all nodes have moved or only itself, so a manager must have been examined.
     let manager = roster
         .nodes()
         .iter()
         .find(|node| node.is_manager && node.uplink.is_some())?;
-    // The old network was a VPN or a second interface, which has to come back as such.
+    // In these cases the old network was a VPN or a second interface, which has to be restored instead.
     if manager.present.is_some_and(is_public)
         || stopped_uplink(host.interfaces.listed().ok()?).is_some()
     {
         return None;
     }
+
     // Behind NAT or a router, the old addresses still answer.
-    let mut tried = host
+    let probes: Vec<_> = host
         .probes
         .items()
         .iter()
         .filter(|probe| network.covers(probe.peer.addr))
-        .peekable();
-    tried.peek()?;
-    tried
-        .all(|probe| !matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }))
-        .then_some(network)
+        .collect();
+    let is_answered = probes
+        .iter()
+        .any(|probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }));
+    (!probes.is_empty() && !is_answered).then_some(network)
 }
 
 /// Reports that the nodes are in another network now.
@@ -103,51 +104,26 @@ pub(super) fn report_renumbered<'f>(
     else {
         return Ok(None);
     };
-    let (old_subnet, new_subnet) = (
-        format!("{}/{}", old.addr, old.prefix),
-        format!("{}/{}", new.network(), new.prefix),
-    );
-    let (mut evidence, mut steps) = (Vec::new(), Vec::new());
+    let old_subnet = format!("{}/{}", old.addr, old.prefix);
+    let new_subnet = format!("{}/{}", new.network(), new.prefix);
+
+    let mut evidence = Vec::new();
+    let mut steps = Vec::new();
     for node in roster.nodes() {
         let Some(addr) = node.joined else { continue };
-        let shell_device = match &node.uplink {
-            Some(uplink) => {
-                evidence.push(whereabouts(node, host)?);
-                swarm_model::shell_quote(&uplink.device)
-            }
-            None => format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)"),
-        };
-        let repairs = node.uplink.iter().flat_map(|uplink| {
-            [
-                Repair::AddAddress {
-                    device: uplink.device.clone(),
-                    addr,
-                    prefix: old.prefix,
-                },
-                Repair::RestartEngine,
-            ]
-        });
-        // Without its address, dockerd may have failed so often that systemd refuses to start it.
-        let service = EngineService {
-            has_failed: node.uplink.is_none(),
-            ..EngineService::default()
-        };
-        let restart = Command::Engine {
-            action: EngineAction::Restart,
-            service,
-        };
-        steps.push(
-            step!(
-                "swarm/add-old-address",
-                &node.name,
+        if node.uplink.is_some() {
+            evidence.push(evidence_of_move(node, host)?);
+        }
+        steps.push(step_to_add_address(
+            node,
+            Address {
                 addr,
-                prefix = old.prefix,
-                shell_device
-            )
-            .running([restart])
-            .offering(repairs),
-        );
+                prefix: old.prefix,
+            },
+            &new_subnet,
+        ));
     }
+
     // That the other nodes have moved too is a guess, until one of them is examined.
     let confidence = if evidence.len() > 1 {
         Confidence::High
@@ -167,8 +143,47 @@ pub(super) fn report_renumbered<'f>(
         .map(|finding| finding.confidence(confidence).remedy(remedy)))
 }
 
+/// Gives a node its old address as a second one, and restarts its engine.
+fn step_to_add_address(node: &Identity, old: Address, new_subnet: &str) -> Step {
+    let Address { addr, prefix } = old;
+    let shell_device = match &node.uplink {
+        Some(uplink) => swarm_model::shell_quote(&uplink.device),
+        None => format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)"),
+    };
+    let repairs = match &node.uplink {
+        Some(uplink) => vec![
+            Repair::AddAddress {
+                device: uplink.device.clone(),
+                addr,
+                prefix,
+            },
+            Repair::RestartEngine,
+        ],
+        None => Vec::new(),
+    };
+
+    // Without its address, dockerd may have failed so often that systemd refuses to start it.
+    let service = EngineService {
+        has_failed: node.uplink.is_none(),
+        ..EngineService::default()
+    };
+    let restart = Command::Engine {
+        action: EngineAction::Restart,
+        service,
+    };
+    step!(
+        "swarm/add-old-address",
+        &node.name,
+        addr,
+        prefix,
+        shell_device
+    )
+    .running([restart])
+    .offering(repairs)
+}
+
 /// Where a node was found, and how.
-fn whereabouts(node: &Identity, host: &Host) -> Result<Evidence, Gap> {
+fn evidence_of_move(node: &Identity, host: &Host) -> Result<Evidence, Gap> {
     let [old, present] = [node.joined, node.present]
         .map(|addr| addr.map(|addr| addr.to_string()).unwrap_or_default());
     let joined = format!("{} joined with {old}", node.name);

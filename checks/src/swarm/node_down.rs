@@ -1,6 +1,6 @@
-use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::link::{Attempt, Outcome, Probe};
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Host, NodeName};
+use swarm_facts::{Host, NodeName, Sourced};
 use swarm_model::members::node_entries::{is_promoted, replacement};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::remove_node::remove_node;
@@ -44,100 +44,131 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if node.state != NodeState::Down || is_promoted(node, nodes) {
         return Ok(());
     }
-    let subject = Subject::Node(node.name.clone());
+
     let shown = format!(
         "{} {}: Status.State: down; Status.Message: {}",
         node.name, node.id, node.message
     );
-    let first = Evidence::value(nodes, shown);
+    let evidence = Evidence::value(nodes, shown);
     if let Some(present) = replacement(node, nodes) {
         // stale-manager-entry reports a manager's entry.
-        if node.manager.is_some() {
-            return Ok(());
+        if node.manager.is_none() {
+            report_stale_entry(node, present, nodes, evidence, ctx, out);
         }
-        let summary = format!(
-            "{} is listed twice: entry {} is ready, entry {} is down and stale",
-            node.name, present.id, node.id
-        );
-        // Only a manager lists nodes, so the host that was examined is one.
-        let here = ctx
-            .snapshot
-            .hosts
-            .first()
-            .map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
-        let labels = lost_labels(node, present);
-        let finding = out
-            .report(subject, summary, first)
-            .severity(Severity::Warning)
-            .of_object(&node.id);
-        if !labels.is_empty() {
-            let shown = format!(
-                "labels of {} that {} lacks: {}",
-                node.id,
-                present.id,
-                labels.join(", ")
-            );
-            finding.with(Evidence::value(nodes, shown));
-        }
-        // The forecast of the removal hands the labels over.
-        let mut steps = vec![remove_node(here, node, present)];
-        steps.extend(read_logs_by_task(node, ctx));
-        finding.remedy(remedy!("swarm/remove-stale-entry", &node.name).then(steps));
         return Ok(());
     }
+
     let role = if node.manager.is_some() {
         "manager"
     } else {
         "worker"
     };
-    if let Some(host) = examined(node, ctx) {
-        report_without_session(role, host, first, out)
+    if let Some(host) = find_examined_host(node, ctx) {
+        report_without_session(role, host, evidence, out)
             .also_affects_all(cut_off_manager(nodes, ctx).map(Subject::Node));
         return Ok(());
     }
+
     let message = if node.message.is_empty() {
         "no heartbeat"
     } else {
         &node.message
     };
     let summary = format!("{role} {} is down: {message}", node.name);
-    let finding = out.report(subject, summary, first);
-    // A problem of that manager then shows here.
+    let finding = out.report(Subject::Node(node.name.clone()), summary, evidence);
+    // Naming the manager lets one of its own problems explain this finding.
     if let Some(manager) = cut_off_manager(nodes, ctx) {
         finding.also_affects(Subject::Node(manager));
     }
+    let steps = add_probe_results(finding, node, ctx);
+    finding.remedy(remedy!("swarm/restore-or-remove-node", &node.name).then(steps));
+    Ok(())
+}
+
+/// Reports the entry that a worker left behind when it joined again as `present`.
+fn report_stale_entry(
+    node: &Node,
+    present: &Node,
+    nodes: &Sourced<Vec<Node>>,
+    evidence: Evidence,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let subject = Subject::Node(node.name.clone());
+    let summary = format!(
+        "{} is listed twice: entry {} is ready, entry {} is down and stale",
+        node.name, present.id, node.id
+    );
+    // Only a manager lists nodes, so the host that was examined is one.
+    let here = ctx
+        .snapshot
+        .hosts
+        .first()
+        .map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
+
+    let labels = lost_labels(node, present);
+    let finding = out
+        .report(subject, summary, evidence)
+        .severity(Severity::Warning)
+        .of_object(&node.id);
+    if !labels.is_empty() {
+        let shown = format!(
+            "labels of {} that {} lacks: {}",
+            node.id,
+            present.id,
+            labels.join(", ")
+        );
+        finding.with(Evidence::value(nodes, shown));
+    }
+
+    // The forecast of the removal hands the labels over.
+    let mut steps = vec![remove_node(here, node, present)];
+    steps.extend(read_logs_by_task(node, ctx));
+    finding.remedy(remedy!("swarm/remove-stale-entry", &node.name).then(steps));
+}
+
+/// Adds what the examined hosts saw when they probed the node, and returns the steps that fit.
+fn add_probe_results(finding: &mut Finding, node: &Node, ctx: &CheckContext<'_>) -> Vec<Step> {
     let mut steps = vec![step!("swarm/check-host", &node.name)];
     for host in &ctx.snapshot.hosts {
         let Ok(probes) = host.probes.get() else {
             continue;
         };
-        let own: Vec<_> = probes
+        let of_node: Vec<_> = probes
             .iter()
             .filter(|probe| probe.peer.node_id.as_ref() == Some(&node.id))
             .collect();
-        if own.is_empty() {
+        if of_node.is_empty() {
             continue;
         }
-        let shown = joined(own.iter().map(|p| format!("{} {}", p.attempt, p.outcome)));
+        let shown = joined(
+            of_node
+                .iter()
+                .map(|probe| format!("{} {}", probe.attempt, probe.outcome)),
+        );
         finding.with(Evidence::value(
             probes,
             format!("from {}: {shown}", host.name),
         ));
-        let connect = |outcome: fn(&Outcome) -> bool| {
-            own.iter()
-                .any(|p| matches!(p.attempt, Attempt::Connect { .. }) && outcome(&p.outcome))
-        };
-        if connect(|o| *o == Outcome::Open) {
+
+        if of_node.iter().copied().any(is_accepted) {
             steps = vec![step!("swarm/check-session", &node.name)];
-        } else if connect(|o| matches!(o, Outcome::Refused { .. })) {
+        } else if of_node.iter().copied().any(is_refused) {
             let manager = Target::manager(ctx.manager().filter(|name| *name != node.name));
             let remove = step!("swarm/remove-departed-node", manager, id = node.id);
             steps = vec![step!("swarm/start-stopped-engine", &node.name), remove];
         }
     }
+    steps
+}
 
-    finding.remedy(remedy!("swarm/restore-or-remove-node", &node.name).then(steps));
-    Ok(())
+fn is_accepted(probe: &Probe) -> bool {
+    matches!(probe.attempt, Attempt::Connect { .. }) && probe.outcome == Outcome::Open
+}
+
+fn is_refused(probe: &Probe) -> bool {
+    matches!(probe.attempt, Attempt::Connect { .. })
+        && matches!(probe.outcome, Outcome::Refused { .. })
 }
 
 /// `docker service logs` asks the node of each old task, even after that node was removed (moby#37336).
@@ -168,12 +199,12 @@ fn never_connected(node: &Node) -> bool {
         && node.manager.is_none()
 }
 
-fn report_unfinished_join(node: &Node, first: Evidence, out: &mut Findings<'_>) {
+fn report_unfinished_join(node: &Node, evidence: Evidence, out: &mut Findings<'_>) {
     let summary = format!(
         "node {} received its certificate but never connected to the managers, so its join did not complete",
         node.id
     );
-    out.report(node, summary, first)
+    out.report(node, summary, evidence)
         .severity(Severity::Warning)
         .remedy(remedy!(
             "swarm/complete-join",
@@ -182,8 +213,8 @@ fn report_unfinished_join(node: &Node, first: Evidence, out: &mut Findings<'_>) 
         ));
 }
 
-/// The host of the node, where it was examined and its engine answers.
-fn examined<'a>(node: &Node, ctx: &'a CheckContext<'_>) -> Option<&'a Host> {
+/// The node's host, if it was examined and its engine answers.
+fn find_examined_host<'a>(node: &Node, ctx: &'a CheckContext<'_>) -> Option<&'a Host> {
     let answers = |host: &&Host| {
         host.info
             .get()
@@ -196,13 +227,13 @@ fn examined<'a>(node: &Node, ctx: &'a CheckContext<'_>) -> Option<&'a Host> {
 fn report_without_session<'f>(
     role: &str,
     host: &Host,
-    first: Evidence,
+    evidence: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let node = &host.name;
     let summary =
         format!("{role} {node} is listed as down while its engine runs: its agent has no session");
-    out.report(Subject::Node(node.clone()), summary, first)
+    out.report(Subject::Node(node.clone()), summary, evidence)
         .remedy(remedy!("swarm/restart-agent", host))
 }
 
@@ -215,36 +246,32 @@ fn lost_labels(old: &Node, present: &Node) -> Vec<String> {
     lost.map(|(key, value)| format!("{key}={value}")).collect()
 }
 
-/// The manager that was examined, where every other node is down, and accepts connections or was left behind with an address that
-/// the manager no longer has: the nodes have nothing in common but this manager and the path to it.
+/// Names the examined manager if it is the likely cause: all other nodes are down, and either they all accept connections or
+/// the manager has lost the address that they dial.
 fn cut_off_manager(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
-    let is_manager = |host: &&Host| {
-        ctx.node_of(host)
-            .ok()
-            .flatten()
-            .is_some_and(|node| node.manager.is_some())
-    };
-    let host = ctx.snapshot.hosts.iter().find(is_manager)?;
-    let own = ctx.node_of(host).ok().flatten()?;
-    let others = || nodes.iter().filter(|node| node.id != own.id);
+    let (host, manager) = ctx.snapshot.hosts.iter().find_map(|host| {
+        let node = ctx.node_of(host).ok()??;
+        node.manager.is_some().then_some((host, node))
+    })?;
+    let others = || nodes.iter().filter(|node| node.id != manager.id);
     if !others().all(|node| node.state == NodeState::Down && node.manager.is_none()) {
         return None;
     }
+
     let probes = host.probes.get().ok()?;
     let answers = |node: &Node| {
-        probes.iter().any(|p| {
-            p.peer.node_id.as_ref() == Some(&node.id)
-                && matches!(p.attempt, Attempt::Connect { .. })
-                && p.outcome == Outcome::Open
-        })
-    };
-    let moved = || {
-        let advertised = host.info.get().ok().and_then(|info| info.swarm.node_addr);
-        let interfaces = host.interfaces.get().ok();
-        advertised
-            .zip(interfaces)
-            .is_some_and(|(addr, all)| !all.iter().any(|interface| interface.holds(addr)))
+        probes
+            .iter()
+            .any(|probe| probe.peer.node_id.as_ref() == Some(&node.id) && is_accepted(probe))
     };
     let cut_off = nodes.len() > 2 && others().all(answers);
-    (cut_off || moved()).then(|| host.name.clone())
+    (cut_off || has_lost_address(host)).then(|| host.name.clone())
+}
+
+fn has_lost_address(host: &Host) -> bool {
+    let advertised = host.info.get().ok().and_then(|info| info.swarm.node_addr);
+    match (advertised, host.interfaces.get()) {
+        (Some(addr), Ok(interfaces)) => !interfaces.iter().any(|interface| interface.holds(addr)),
+        _ => false,
+    }
 }

@@ -1,9 +1,8 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
-use swarm_model::freshness;
 use swarm_model::members::refused_requests::{is_no_older, refused_requests};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target, freshness};
 
 check! {
     /// A manager command was sent to a node that is not a manager.
@@ -31,7 +30,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if swarm.control_available {
         return Ok(());
     }
-    // A refusal from before a join or a leave has another text.
+
+    // The engine's text depends on its state, so this skips refusals from before a join or a leave.
     let kind = match swarm.state {
         LocalState::Active => Kind::AskedWorker,
         LocalState::Inactive => Kind::AskedOutsider,
@@ -46,6 +46,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(last) = refused.last() else {
         return Ok(());
     };
+
     let state = match swarm.state {
         LocalState::Active => "is a worker".to_owned(),
         LocalState::Inactive => "is in no swarm".to_owned(),
@@ -58,6 +59,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("{times} manager commands failed here, the last at {at}: this node {state}")
         }
     };
+
     let managers: Vec<String> = swarm
         .managers
         .iter()
@@ -76,6 +78,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         shown.push_str(&format!(", managers {}", managers.join(", ")));
     }
     finding.with(Evidence::value(info, shown));
+
     let node = match managers.first() {
         Some(first) => Target::Peer(
             first

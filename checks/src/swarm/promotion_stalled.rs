@@ -7,7 +7,7 @@ check! {
     /// A node was promoted, and raft has not added it as a manager.
     ///
     /// ## Why it matters
-    /// It does not count as a manager until raft has added it: the fault tolerance of the swarm is the same as before the
+    /// The node does not count as a manager until raft has added it: the fault tolerance of the swarm is the same as before the
     /// promotion.
     ///
     /// ## How to fix it
@@ -55,34 +55,34 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
 
     // A promoted node has no session until it is in raft.
-    let down = node.state == NodeState::Down;
-    let summary = if down {
-        format!(
-            "{} has the manager role, but it is down and not a member of raft",
-            node.name
-        )
-    } else {
-        format!(
-            "{} was promoted, but raft has not added it as a manager",
-            node.name
-        )
-    };
-    out.report(node, summary, Evidence::value(nodes, shown))
-        .severity(if down {
-            Severity::Error
-        } else {
-            Severity::Warning
-        })
-        .confidence(Confidence::Medium)
-        .remedy(if down {
+    let is_down = node.state == NodeState::Down;
+    let (summary, severity, remedy) = if is_down {
+        (
+            format!(
+                "{} has the manager role, but it is down and not a member of raft",
+                node.name
+            ),
+            Severity::Error,
             remedy!(
                 "swarm/restore-or-remove-promoted-node",
                 &node.name,
                 other_site = manager
-            )
-        } else {
-            remedy!("swarm/unblock-promotion", &node.name, other_site = manager)
-        });
+            ),
+        )
+    } else {
+        (
+            format!(
+                "{} was promoted, but raft has not added it as a manager",
+                node.name
+            ),
+            Severity::Warning,
+            remedy!("swarm/unblock-promotion", &node.name, other_site = manager),
+        )
+    };
+    out.report(node, summary, Evidence::value(nodes, shown))
+        .severity(severity)
+        .confidence(Confidence::Medium)
+        .remedy(remedy);
     Ok(())
 }
 

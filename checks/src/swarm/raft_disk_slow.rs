@@ -1,10 +1,10 @@
+use super::line_age::is_recent;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::log::{Line, Program, split_at_part};
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::engine::copied_log::may_be_manager;
-use swarm_model::freshness;
 use swarm_model::phrase::counted;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, freshness};
 
 check! {
     /// The disk of a manager is too slow for the raft log.
@@ -29,8 +29,9 @@ check! {
     for each Host: run
 }
 
-/// How many stalls are reported, however short; and how long one is that is reported alone, in seconds.
+/// This many stalls are reported, however short they are.
 const MIN_SLOW_WRITES: u64 = 3;
+/// A single stall is reported if it lasts this long.
 const MIN_LONG_STALL: SignedDuration = SignedDuration::from_secs(5);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -38,19 +39,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !may_be_manager(host)? {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    // The raw line of etcd has no timestamp; journald and syslog add one.
-    let recent = |line: &&Line| {
-        line.at
-            .is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
-    };
+    // A copied log may come from a worker, so its kernel lines prove nothing about raft.
     let is_manager = host.info.get().is_ok();
-    let recent = |line: &&Line| recent(line) && (is_manager || line.program != Program::Kernel);
+    // The raw line of etcd has no timestamp; journald and syslog add one.
     let slow: Vec<(&Line, f64)> = log
         .lines
         .iter()
-        .filter(recent)
+        .filter(|line| is_recent(line, now, freshness::EVENT))
+        .filter(|line| is_manager || line.program != Program::Kernel)
         .filter_map(|line| Some((line, stall_seconds(line)?)))
         .collect();
     if slow.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
@@ -59,6 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some((last, _)) = slow.last() else {
         return Ok(());
     };
+
     let longest = slow.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
     // One short stall is a busy moment, not a slow disk.
     let writes = slow
@@ -68,6 +68,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if writes < MIN_SLOW_WRITES && longest < MIN_LONG_STALL.as_secs_f64() {
         return Ok(());
     }
+
     let times = counted(writes, "write stall");
     let summary =
         format!("{times} on the disk of this manager in the last hour, the longest {longest:.1} s");
@@ -84,8 +85,9 @@ fn stall_seconds(line: &Line) -> Option<f64> {
         let seconds = rest.split_once(' ')?.0.parse().ok()?;
         return task.contains("task dockerd:").then_some(seconds);
     }
-    let rest = split_at_part(&line.message, "sync duration of ")?.1;
-    let duration = rest.split_once(", expected less than")?.0;
+
+    let (_, rest) = split_at_part(&line.message, "sync duration of ")?;
+    let (duration, _) = rest.split_once(", expected less than")?;
     if let Some(milliseconds) = duration.strip_suffix("ms") {
         return milliseconds.parse::<f64>().ok().map(|value| value / 1000.0);
     }

@@ -6,7 +6,7 @@ use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 const CERTIFICATE_BACKDATING: SignedDuration = SignedDuration::from_hours(1);
 /// How long after the certificate a new swarm may be created: certificate dates are rounded to minutes.
 const ISSUE_TIME_TOLERANCE: SignedDuration = SignedDuration::from_mins(1);
-/// The same for the modification time of the certificate file.
+/// How long after the certificate file was written a new swarm may be created.
 const FILE_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 
 check! {
@@ -35,35 +35,39 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
-    // With other managers it would have received the records from them.
+    // If there were other managers, this one would have received the records from them.
     if !info.swarm.control_available || info.swarm.managers.len() > 1 {
         return Ok(());
     }
+
     let cluster = ctx.snapshot.cluster.get()?;
     let certificate = host.certificate.get()?;
-    let (Some(created), Some(own)) = (cluster.created, &certificate.value) else {
+    let (Some(created), Some(node_certificate)) = (cluster.created, &certificate.value) else {
         return Ok(());
     };
-    let later = |than: Timestamp| created.duration_since(than).as_secs();
+
+    // A swarm that is younger than its manager's certificate must have been created a second time.
+    let seconds_until_creation = |time: Timestamp| created.duration_since(time).as_secs();
     let issued = Timestamp::from_second(
-        own.not_before
+        node_certificate
+            .not_before
             .as_second()
             .saturating_add(CERTIFICATE_BACKDATING.as_secs()),
     )
     .unwrap_or(Timestamp::MAX);
-    let earlier = match own
+    let certified_at = match node_certificate
         .written
-        .filter(|written| later(*written) > FILE_TIME_TOLERANCE.as_secs())
+        .filter(|written| seconds_until_creation(*written) > FILE_TIME_TOLERANCE.as_secs())
     {
         Some(written) => written,
-        None if later(issued) > ISSUE_TIME_TOLERANCE.as_secs() => issued,
+        None if seconds_until_creation(issued) > ISSUE_TIME_TOLERANCE.as_secs() => issued,
         None => return Ok(()),
     };
 
     let summary = format!(
         "this manager's raft log was lost: it created an empty swarm at {}, although its certificate is from {}",
         second(created),
-        second(earlier)
+        second(certified_at)
     );
     out.report(
         host,
@@ -74,9 +78,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         certificate,
         format!(
             "of node {}, issued {}, written {}",
-            own.common_name,
+            node_certificate.common_name,
             second(issued),
-            own.written.map_or_else(|| "unknown".into(), second)
+            node_certificate
+                .written
+                .map_or_else(|| "unknown".into(), second)
         ),
     ))
     .with(Evidence::value(

@@ -1,5 +1,5 @@
-use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
+use swarm_facts::{Gap, Host};
 use swarm_model::engine::copied_log::{agent_id, is_copy};
 use swarm_model::remedies::rejoin::{join_target, was_manager};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
@@ -27,41 +27,24 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let info = host.info.get();
-    let by_engine = info
-        .as_ref()
-        .ok()
-        .map(|info| info.swarm.node_id.as_str())
-        .filter(|id| !id.is_empty());
-    let id = match by_engine {
-        Some(id) => id.to_owned(),
-        // An engine that does not answer, or without swarm component, still has its ID in its certificate.
-        None => match &host.certificate.get()?.value {
-            Some(certificate) => certificate.common_name.clone(),
-            // Of a log that was sent, only the lines show the ID.
-            None if info.as_ref().err().is_some_and(|gap| is_copy(host, gap)) => {
-                match agent_id(host.log.get()?) {
-                    Some(id) => id.to_owned(),
-                    None => return Ok(()),
-                }
-            }
-            None => return Ok(()),
-        },
+    let Some(id) = find_node_id(host)? else {
+        return Ok(());
     };
     let log = host.log.get()?;
-    let Some((line, what)) = log
+    let Some((line, error)) = log
         .lines
         .iter()
         .rev()
-        .find_map(|line| Some((line, rejection(line, &id)?)))
+        .find_map(|line| Some((line, find_rejection(line, id)?)))
     else {
         return Ok(());
     };
+
     let summary =
         format!("the managers reject this node ({id}) because it was removed from the swarm");
     let finding = out.report(host, summary, Evidence::log(log, line));
-    finding.with(Evidence::value(log, what));
-    if let Ok(info) = info {
+    finding.with(Evidence::value(log, error));
+    if let Ok(info) = host.info.get() {
         let shown = format!(
             "LocalNodeState {}, NodeID {}",
             info.swarm.state.as_str(),
@@ -69,6 +52,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         );
         finding.with(Evidence::value(info, shown));
     }
+
     finding.remedy(remedy!("swarm/rejoin-removed-node", host).then([
         Step::Leave {
             node: host.name.clone().into(),
@@ -84,16 +68,38 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The permanent rejection of this node by a manager, where this line has one.
-fn rejection<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
+fn find_node_id(host: &Host) -> Result<Option<&str>, Gap> {
+    let info = host.info.get();
+    if let Ok(info) = info
+        && !info.swarm.node_id.as_str().is_empty()
+    {
+        return Ok(Some(info.swarm.node_id.as_str()));
+    }
+
+    // If the engine or its swarm component does not run, the certificate still has the ID.
+    if let Some(certificate) = &host.certificate.get()?.value {
+        return Ok(Some(&certificate.common_name));
+    }
+
+    match info {
+        Err(gap) if is_copy(host, &gap) => Ok(agent_id(host.log.get()?)),
+        _ => Ok(None),
+    }
+}
+
+/// Returns the line's error if it says that a manager has rejected this node for good.
+fn find_rejection<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
     if line.program != Program::Engine {
         return None;
     }
-    let what =
-        Some(line.fields.get("error").unwrap_or(&line.message)).filter(|what| what.contains(id))?;
-    let removed = what.contains(&format!("node {id} was removed from swarm"));
-    let unknown = what.contains(&format!(
+    let error = line.fields.get("error").unwrap_or(&line.message);
+    if !error.contains(id) {
+        return None;
+    }
+
+    let removed = error.contains(&format!("node {id} was removed from swarm"));
+    let unknown = error.contains(&format!(
         "node {id} not found when attempting to renew certificate"
     ));
-    (removed || unknown).then_some(what.as_str())
+    (removed || unknown).then_some(error.as_str())
 }

@@ -1,13 +1,11 @@
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
 use swarm_facts::join_progress::since_start;
-use swarm_facts::log::Extent;
-use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::log::{Extent, Line, Log, Program};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{Host, Sourced};
 use swarm_model::KnownRemedy as _;
-use swarm_model::freshness;
 use swarm_model::members::refused_requests::{is_no_older, request_and_reason};
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, freshness};
 
 check! {
     /// The engine refused a request about the swarm or its nodes.
@@ -34,37 +32,33 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // Of a pasted message it is unknown whether the refusal is over.
     let state = match host.info.get() {
-        Err(_)
-            if host
-                .log
-                .get()
-                .is_ok_and(|log| log.extent == Extent::OneMessage) =>
-        {
-            None
-        }
-        info => Some(&info?.swarm.state),
+        Ok(info) => Some(&info.swarm.state),
+        // A pasted message comes without the node's state, so its refusal never counts as over.
+        Err(_) if is_pasted_message(host) => None,
+        Err(gap) => return Err(gap),
     };
+
     let log = host.log.get()?;
     let now = ctx.snapshot.taken;
     let refused = log
         .lines
         .iter()
         .rev()
-        .find_map(|line| Some((line, refusal(line, ctx)?)));
+        .find_map(|line| Some((line, parse_refusal(line, ctx)?)));
     let Some((line, error)) = refused else {
         if state == Some(&LocalState::Inactive) {
-            failed_init(host, log, ctx, out);
+            report_failed_init(host, log, ctx, out);
         }
         return Ok(());
     };
+
     let is_member = matches!(state, Some(LocalState::Active | LocalState::Locked));
     let is_old = line
         .at
         .is_none_or(|at| !is_no_older(at, now, freshness::EVENT));
-    // The last three protect a swarm that works.
-    let (failed, over, severity) = match error.row.kind {
+    // Refusals to leave, demote or remove protect a working swarm, so they are only information.
+    let (failed, is_over, severity) = match error.row.kind {
         Some(Kind::Enter) => (
             "this host could not create or join a swarm",
             is_member,
@@ -84,9 +78,10 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Some(Kind::Remove) => ("a node was not removed", is_old, Severity::Info),
         _ => ("a request was refused", is_old, Severity::Warning),
     };
-    if over && state.is_some() {
+    if is_over && state.is_some() {
         return Ok(());
     }
+
     let summary = format!("{failed}: {}", error.cause());
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding.severity(severity).known_error(&error);
@@ -94,8 +89,19 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// A `docker swarm init` whose error has no row, in the words of the engine.
-fn failed_init(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+fn is_pasted_message(host: &Host) -> bool {
+    host.log
+        .get()
+        .is_ok_and(|log| log.extent == Extent::OneMessage)
+}
+
+/// Reports a failed `docker swarm init` whose error is not in the catalogue, and quotes the engine.
+fn report_failed_init(
+    host: &Host,
+    log: &Sourced<Log>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
     let is_recent = |line: &&Line| {
         line.at
             .is_some_and(|at| is_no_older(at, ctx.snapshot.taken, freshness::EVENT))
@@ -107,12 +113,13 @@ fn failed_init(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mu
         .take_while(|line| !line.message.starts_with("manager selected by agent"));
     let failure = since_last_session.filter(is_recent).find_map(|line| {
         request_and_reason(line)
-            .filter(|(to, _)| to == "POST /swarm/init")
+            .filter(|(request, _)| request == "POST /swarm/init")
             .map(|(_, reason)| (line, reason))
     });
     let Some((line, reason)) = failure else {
         return;
     };
+
     let finding = out.report(
         host,
         format!("this host could not create a swarm: {reason}"),
@@ -125,10 +132,11 @@ fn failed_init(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mu
 
 /// The refusal in a line. Engines write it as an answer of the API, and up to 20.10 also as `Error joining
 /// swarm: <reason>`; a client prints it behind `Error response from daemon: `.
-fn refusal(line: &Line, ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
+fn parse_refusal(line: &Line, ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
     if line.program != Program::Engine || !shows(Kind::Answer, &line.message) {
         return None;
     }
+
     let field = line
         .fields
         .get("error")

@@ -29,16 +29,20 @@ const RENEWAL_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let cluster = ctx.snapshot.cluster.get()?;
-    let behind = cluster.rotating && !node.issuer.is_empty() && node.issuer != cluster.issuer;
-    let begun = cluster
+    let has_old_issuer =
+        cluster.rotating && !node.issuer.is_empty() && node.issuer != cluster.issuer;
+    let rotation_age = cluster
         .updated
         .map(|at| ctx.snapshot.taken.duration_since(at).as_secs());
-    let gone = node.state != NodeState::Ready;
-    if !behind || !gone && begun.is_some_and(|seconds| seconds < RENEWAL_GRACE.as_secs()) {
+    let is_down = node.state != NodeState::Ready;
+    let may_still_renew =
+        !is_down && rotation_age.is_some_and(|seconds| seconds < RENEWAL_GRACE.as_secs());
+    if !has_old_issuer || may_still_renew {
         return Ok(());
     }
+
     let nodes = ctx.snapshot.nodes.get()?;
-    let state = if gone {
+    let state = if is_down {
         "is down"
     } else {
         "does not request a certificate"
@@ -51,6 +55,7 @@ fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .updated
         .map(|at| at.strftime("; UpdatedAt: %Y-%m-%d %H:%M UTC").to_string())
         .unwrap_or_default();
+
     out.report(
         node,
         summary,

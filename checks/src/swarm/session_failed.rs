@@ -1,7 +1,9 @@
+use super::line_age::seconds_ago;
 use std::net::SocketAddr;
 use swarm_catalogue::{Kind, first_sign};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::Line;
+use swarm_facts::swarm::RemoteManager;
 use swarm_facts::{Host, SignedDuration};
 use swarm_model::phrase::innermost;
 use swarm_model::remedies::rejoin::{join_target, role_name, was_manager};
@@ -35,13 +37,13 @@ check! {
 }
 
 /// The message that the agent logs for every failed session.
-const FAILED: &str = "agent: session failed";
+const SESSION_FAILED: &str = "agent: session failed";
 /// The longest time from one failure to the next: a pause of at most 8 s and the attempt itself.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(25);
 /// How far back failures are counted.
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 /// The number of failures that a restarted manager does not explain.
-const ENOUGH: u32 = 3;
+const MIN_FAILURES: u32 = 3;
 /// The headers of an echo over IPv4 in bytes.
 const IP_AND_ICMP: u32 = 28;
 /// The time that an attempt may take beyond the slowest one before.
@@ -56,54 +58,58 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     {
         return Ok(());
     }
+
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
-    let recent =
-        |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
     let failures: Vec<&Line> = since_start(log)
         .iter()
-        .filter(|line| line.message == FAILED)
-        .filter(recent)
+        .filter(|line| line.message == SESSION_FAILED)
+        .filter(|line| seconds_ago(line, now) <= COUNTING_WINDOW.as_secs_f64())
         .collect();
     let Some(last) = failures.last() else {
         return Ok(());
     };
     let times: u32 = failures.iter().map(|line| line.repeated.max(1)).sum();
-    let overdue = |seconds: f64| {
-        seconds > next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64())
-    };
+
     // The agent logs no success. A failure that is due and did not happen means that the last attempt succeeded.
-    if log.shows_less(times, ENOUGH) || ago(last).is_none_or(overdue) {
+    let due_within = next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64());
+    let has_recovered = seconds_ago(last, now) > due_within;
+    if log.shows_less(times, MIN_FAILURES) || has_recovered {
         return Ok(());
     }
+
+    report(host, last, times, Evidence::log(log, last), ctx, out);
+    Ok(())
+}
+
+fn report(
+    host: &Host,
+    last: &Line,
+    times: u32,
+    evidence: Evidence,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
     let error = last.error();
-    let managers = host.info.get().map(|info| {
-        info.swarm
-            .managers
-            .iter()
-            .map(|manager| manager.addr.to_string())
-            .collect::<Vec<_>>()
-    });
-    let managers = managers.ok().filter(|list| !list.is_empty());
-    let names = match managers.as_deref() {
-        None => "the managers".to_owned(),
-        Some([one]) => format!("manager {one}"),
-        Some(list) => format!("managers {}", list.join(", ")),
+    let managers = match host.info.get() {
+        Ok(info) => info.swarm.managers.as_slice(),
+        Err(_) => &[],
     };
+    let names = describe_managers(managers);
+    let is_one = managers.len() == 1;
+
     let (summary, remedy, confidence) = match first_sign(&REFUSALS, error) {
-        Some((kind, found)) => {
-            let is_one = managers.is_some_and(|list| list.len() == 1);
-            let found = VERBS.into_iter().fold(found, |found, (many, one)| {
-                found.with(many, if is_one { one } else { many })
-            });
+        Some((kind, mut found)) => {
+            for (plural, singular) in VERBS {
+                found = found.with(plural, if is_one { singular } else { plural });
+            }
             let found = found
                 .with("managers", names)
                 .with("times", times.to_string())
                 .with("why", innermost(error));
             (
                 found.cause(),
-                after_refusal(kind, host, ctx),
+                remedy_for_refusal(kind, host, ctx),
                 Confidence::High,
             )
         }
@@ -112,38 +118,56 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 "the session with {names} failed {times} times within a minute: {}",
                 innermost(error)
             );
-            let remedy = match unreachable(last) {
-                Some(manager) => {
-                    remedy!(
-                        "swarm/reach-manager",
-                        host,
-                        manager,
-                        ip = manager.ip(),
-                        port = manager.port()
-                    )
-                }
-                None => ask_a_manager(host, ctx, error),
-            };
-            (summary, remedy, Confidence::Medium)
+            (
+                summary,
+                remedy_for_unknown_error(host, last, ctx),
+                Confidence::Medium,
+            )
         }
     };
-    let known = host
-        .info
-        .get()
-        .into_iter()
-        .flat_map(|info| &info.value.swarm.managers);
-    let finding = out.report(host, summary, Evidence::log(log, last));
+
+    let finding = out.report(host, summary, evidence);
     if first_sign(&REFUSALS, error).is_none_or(|(_, found)| found.row.cause.contains("{times}")) {
         finding.counts_lines(innermost(error));
     }
     finding
-        .on_nodes(known.map(|manager| ctx.name_of(manager.addr.ip())))
+        .on_nodes(
+            managers
+                .iter()
+                .map(|manager| ctx.name_of(manager.addr.ip())),
+        )
         .confidence(confidence)
         .remedy(remedy);
-    Ok(())
 }
 
-/// The errors that name the cause, the first one first.
+fn describe_managers(managers: &[RemoteManager]) -> String {
+    let addresses: Vec<_> = managers
+        .iter()
+        .map(|manager| manager.addr.to_string())
+        .collect();
+    match addresses.as_slice() {
+        [] => "the managers".to_owned(),
+        [one] => format!("manager {one}"),
+        list => format!("managers {}", list.join(", ")),
+    }
+}
+
+fn remedy_for_unknown_error(host: &Host, last: &Line, ctx: &CheckContext<'_>) -> Remedy {
+    match unreachable_manager(last) {
+        Some(manager) => {
+            remedy!(
+                "swarm/reach-manager",
+                host,
+                manager,
+                ip = manager.ip(),
+                port = manager.port()
+            )
+        }
+        None => ask_a_manager(host, ctx, last.error()),
+    }
+}
+
+/// The errors that name their cause, in order of priority.
 const REFUSALS: [Kind; 6] = [
     Kind::OtherSwarm,
     Kind::NodeUnknown,
@@ -153,7 +177,7 @@ const REFUSALS: [Kind; 6] = [
     Kind::CertificateRejected,
 ];
 
-/// The verbs of their causes, for several managers and for one.
+/// The verbs in the catalogue's texts for these errors, in the plural and the singular.
 const VERBS: [(&str, &str); 4] = [
     ("have", "has"),
     ("are", "is"),
@@ -161,16 +185,16 @@ const VERBS: [(&str, &str); 4] = [
     ("reject", "rejects"),
 ];
 
-fn after_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+fn remedy_for_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     match kind {
         Kind::OtherSwarm => rejoin(host, ctx),
         Kind::NodeUnknown => check_and_rejoin(host, ctx),
         Kind::NoManager => remedy!("swarm/check-manager-port", host),
-        Kind::TasksTooLarge => remedy!("swarm/shrink-configs", manager(host, ctx)),
+        Kind::TasksTooLarge => remedy!("swarm/shrink-configs", manager_target(host, ctx)),
         Kind::ClockDisagrees => remedy!(
             "swarm/compare-clocks",
             host,
-            other_site = manager(host, ctx)
+            other_site = manager_target(host, ctx)
         ),
         _ => remedy!("swarm/check-certificate", host),
     }
@@ -183,35 +207,40 @@ fn check_and_rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         host.name
     )
     .into();
-    let check = step!("swarm/check-node-list", manager(host, ctx));
+    let check = step!("swarm/check-node-list", manager_target(host, ctx));
     remedy.steps.insert(0, check);
     remedy
 }
 
 /// The address of a manager that does not accept connections.
-fn unreachable(line: &Line) -> Option<SocketAddr> {
+fn unreachable_manager(line: &Line) -> Option<SocketAddr> {
     let (addr, reason) = line.dialled()?;
     first_sign(&[Kind::TimedOut, Kind::NoRoute, Kind::Refused], reason).map(|_| addr)
 }
 
 fn ask_a_manager(host: &Host, ctx: &CheckContext<'_>, error: &str) -> Remedy {
-    let ask = step!("swarm/run-doctor-on-manager", manager(host, ctx));
-    // The connection exists, and no answer follows (moby#45428).
-    let measure = error
-        .contains("session initiation timed out")
-        .then(|| full_packets(host, ctx));
-    remedy!("swarm/diagnose-refused-session", host)
-        .then(std::iter::once(ask).chain(measure.flatten()))
+    let mut steps = vec![step!(
+        "swarm/run-doctor-on-manager",
+        manager_target(host, ctx)
+    )];
+    // The connection opens but no answer follows, which can be an MTU problem (moby#45428).
+    if error.contains("session initiation timed out") {
+        steps.extend(step_to_test_mtu(host, ctx));
+    }
+    remedy!("swarm/diagnose-refused-session", host).then(steps)
 }
 
 /// Sends packets as large as the interface allows: a network without jumbo frames drops them, and the session never begins.
-fn full_packets(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
-    let own = host.info.get().ok()?.swarm.node_addr?;
+fn step_to_test_mtu(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
+    let advertised = host.info.get().ok()?.swarm.node_addr?;
     let interfaces = host.interfaces.get().ok()?;
-    let interface = interfaces.iter().find(|interface| interface.holds(own))?;
+    let interface = interfaces
+        .iter()
+        .find(|interface| interface.holds(advertised))?;
     let to = join_target(&host.name, ctx)
         .map_or_else(|| "MANAGER".to_owned(), |addr| addr.ip().to_string());
-    let (mtu, size) = (interface.mtu, interface.mtu.saturating_sub(IP_AND_ICMP));
+    let mtu = interface.mtu;
+    let size = interface.mtu.saturating_sub(IP_AND_ICMP);
     Some(step!(
         "swarm/send-full-packets",
         host,
@@ -225,10 +254,15 @@ fn full_packets(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
 /// The time in seconds after the last failure within which the next one is due: the pause that the last failure announces,
 /// and the duration of the slowest attempt so far.
 fn next_failure_within(failures: &[&Line]) -> f64 {
-    let pause = |line: &Line| line.fields.get("backoff").and_then(|text| seconds(text));
+    let pause = |line: &Line| {
+        line.fields
+            .get("backoff")
+            .and_then(|text| parse_go_duration(text))
+    };
     let Some(next) = failures.last().and_then(|line| pause(line)) else {
         return MAX_RETRY_INTERVAL.as_secs_f64();
     };
+
     let attempts = failures.windows(2).filter_map(|pair| {
         let [before, after] = pair else { return None };
         Some(after.at?.duration_since(before.at?).as_secs_f64() - pause(before)?)
@@ -237,11 +271,13 @@ fn next_failure_within(failures: &[&Line]) -> f64 {
 }
 
 /// The seconds of a Go duration such as `100ms`, `7.9s` or `1m2s`; `log-format: json` writes nanoseconds.
-fn seconds(text: &str) -> Option<f64> {
+fn parse_go_duration(text: &str) -> Option<f64> {
     if let Ok(nanoseconds) = text.parse::<u64>() {
         return Some(std::time::Duration::from_nanos(nanoseconds).as_secs_f64());
     }
-    let (mut sum, mut rest) = (0.0, text);
+
+    let mut sum = 0.0;
+    let mut rest = text;
     while !rest.is_empty() {
         let unit_at = rest.find(|c: char| c != '.' && !c.is_ascii_digit())?;
         let (number, tail) = rest.split_at(unit_at);
@@ -264,7 +300,7 @@ fn seconds(text: &str) -> Option<f64> {
     Some(sum)
 }
 
-fn manager(host: &Host, ctx: &CheckContext<'_>) -> Target {
+fn manager_target(host: &Host, ctx: &CheckContext<'_>) -> Target {
     match join_target(&host.name, ctx) {
         Some(addr) => ctx.name_of(addr.ip()).into(),
         None => Target::AnyManager,
@@ -278,13 +314,13 @@ fn rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         host,
         role = role_name(was_manager(host)),
         shell_join = join,
-        other_site = manager(host, ctx)
+        other_site = manager_target(host, ctx)
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{innermost, next_failure_within, seconds};
+    use super::{innermost, next_failure_within, parse_go_duration};
     use std::collections::BTreeMap;
     use swarm_facts::log::{Level, Line, Program};
 
@@ -297,7 +333,7 @@ mod tests {
             program: Program::Engine,
             pid: None,
             level: Level::Error,
-            message: super::FAILED.into(),
+            message: super::SESSION_FAILED.into(),
             fields: BTreeMap::from([("backoff".to_owned(), backoff.to_owned())]),
             repeated: 1,
             truncated: false,
@@ -316,10 +352,10 @@ mod tests {
 
     #[test]
     fn reads_the_durations_of_go() {
-        assert_eq!(seconds("100ms"), Some(0.1));
-        assert_eq!(seconds("1m2.5s"), Some(62.5));
-        assert_eq!(seconds("1500000000"), Some(1.5));
-        assert_eq!(seconds("soon"), None);
+        assert_eq!(parse_go_duration("100ms"), Some(0.1));
+        assert_eq!(parse_go_duration("1m2.5s"), Some(62.5));
+        assert_eq!(parse_go_duration("1500000000"), Some(1.5));
+        assert_eq!(parse_go_duration("soon"), None);
     }
 
     #[test]

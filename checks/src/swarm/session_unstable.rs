@@ -2,10 +2,9 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
-use swarm_model::freshness;
 use swarm_model::phrase::joined;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject, freshness,
 };
 
 check! {
@@ -18,7 +17,7 @@ check! {
     ///
     /// ## How to fix it
     /// Compare the times with those of backups, snapshots and migrations of the virtual machine, and with the load of both
-    /// hosts. Where such pauses are normal, let the managers wait longer: `docker swarm update --dispatcher-heartbeat 15s`.
+    /// hosts. If such pauses are normal, let the managers wait longer: `docker swarm update --dispatcher-heartbeat 15s`.
     ///
     /// ## When it is wrong
     /// When the engine of the node, or the managers, were restarted several times in the last day.
@@ -33,8 +32,8 @@ check! {
 
 /// The time within which lines are about one loss: the agent tries again after at most 8 s.
 const MAX_GAP_WITHIN_LOSS: SignedDuration = SignedDuration::from_mins(1);
-/// The number of losses that a maintenance does not explain, and the time in seconds over which they are spread at least.
-const ENOUGH: usize = 4;
+/// Maintenance does not explain this many losses, if they are spread over at least [`MIN_SPAN_OF_LOSSES`].
+const MIN_LOSSES: usize = 4;
 const MIN_SPAN_OF_LOSSES: SignedDuration = SignedDuration::from_hours(2);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
@@ -45,46 +44,43 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs()
         })
     };
-    let own = Losses::new(lines().filter(|line| is_lost(line)));
-    if own.are_many() {
+
+    let own_losses = Losses::new(lines().filter(|line| is_missed_heartbeat(line)));
+    if own_losses.are_many() {
         let summary = format!(
             "{} missed its heartbeats to the managers {}: the host, a manager or the path between them pauses",
             host.name,
-            own.count(now)
+            own_losses.describe_frequency(now)
         );
-        own.report(&host.name, summary, log, out)
+        own_losses
+            .report(&host.name, summary, log, out)
             .remedy(find_the_pause(&host.name));
         return Ok(());
     }
+
     let nodes = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
         Err(gap) if gap.why.is_inconclusive() => return Err(gap),
         // Only managers list nodes, and only the leader gives them sessions.
         Err(_) => return Ok(()),
     };
-    // All nodes register with a new leader.
+
+    // All nodes register again with a new leader, so those registrations do not count.
     let elected: Vec<Timestamp> = lines()
         .filter(|line| line.message == "dispatcher starting")
         .filter_map(|line| line.at)
         .collect();
-    let by_itself = |line: &&Line| {
-        line.at.is_some_and(|at| {
-            !elected
-                .iter()
-                .any(|start| (0..=MAX_GAP_WITHIN_LOSS.as_secs()).contains(&seconds(*start, at)))
-        })
-    };
     for node in nodes.iter() {
         let registered = Losses::new(
             lines()
-                .filter(|line| registers(line, node))
-                .filter(by_itself),
+                .filter(|line| is_registration_of(line, node))
+                .filter(|line| !follows_election(line, &elected)),
         );
         if registered.are_many() {
             let summary = format!(
                 "{} reconnected to this manager {}: it keeps losing its session, or its dockerd keeps restarting",
                 node.name,
-                registered.count(now)
+                registered.describe_frequency(now)
             );
             registered
                 .report(&node.name, summary, log, out)
@@ -93,6 +89,15 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
     }
     Ok(())
+}
+
+fn follows_election(line: &Line, elections: &[Timestamp]) -> bool {
+    let Some(at) = line.at else {
+        return false;
+    };
+    elections
+        .iter()
+        .any(|start| (0..=MAX_GAP_WITHIN_LOSS.as_secs()).contains(&seconds_between(*start, at)))
 }
 
 /// The last line of each loss of a session.
@@ -104,7 +109,7 @@ impl<'a> Losses<'a> {
         for line in lines {
             let Some(at) = line.at else { continue };
             match losses.last_mut() {
-                Some(last) if seconds(last.0, at) <= MAX_GAP_WITHIN_LOSS.as_secs() => {
+                Some(last) if seconds_between(last.0, at) <= MAX_GAP_WITHIN_LOSS.as_secs() => {
                     *last = (at, line)
                 }
                 _ => losses.push((at, line)),
@@ -114,19 +119,18 @@ impl<'a> Losses<'a> {
     }
 
     fn are_many(&self) -> bool {
-        let ends = self.0.first().zip(self.0.last());
-        self.0.len() >= ENOUGH
-            && ends.is_some_and(|(first, last)| {
-                seconds(first.0, last.0) >= MIN_SPAN_OF_LOSSES.as_secs()
-            })
+        let [(first, _), .., (last, _)] = self.0[..] else {
+            return false;
+        };
+        self.0.len() >= MIN_LOSSES && seconds_between(first, last) >= MIN_SPAN_OF_LOSSES.as_secs()
     }
 
     /// `14 times in the last 4 h`.
-    fn count(&self, now: Timestamp) -> String {
+    fn describe_frequency(&self, now: Timestamp) -> String {
         let hours = self
             .0
             .first()
-            .map_or(0, |(first, _)| (seconds(*first, now) + 3599) / 3600);
+            .map_or(0, |(first, _)| (seconds_between(*first, now) + 3599) / 3600);
         format!("{} times in the last {hours} h", self.0.len())
     }
 
@@ -154,20 +158,20 @@ impl<'a> Losses<'a> {
     }
 }
 
-fn seconds(from: Timestamp, to: Timestamp) -> i64 {
+fn seconds_between(from: Timestamp, to: Timestamp) -> i64 {
     to.as_second() - from.as_second()
 }
 
 /// Whether a heartbeat found no answer, or a manager that had already marked the node as down. A manager that restarts closes its
 /// connections instead.
-fn is_lost(line: &Line) -> bool {
+fn is_missed_heartbeat(line: &Line) -> bool {
     let of_session = line.message == "agent: session failed"
         || line.message.starts_with("heartbeat to manager ");
     of_session && shows(Kind::HeartbeatMissed, line.error())
 }
 
 /// Whether the dispatcher gave this node a session: `worker i76v0tg886229zsx1qzgfuit9 was successfully registered`.
-fn registers(line: &Line, node: &Node) -> bool {
+fn is_registration_of(line: &Line, node: &Node) -> bool {
     let id = line
         .message
         .strip_prefix("worker ")

@@ -2,8 +2,9 @@ use super::moved_together::{lost_network, report_renumbered, report_swapped};
 use std::net::IpAddr;
 use swarm_facts::host::Interface;
 use swarm_facts::join_progress::since_start;
-use swarm_facts::swarm::{LocalState, saved_ip};
-use swarm_facts::{GapReason, Host};
+use swarm_facts::log::Line;
+use swarm_facts::swarm::{LocalState, Node, saved_ip};
+use swarm_facts::{GapReason, Host, Sourced};
 use swarm_model::links::local_addresses::{
     local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
 };
@@ -14,12 +15,12 @@ use swarm_model::members::moved_worker::{MovedWorker, moved_workers};
 use swarm_model::phrase::joined;
 use swarm_model::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
 use swarm_model::remedies::restore_address::{
-    holder_of, move_address_back, restore_address, restore_network,
+    Holder, holder_of, move_address_back, restore_address, restore_network,
 };
 use swarm_model::remedy::Relocation;
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
-    Target,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Severity, Step,
+    Subject, Target,
 };
 
 check! {
@@ -66,55 +67,72 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return if swapped.iter().any(|node| node.name == host.name) {
             Ok(())
         } else {
-            own(host, ctx, out)
+            check_own_address(host, ctx, out)
         };
     }
+
     match ctx.snapshot.nodes.get() {
         Ok(nodes) => {
-            for moved in moved_managers(host, nodes) {
-                let name = &moved.node.name;
-                let (raft, session) = (moved.raft, moved.session);
-                let summary = format!(
-                    "{name}'s address changed from {} to {session}, and raft still dials the old one",
-                    raft.ip()
-                );
-                let shown = format!(
-                    "ManagerStatus.Addr: {raft}, unreachable; Status.State: ready; Status.Addr: {session}"
-                );
-                let finding = out.report(
-                    Subject::Node(name.clone()),
-                    summary,
-                    Evidence::value(nodes, shown),
-                );
-                // A second witness beside the node list: this node's own probes of the old address.
-                if let Ok(probes) = host.probes.get() {
-                    let old = probes.iter().filter(|probe| probe.peer.addr == raft.ip());
-                    let tried: Vec<_> = old
-                        .map(|probe| format!("{} {}", probe.attempt, probe.outcome))
-                        .collect();
-                    if !tried.is_empty() {
-                        finding.with(Evidence::value(
-                            probes,
-                            format!("{}: {}", raft.ip(), tried.join(", ")),
-                        ));
-                    }
-                }
-                finding.remedy(rejoin_manager(name, &session.to_string(), ctx));
-            }
-            match moved_workers(host, ctx) {
-                // An address that every host has for itself is local-advertise-addr.
-                Ok(workers) => workers
-                    .iter()
-                    .filter(|worker| local_holder(host, worker.old).is_none())
-                    .for_each(|worker| report_worker(worker, host, ctx, out)),
-                Err(gap) => out.inconclusive(Subject::Cluster, gap),
-            }
+            report_moved_managers(host, nodes, ctx, out);
+            report_moved_workers(host, ctx, out);
         }
         // A worker has no node list, and is judged by its own address.
         Err(gap) if gap.why.is_inconclusive() => out.inconclusive(Subject::Cluster, gap),
         Err(_) => {}
     }
-    own(host, ctx, out)
+    check_own_address(host, ctx, out)
+}
+
+fn report_moved_managers(
+    host: &Host,
+    nodes: &Sourced<Vec<Node>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    for moved in moved_managers(host, nodes) {
+        let name = &moved.node.name;
+        let raft = moved.raft;
+        let session = moved.session;
+        let summary = format!(
+            "{name}'s address changed from {} to {session}, and raft still dials the old one",
+            raft.ip()
+        );
+        let shown = format!(
+            "ManagerStatus.Addr: {raft}, unreachable; Status.State: ready; Status.Addr: {session}"
+        );
+        let finding = out.report(
+            Subject::Node(name.clone()),
+            summary,
+            Evidence::value(nodes, shown),
+        );
+
+        // This node's probes of the old address confirm the node list.
+        if let Ok(probes) = host.probes.get() {
+            let old = probes.iter().filter(|probe| probe.peer.addr == raft.ip());
+            let tried: Vec<_> = old
+                .map(|probe| format!("{} {}", probe.attempt, probe.outcome))
+                .collect();
+            if !tried.is_empty() {
+                finding.with(Evidence::value(
+                    probes,
+                    format!("{}: {}", raft.ip(), tried.join(", ")),
+                ));
+            }
+        }
+        finding.remedy(rejoin_manager(name, &session.to_string(), ctx));
+    }
+}
+
+fn report_moved_workers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Some(workers) = out.known(Subject::Cluster, moved_workers(host, ctx)) else {
+        return;
+    };
+    for worker in &workers {
+        // `swarm/local-advertise-addr` reports addresses that exist separately on every host.
+        if local_holder(host, worker.old).is_none() {
+            report_worker(worker, host, ctx, out);
+        }
+    }
 }
 
 fn report_worker(
@@ -133,7 +151,7 @@ fn report_worker(
         .interfaces
         .get()
         .ok()
-        .filter(|all| is_in_own_network(*old, all))
+        .filter(|interfaces| is_in_own_network(*old, interfaces))
     {
         Some(_) => format!(
             "{}'s address changed from {old} to {present}, but gossip still uses the old one",
@@ -150,7 +168,16 @@ fn report_worker(
         .remedy(rejoin_worker(&node.name, &present.to_string(), ctx));
 }
 
-fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// An advertised address that none of the host's interfaces has.
+struct StaleAddress<'a> {
+    host: &'a Host,
+    interfaces: &'a Sourced<Vec<Interface>>,
+    advertised: IpAddr,
+    /// The local address that swarm saved beside the advertised one. Behind NAT, the two differ.
+    local: Option<IpAddr>,
+}
+
+fn check_own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get();
     let info = host.info.get();
     let saved = state.as_ref().ok().and_then(|state| state.value.as_ref());
@@ -159,51 +186,34 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(advertised) =
         by_engine.or_else(|| saved.and_then(|state| saved_ip(&state.advertise_addr)))
     else {
-        // A node in no swarm advertises nothing.
-        return match (info, state) {
-            (Ok(info), _) if info.swarm.state == LocalState::Inactive => Ok(()),
-            (_, Ok(_)) => Ok(()),
-            (Err(gap), Err(_)) if matches!(gap.why, GapReason::Denied { .. }) => {
-                by_log(host, out).ok_or(gap)
-            }
-            (Ok(_), Err(gap)) | (Err(gap), Err(_)) => Err(gap),
-        };
+        return check_without_address(host, out);
     };
+
     let interfaces = host.interfaces.get()?;
-    if interfaces
-        .iter()
-        .any(|interface| interface.holds(advertised))
-    {
-        return saved_by_raft(host, advertised, ctx, out);
+    if has_address(interfaces, advertised) {
+        return check_raft_address(host, advertised, ctx, out);
     }
-    let first = match (&info, &state) {
-        (Ok(info), _) if by_engine.is_some() => {
-            Evidence::value(info, format!("Swarm.NodeAddr: {advertised}"))
-        }
-        (_, Ok(state)) => Evidence::value(state, format!("AdvertiseAddr: {advertised}")),
-        (_, Err(gap)) => Evidence::gap(gap),
-    };
+
+    if address_seen_by_leader(host, ctx) == Some(advertised) {
+        // This node's connections arrive from the advertised address, so it is behind working NAT.
+        return Ok(());
+    }
+
     let local = saved.and_then(|state| saved_ip(&state.local_addr));
-    let has_local =
-        local.is_some_and(|local| interfaces.iter().any(|interface| interface.holds(local)));
-    let node = ctx.node_of(host).ok().flatten();
-    let seen_elsewhere = node
-        .filter(|node| node.manager.as_ref().is_none_or(|m| !m.leader))
-        .and_then(|node| node.addr);
-    if seen_elsewhere == Some(advertised) {
-        // A manager sees the connection of this node come from that address: NAT that works.
+    let stale = StaleAddress {
+        host,
+        interfaces,
+        advertised,
+        local,
+    };
+    if by_engine.is_some() && stale.looks_like_nat() {
+        // `swarm/advertise-addr-behind-nat` reports it.
         return Ok(());
     }
-    let in_own_network = is_in_own_network(advertised, interfaces);
-    let behind_nat =
-        has_local || local.is_none() && private_side_of(advertised, interfaces).is_some();
-    if behind_nat && !in_own_network && by_engine.is_some() {
-        // advertise-addr-behind-nat reports it.
-        return Ok(());
-    }
+
     let roster = ctx.roster();
     if let Some(old) = lost_network(&roster, host)
-        && !has_local
+        && !stale.has_local()
     {
         if let Some(remedy) =
             report_renumbered(old, &roster, host, out)?.and_then(|found| found.remedy.as_mut())
@@ -212,14 +222,181 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         return Ok(());
     }
-    let is_manager = host.is_manager().unwrap_or(false);
-    let role = if is_manager { "manager" } else { "node" };
-    let stopped = if in_own_network {
-        None
-    } else {
-        stopped_uplink(interfaces)
+
+    let evidence = match (&info, &state) {
+        (Ok(info), _) if by_engine.is_some() => {
+            Evidence::value(info, format!("Swarm.NodeAddr: {advertised}"))
+        }
+        (_, Ok(state)) => Evidence::value(state, format!("AdvertiseAddr: {advertised}")),
+        (_, Err(gap)) => Evidence::gap(gap),
     };
-    let present = match (
+    let holder = holder_of(host, advertised, ctx);
+    let finding = stale.report(evidence, holder.as_ref(), out);
+    let remedy = stale.remedy(holder, finding.confidence, &roster, ctx);
+    finding.remedy(remedy);
+    Ok(())
+}
+
+/// No advertised address is known. That is fine for a node outside a swarm, and a gap if the sources could not be read.
+fn check_without_address(host: &Host, out: &mut Findings<'_>) -> CheckResult {
+    match (host.info.get(), host.swarm_state.get()) {
+        (Ok(info), _) if info.swarm.state == LocalState::Inactive => Ok(()),
+        (_, Ok(_)) => Ok(()),
+        (Err(gap), Err(_)) if matches!(gap.why, GapReason::Denied { .. }) => {
+            report_from_log(host, out).ok_or(gap)
+        }
+        (Ok(_), Err(gap)) | (Err(gap), Err(_)) => Err(gap),
+    }
+}
+
+impl StaleAddress<'_> {
+    fn has_local(&self) -> bool {
+        self.local
+            .is_some_and(|local| has_address(self.interfaces, local))
+    }
+
+    fn is_in_own_network(&self) -> bool {
+        is_in_own_network(self.advertised, self.interfaces)
+    }
+
+    fn looks_like_nat(&self) -> bool {
+        let has_private_side = match self.local {
+            Some(_) => self.has_local(),
+            None => private_side_of(self.advertised, self.interfaces).is_some(),
+        };
+        has_private_side && !self.is_in_own_network()
+    }
+
+    /// An interface that is down and may have had the address, such as that of a VPN.
+    fn stopped_interface(&self) -> Option<&Interface> {
+        if self.is_in_own_network() {
+            None
+        } else {
+            stopped_uplink(self.interfaces)
+        }
+    }
+
+    /// `holder` is the machine that has the address now.
+    fn report<'f>(
+        &self,
+        evidence: Evidence,
+        holder: Option<&Holder>,
+        out: &'f mut Findings<'_>,
+    ) -> &'f mut Finding {
+        let Self {
+            host,
+            interfaces,
+            advertised,
+            local,
+        } = *self;
+        let is_manager = host.is_manager().unwrap_or(false);
+        let role = if is_manager { "manager" } else { "node" };
+        let present = describe_uplink(interfaces, self.stopped_interface());
+        let moved = holder
+            .map(|holder| format!(", and {} has it now", holder.name))
+            .unwrap_or_default();
+        let summary = format!(
+            "this {role} advertises {advertised}, but none of its interfaces has that address{moved} ({present})"
+        );
+
+        let finding = out
+            .report(host, summary, evidence)
+            .with(Evidence::value(interfaces, describe_addresses(interfaces)))
+            .with_all(holder.map(|holder| holder.evidence.clone()))
+            .with_all(self.quote_saved_state());
+
+        // An address outside the host's network may belong to NAT, above all if the host still has its local address.
+        if !self.is_in_own_network() {
+            if self.has_local() {
+                finding
+                    .confidence(Confidence::Low)
+                    .severity(Severity::Warning);
+            } else if local.is_none() {
+                finding.confidence(Confidence::Medium);
+            }
+        }
+        finding
+    }
+
+    fn quote_saved_state(&self) -> Option<Evidence> {
+        let state = self.host.swarm_state.get().ok()?;
+        let saved = state.value.as_ref()?;
+        let local = match self.local {
+            Some(local) if self.has_local() => format!("; LocalAddr: {local}, on an interface"),
+            Some(local) => format!("; LocalAddr: {local}, on no interface"),
+            None => String::new(),
+        };
+        Some(Evidence::value(
+            state,
+            format!("AdvertiseAddr: {}{local}", saved.advertise_addr),
+        ))
+    }
+
+    fn remedy(
+        &self,
+        holder: Option<Holder>,
+        confidence: Confidence,
+        roster: &Roster,
+        ctx: &CheckContext<'_>,
+    ) -> Remedy {
+        let Self {
+            host,
+            interfaces,
+            advertised,
+            ..
+        } = *self;
+        let stopped = self.stopped_interface();
+        let is_manager = host.is_manager().unwrap_or(false);
+        let cut_off = !another_manager_answers(host, is_manager, ctx);
+        let role = match (is_manager, cut_off) {
+            (true, true) => Role::OnlyManager,
+            (true, false) => Role::Manager,
+            (false, _) => Role::Worker,
+        };
+
+        let repair = match (holder, uplink_address(interfaces)) {
+            (Some(holder), Some((device, _))) if role == Role::OnlyManager => {
+                move_address_back(host, advertised, &holder, device, ctx)
+            }
+            // A node can join again only from an address from which a manager answers.
+            (None, Some(_)) if cut_off && (stopped.is_some() || !is_manager) => {
+                let renumbered = (!is_manager)
+                    .then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
+                restore_network(host, advertised, stopped, ctx).then(renumbered)
+            }
+            _ => restore_or_rejoin(host, advertised, interfaces, role, ctx),
+        };
+
+        if role == Role::OnlyManager {
+            with_steps_for_only_manager(repair, host, confidence, roster, ctx)
+        } else {
+            repair
+        }
+    }
+}
+
+/// Decides how a node can get a working address.
+#[derive(Clone, Copy, PartialEq)]
+enum Role {
+    Worker,
+    Manager,
+    /// No other manager can demote this one and let it join again.
+    OnlyManager,
+}
+
+fn has_address(interfaces: &[Interface], addr: IpAddr) -> bool {
+    interfaces.iter().any(|interface| interface.holds(addr))
+}
+
+/// The source address of this node's session. `None` on the leader, which connects to itself.
+fn address_seen_by_leader(host: &Host, ctx: &CheckContext<'_>) -> Option<IpAddr> {
+    let node = ctx.node_of(host).ok()??;
+    let is_leader = node.manager.as_ref().is_some_and(|manager| manager.leader);
+    if is_leader { None } else { node.addr }
+}
+
+fn describe_uplink(interfaces: &[Interface], stopped: Option<&Interface>) -> String {
+    match (
         uplink_address(interfaces),
         uplink_without_address(interfaces),
     ) {
@@ -232,54 +409,18 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         },
         (None, Some(bare)) => format!("{} has lost its address", bare.name),
         (None, None) => "no interface has an address that other nodes can reach".to_owned(),
-    };
-    let holder = holder_of(host, advertised, ctx);
-    let moved = holder
-        .as_ref()
-        .map(|holder| format!(", and {} has it now", holder.name))
-        .unwrap_or_default();
-    let summary = format!(
-        "this {role} advertises {advertised}, but none of its interfaces has that address{moved} ({present})"
-    );
-    let finding = out
-        .report(host, summary, first)
-        .with(Evidence::value(interfaces, held_addresses(interfaces)));
-    if let Some(holder) = &holder {
-        finding.with(holder.evidence.clone());
     }
-    if let (Ok(state), Some(saved)) = (&state, saved) {
-        let local = match local {
-            Some(local) if has_local => format!("; LocalAddr: {local}, on an interface"),
-            Some(local) => format!("; LocalAddr: {local}, on no interface"),
-            None => String::new(),
-        };
-        finding.with(Evidence::value(
-            state,
-            format!("AdvertiseAddr: {}{local}", saved.advertise_addr),
-        ));
-    }
-    if has_local && !in_own_network {
-        // The host still has its local address, so the advertised one may belong to NAT.
-        finding
-            .confidence(Confidence::Low)
-            .severity(Severity::Warning);
-    } else if local.is_none() && !in_own_network {
-        finding.confidence(Confidence::Medium);
-    }
-    let cut_off = !another_manager_answers(host, is_manager, ctx);
-    let only_manager = is_manager && cut_off;
-    let mut repair = match (holder, uplink_address(interfaces)) {
-        (Some(holder), Some((device, _))) if only_manager => {
-            move_address_back(host, advertised, &holder, device, ctx)
-        }
-        // A node can join again only from an address from which a manager answers.
-        (None, Some(_)) if cut_off && (stopped.is_some() || !is_manager) => {
-            let renumbered =
-                (!is_manager).then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
-            restore_network(host, advertised, stopped, ctx).then(renumbered)
-        }
-        _ => remedy(host, advertised, interfaces, is_manager, only_manager, ctx),
-    };
+}
+
+fn with_steps_for_only_manager(
+    mut repair: Remedy,
+    host: &Host,
+    confidence: Confidence,
+    roster: &Roster,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    let info = host.info.get();
+
     // A swarm component that could not listen at its start does not try again.
     let cannot_listen = info.as_ref().is_ok_and(|info| {
         info.swarm.state == LocalState::Error
@@ -288,58 +429,54 @@ fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 .error
                 .contains("bind: cannot assign requested address")
     });
-    if only_manager && cannot_listen {
+    if cannot_listen {
         repair.steps.push(Step::restart_engine(&host.name));
         repair.impact =
             "All tasks on this node restart. Make the address permanent in the network configuration.".into();
     }
-    // A new lease or a new network gives each host another address.
+
+    if ctx.snapshot.nodes.get().is_ok() && confidence == Confidence::High {
+        offer_move(&mut repair, roster);
+    }
+
+    // A new DHCP lease or a new network has probably changed the other hosts' addresses too.
     let has_others = info.is_ok_and(|info| {
         info.swarm
             .managers
             .iter()
             .any(|manager| manager.node_id != info.swarm.node_id)
     });
-    if only_manager && ctx.snapshot.nodes.get().is_ok() && finding.confidence == Confidence::High {
-        offer_move(&mut repair, &roster);
-    }
-    finding.remedy(
-        repair.then(
-            (only_manager && has_others)
-                .then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)),
-        ),
-    );
-    Ok(())
+    repair.then(has_others.then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)))
 }
 
-/// For a user without access to the engine: gossip logs its addresses when it starts. Behind NAT an interface has the local one.
-fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
-    let (log, interfaces) = (host.log.get().ok()?, host.interfaces.get().ok()?);
+/// Reads an address from a field of the line. Older engines write it into the message instead, after `old_prefix`.
+fn logged_address(line: &Line, field: &str, old_prefix: &str) -> Option<IpAddr> {
+    match line.fields.get(field) {
+        Some(value) => saved_ip(value),
+        None => saved_ip(
+            line.message
+                .split(' ')
+                .find_map(|word| word.strip_prefix(old_prefix))?,
+        ),
+    }
+}
+
+/// Without access to the engine, uses the addresses that gossip logs when it starts. Returns `None` if nothing was reported.
+fn report_from_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
+    let log = host.log.get().ok()?;
+    let interfaces = host.interfaces.get().ok()?;
     let line = since_start(log)
         .iter()
         .rfind(|line| line.message.starts_with("Initializing Libnetwork Agent"))?;
-    // Older engines write the fields into the message.
-    let address = |field: &str, older: &str| {
-        let in_message = || {
-            line.message
-                .split(' ')
-                .find_map(|word| word.strip_prefix(older))
-        };
-        saved_ip(
-            line.fields
-                .get(field)
-                .map(String::as_str)
-                .or_else(in_message)?,
-        )
-    };
-    let (advertised, local) = (
-        address("advertise-addr", "Adv-addr=")?,
-        address("local-addr", "Local-addr=")?,
-    );
-    let holds = |addr| interfaces.iter().any(|interface| interface.holds(addr));
-    if holds(advertised) || holds(local) && !is_in_own_network(advertised, interfaces) {
+    let advertised = logged_address(line, "advertise-addr", "Adv-addr=")?;
+    let local = logged_address(line, "local-addr", "Local-addr=")?;
+
+    let is_behind_nat =
+        has_address(interfaces, local) && !is_in_own_network(advertised, interfaces);
+    if has_address(interfaces, advertised) || is_behind_nat {
         return None;
     }
+
     let present = uplink_address(interfaces)
         .map(|(device, address)| format!(" ({device} has {})", address.addr));
     let summary = format!(
@@ -347,7 +484,7 @@ fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
         present.unwrap_or_default()
     );
     out.report(host, summary, Evidence::log(log, line))
-        .with(Evidence::value(interfaces, held_addresses(interfaces)))
+        .with(Evidence::value(interfaces, describe_addresses(interfaces)))
         .confidence(Confidence::Medium)
         .remedy(remedy!(
             "swarm/restore-advertised-address",
@@ -358,7 +495,7 @@ fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
 }
 
 /// Raft keeps the address of a manager permanently, even when a new cluster is forced with another one.
-fn saved_by_raft(
+fn check_raft_address(
     host: &Host,
     advertised: IpAddr,
     ctx: &CheckContext<'_>,
@@ -375,13 +512,10 @@ fn saved_by_raft(
     let Some(raft) = node.manager.as_ref().and_then(|manager| manager.addr) else {
         return Ok(());
     };
-    if raft.ip() == advertised
-        || interfaces
-            .iter()
-            .any(|interface| interface.holds(raft.ip()))
-    {
+    if raft.ip() == advertised || has_address(interfaces, raft.ip()) {
         return Ok(());
     }
+
     let summary = format!(
         "nodes that join have no overlay network because raft sends them to this manager's old address {}",
         raft.ip()
@@ -394,35 +528,40 @@ fn saved_by_raft(
             format!("ManagerStatus.Addr: {raft}; advertised: {advertised}"),
         ),
     )
-    .with(Evidence::value(interfaces, held_addresses(interfaces)))
-    .remedy(remedy(host, raft.ip(), interfaces, true, true, ctx));
+    .with(Evidence::value(interfaces, describe_addresses(interfaces)))
+    .remedy(restore_or_rejoin(
+        host,
+        raft.ip(),
+        interfaces,
+        Role::OnlyManager,
+        ctx,
+    ));
     Ok(())
 }
 
 /// Whether a manager is known that could demote this one and take it back.
 fn another_manager_answers(host: &Host, is_manager: bool, ctx: &CheckContext<'_>) -> bool {
-    let seen = Managers::seen_from(host, 1);
-    // To demote a manager, the others need a quorum without it.
-    let wanted = |managers: &Managers| if is_manager { managers.needed() } else { 1 };
-    let too_few =
-        |managers: &Managers| !managers.others.is_empty() && managers.present() <= wanted(managers);
-    join_target(&host.name, ctx).is_some() && !seen.is_ok_and(|managers| too_few(&managers))
+    let too_few_answer = Managers::seen_from(host, 1).is_ok_and(|managers| {
+        // To demote a manager, the others need a quorum without it.
+        let wanted = if is_manager { managers.needed() } else { 1 };
+        !managers.others.is_empty() && managers.present() <= wanted
+    });
+    join_target(&host.name, ctx).is_some() && !too_few_answer
 }
 
-/// NAT translates no address of the host's own network; any other may be its work.
-fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
+/// An address in the host's own network cannot come from NAT. Any other address may.
+pub(super) fn is_in_own_network(addr: IpAddr, interfaces: &[Interface]) -> bool {
     interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
-        .any(|own| own.covers(addr))
+        .any(|address| address.covers(addr))
 }
 
-fn remedy(
+fn restore_or_rejoin(
     host: &Host,
     old: IpAddr,
     interfaces: &[Interface],
-    is_manager: bool,
-    only_manager: bool,
+    role: Role,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     match uplink_address(interfaces) {
@@ -432,8 +571,10 @@ fn remedy(
                 uplink_without_address(interfaces).map(|interface| interface.name.as_str());
             restore_address(host, old, device, ctx)
         }
-        Some((device, _)) if only_manager => restore_address(host, old, Some(device), ctx),
-        Some((_, address)) if is_manager => {
+        Some((device, _)) if role == Role::OnlyManager => {
+            restore_address(host, old, Some(device), ctx)
+        }
+        Some((_, address)) if role == Role::Manager => {
             rejoin_manager(&host.name, &address.addr.to_string(), ctx)
         }
         Some((_, address)) => rejoin_worker(&host.name, &address.addr.to_string(), ctx),
@@ -441,17 +582,18 @@ fn remedy(
 }
 
 /// The addresses of all interfaces but the loopback one.
-fn held_addresses(interfaces: &[Interface]) -> String {
-    let all = interfaces.iter().filter(|interface| interface.name != "lo");
-    let all = joined(all.flat_map(|it| {
-        it.addresses
+fn describe_addresses(interfaces: &[Interface]) -> String {
+    let external = interfaces.iter().filter(|interface| interface.name != "lo");
+    let list = joined(external.flat_map(|interface| {
+        interface
+            .addresses
             .iter()
-            .map(|own| format!("{} {}/{}", it.name, own.addr, own.prefix))
+            .map(|address| format!("{} {}/{}", interface.name, address.addr, address.prefix))
     }));
-    if all.is_empty() {
+    if list.is_empty() {
         "no interface has an address".to_owned()
     } else {
-        all
+        list
     }
 }
 

@@ -30,48 +30,54 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    match ctx.snapshot.nodes.get() {
-        // Of several hosts that list the nodes, one reports it.
-        Ok(_)
-            if ctx
-                .snapshot
-                .hosts
-                .first()
-                .is_some_and(|first| first.name != host.name) =>
-        {
-            Ok(())
-        }
-        Ok(nodes) => {
-            for node in nodes.iter().filter(|node| node.manager.is_some()) {
-                let Some(present) = replacement(node, nodes) else {
-                    continue;
-                };
-                let summary = format!(
-                    "the old entry of {} ({}) still counts as a manager because the node left without being demoted and rejoined as {}",
-                    node.name, node.id, present.id
-                );
-                let shown = format!("{} {}: Status.State: down; a manager", node.name, node.id);
-                let evidence = Evidence::value(nodes, shown);
-                let step = remove_node(host.name.clone().into(), node, present);
-                out.report(node, summary, evidence)
-                    .of_object(&node.id)
-                    .remedy(remove(node.name.as_str(), step));
-            }
-            Ok(())
-        }
-        Err(gap) if gap.why.is_inconclusive() => Err(gap),
-        Err(_) => from_itself(host, ctx, out),
+    let nodes = match ctx.snapshot.nodes.get() {
+        Ok(nodes) => nodes,
+        Err(gap) if gap.why.is_inconclusive() => return Err(gap),
+        Err(_) => return report_own_old_entry(host, ctx, out),
+    };
+    // All hosts share the node list, so only the first one reports it.
+    if ctx
+        .snapshot
+        .hosts
+        .first()
+        .is_some_and(|first| first.name != host.name)
+    {
+        return Ok(());
     }
+
+    for node in nodes.iter().filter(|node| node.manager.is_some()) {
+        let Some(present) = replacement(node, nodes) else {
+            continue;
+        };
+
+        let summary = format!(
+            "the old entry of {} ({}) still counts as a manager because the node left without being demoted and rejoined as {}",
+            node.name, node.id, present.id
+        );
+        let shown = format!("{} {}: Status.State: down; a manager", node.name, node.id);
+        let evidence = Evidence::value(nodes, shown);
+        let step = remove_node(host.name.clone().into(), node, present);
+        out.report(node, summary, evidence)
+            .of_object(&node.id)
+            .remedy(remove_old_manager(node.name.as_str(), step));
+    }
+    Ok(())
 }
 
-/// On the worker itself: one of the managers that it knows is its own old entry.
-fn from_itself(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+/// A worker has no node list, but may find its own old entry among the managers that it knows.
+fn report_own_old_entry(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let info = host.info.get()?;
     for manager in &info.swarm.managers {
         if !is_former_self(manager, host)? {
             continue;
         }
-        let (id, addr) = (&manager.node_id, manager.addr);
+
+        let id = &manager.node_id;
+        let addr = manager.addr;
         let summary = format!(
             "this host left while it was a manager: its old entry {id} at {addr} still counts as a manager, and this node \
              dials itself"
@@ -80,40 +86,38 @@ fn from_itself(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> C
             "Swarm.RemoteManagers: {id} at {addr}; Swarm.NodeID: {}",
             info.swarm.node_id
         );
+
         let other = info.swarm.managers.iter().find(|other| other.addr != addr);
-        let on = other.map_or_else(
+        let target = other.map_or_else(
             || Target::AnyManager,
             |other| ctx.name_of(other.addr.ip()).into(),
         );
         let finding = out
             .report(host, summary, Evidence::value(info, shown))
-            .remedy(remove(
+            .remedy(remove_old_manager(
                 host.name.as_str(),
                 Step::RemoveNode {
-                    node: on,
+                    node: target,
                     id: id.to_string(),
                     manager: true,
                 },
             ));
+
         // A log line with the old node ID proves that this host was that node.
-        let log = host.log.get().ok();
-        let line = log.and_then(|log| {
-            let own = |field: &String| field == id.as_str();
-            let line = log
+        if let Ok(log) = host.log.get()
+            && let Some(line) = log
                 .lines
                 .iter()
-                .rev()
-                .find(|line| line.fields.get("node.id").is_some_and(own))?;
-            Some(Evidence::log(log, line))
-        });
-        match line {
-            Some(line) => drop(finding.with(line)),
-            None => drop(finding.confidence(Confidence::Medium)),
+                .rfind(|line| line.fields.get("node.id") == Some(&id.0))
+        {
+            finding.with(Evidence::log(log, line));
+        } else {
+            finding.confidence(Confidence::Medium);
         }
     }
     Ok(())
 }
 
-fn remove(name: &str, step: Step) -> Remedy {
+fn remove_old_manager(name: &str, step: Step) -> Remedy {
     remedy!("swarm/remove-old-manager", Target::AnyManager, name).then([step])
 }

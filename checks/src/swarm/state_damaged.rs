@@ -34,65 +34,77 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    match host.info.get() {
-        Ok(info) if info.swarm.state == LocalState::Error => {
-            let Some((file, why)) = damaged_file(&info.swarm.error, host)? else {
-                return Ok(());
-            };
-            let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
-            report(
-                host,
-                file,
-                &format!("the swarm component does not run because {why}"),
-                first,
-                ctx,
-                out,
-            );
-        }
-        Ok(info) if info.swarm.state == LocalState::Inactive => {
-            docker_state_missing(host, ctx, out)?
-        }
-        Ok(info) if info.swarm.state == LocalState::Pending => {
-            no_known_manager(host, info, ctx, out)?
-        }
-        Ok(_) => {}
-        Err(gap) => {
-            let copied = is_copy(host, &gap);
-            if !copied && host.engine.get()?.running().is_some() {
-                return Err(gap);
-            }
-            let log = host.log.get()?;
-            if let Some((file, line)) = crash(log) {
-                let program = if file == StateFile::Containerd {
-                    "containerd"
-                } else {
-                    "dockerd"
-                };
-                let why = format!(
-                    "{program} crashed while reading {}: {}",
-                    file.path(),
-                    line.message
-                );
-                report(host, file, &why, Evidence::log(log, line), ctx, out);
-            } else if !(copied && has_served(log))
-                && let Some((file, line)) = start_error(log, host)
-            {
-                let why = format!(
-                    "dockerd does not start because of {}: {}",
-                    file.path(),
-                    line.message
-                );
-                report(host, file, &why, Evidence::log(log, line), ctx, out);
-            } else if copied {
-                return component_of_copy(host, gap, log, ctx, out);
-            }
-        }
+    let info = match host.info.get() {
+        Ok(info) => info,
+        Err(gap) => return report_from_log(host, gap, ctx, out),
+    };
+
+    match info.swarm.state {
+        LocalState::Error => report_component_error(host, info, ctx, out),
+        LocalState::Inactive => report_missing_docker_state(host, ctx, out),
+        LocalState::Pending => report_empty_manager_list(host, info, ctx, out),
+        _ => Ok(()),
+    }
+}
+
+fn report_component_error(
+    host: &Host,
+    info: &Sourced<Info>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Some((file, why)) = damaged_file(&info.swarm.error, host)? else {
+        return Ok(());
+    };
+
+    let evidence = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
+    let summary = format!("the swarm component does not run because {why}");
+    report(host, file, &summary, evidence, ctx, out);
+    Ok(())
+}
+
+/// If the engine cannot be asked, its log may name the file that stopped it.
+fn report_from_log(
+    host: &Host,
+    gap: Gap,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let is_copied_log = is_copy(host, &gap);
+    if !is_copied_log && host.engine.get()?.running().is_some() {
+        return Err(gap);
+    }
+
+    let log = host.log.get()?;
+    if let Some((file, line)) = crash(log) {
+        let program = if file == StateFile::Containerd {
+            "containerd"
+        } else {
+            "dockerd"
+        };
+        let why = format!(
+            "{program} crashed while reading {}: {}",
+            file.path(),
+            line.message
+        );
+        report(host, file, &why, Evidence::log(log, line), ctx, out);
+    } else if !(is_copied_log && has_served(log))
+        && let Some((file, line)) = start_error(log, host)
+    {
+        let why = format!(
+            "dockerd does not start because of {}: {}",
+            file.path(),
+            line.message
+        );
+        report(host, file, &why, Evidence::log(log, line), ctx, out);
+    } else if is_copied_log {
+        return report_logged_component_error(host, gap, log, ctx, out);
     }
     Ok(())
 }
 
-/// The engine of a copy ran. What its swarm component reported last is in its log.
-fn component_of_copy(
+/// The engine in a copied log did start, so this looks at the last error of its swarm component.
+fn report_logged_component_error(
     host: &Host,
     gap: Gap,
     log: &Sourced<Log>,
@@ -110,56 +122,60 @@ fn component_of_copy(
 }
 
 /// A host with a node certificate whose engine does not know that it is a member.
-fn docker_state_missing(
+fn report_missing_docker_state(
     host: &Host,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
-    let (None, Some(holds)) = (&state.value, &certificate.value) else {
+    let state = host.swarm_state.get()?;
+    let certificate = host.certificate.get()?;
+    let (None, Some(identity)) = (&state.value, &certificate.value) else {
         return Ok(());
     };
+
     let summary = format!(
         "{} is missing, so dockerd does not know that it is node {} of a swarm",
         StateFile::DockerState.path(),
-        holds.common_name
+        identity.common_name
     );
-    let first = Evidence::absent(state, "docker-state.json");
-    let finding = report(host, StateFile::DockerState, &summary, first, ctx, out);
+    let evidence = Evidence::absent(state, "docker-state.json");
+    let finding = report(host, StateFile::DockerState, &summary, evidence, ctx, out);
     finding.with(Evidence::value(
         certificate,
-        format!("a certificate of node {}", holds.common_name),
+        format!("a certificate of node {}", identity.common_name),
     ));
     Ok(())
 }
 
 /// A node that knows its identity and no manager.
-fn no_known_manager(
+fn report_empty_manager_list(
     host: &Host,
     info: &Sourced<Info>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (managers, certificate) = (host.remembered_managers.get()?, host.certificate.get()?);
-    let joins = host
+    let managers = host.remembered_managers.get()?;
+    let certificate = host.certificate.get()?;
+    let is_joining = host
         .swarm_state
         .get()?
         .value
         .as_ref()
         .is_none_or(|state| state.join_in_progress);
-    if !managers.is_empty() || joins {
+    if !managers.is_empty() || is_joining {
         return Ok(());
     }
-    let Some(holds) = &certificate.value else {
+    let Some(identity) = &certificate.value else {
         return Ok(());
     };
+
     let summary = format!(
         "{} lists no manager, so node {} cannot connect to one and waits indefinitely",
         StateFile::Managers.path(),
-        holds.common_name
+        identity.common_name
     );
-    let first = Evidence::absent(managers, "a manager in state.json");
-    report(host, StateFile::Managers, &summary, first, ctx, out).with(Evidence::value(
+    let evidence = Evidence::absent(managers, "a manager in state.json");
+    report(host, StateFile::Managers, &summary, evidence, ctx, out).with(Evidence::value(
         info,
         "LocalNodeState: pending, RemoteManagers: none",
     ));
@@ -170,12 +186,12 @@ fn report<'a>(
     host: &Host,
     file: StateFile,
     summary: &str,
-    first: Evidence,
+    evidence: Evidence,
     ctx: &CheckContext<'_>,
     out: &'a mut Findings<'_>,
 ) -> &'a mut Finding {
-    let finding = out.report(host, summary, first);
-    finding.with_all(unreadable(host).iter().map(Evidence::gap));
+    let finding = out.report(host, summary, evidence);
+    finding.with_all(malformed_files(host).iter().map(Evidence::gap));
     if file == StateFile::OtherRootCa {
         finding.confidence(Confidence::Medium);
     }
@@ -183,7 +199,7 @@ fn report<'a>(
 }
 
 /// The state files that this program could not read either.
-fn unreadable(host: &Host) -> Vec<Gap> {
+fn malformed_files(host: &Host) -> Vec<Gap> {
     let gaps = [
         host.swarm_state.get().err(),
         host.remembered_managers.get().err(),

@@ -34,6 +34,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if managers.len() <= MAX_MANAGERS {
         return Ok(());
     }
+
     let names = joined(managers.iter().map(|node| &node.name));
     let summary = format!(
         "the swarm has {} managers; Docker recommends at most {MAX_MANAGERS}",

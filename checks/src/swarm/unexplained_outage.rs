@@ -6,9 +6,9 @@ check! {
     /// A node is out of the swarm or no leader answers, and no other check knows why.
     ///
     /// ## Why it matters
-    /// The doctor measures this before it looks for reasons, so an outage is an error even if its cause is new to it. The finding gives
-    /// way to any that explains the outage. So if you exclude a check, this one reports the outage in its place. To accept an outage,
-    /// ignore its finding instead.
+    /// The doctor measures this before it looks for causes, so an outage is an error even if the cause is unknown. This finding
+    /// appears only if no other finding explains the outage. If you exclude the check that does, this one reports the outage
+    /// instead. To accept an outage, ignore that check's finding rather than excluding the check.
     ///
     /// ## How to fix it
     /// Read the log of the engine on that node.
@@ -37,5 +37,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         restate(vital, out).remedy(remedy!("swarm/read-engine-log", place));
     }
-    ctx.snapshot.nodes.get().map(drop)
+
+    // The check cannot pass if this fact could not be read.
+    ctx.snapshot.nodes.get()?;
+    Ok(())
 }
