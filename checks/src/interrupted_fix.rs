@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use swarm_facts::{FactGroup, NodeName, Source};
 use swarm_model::{Evidence, Findings, Meta, Role, Severity, Subject};
 
-/// What is known of the check before it runs.
 pub static META: Meta = Meta {
     id: Cow::Borrowed("change/fix-interrupted"),
     title: Cow::Borrowed("a fix was interrupted"),
@@ -21,19 +20,17 @@ pub static META: Meta = Meta {
     remaining: false,
 };
 
-/// The open receipts of this node, on which no process works.
+/// The receipts on this node that are still open, although no process works on them.
 pub struct InterruptedFixes {
-    /// The state directory that has them.
+    /// The directory that holds the receipts.
     pub state_dir: String,
-    /// The receipts.
     pub receipts: Vec<OpenReceipt>,
 }
 
-/// A receipt without an end.
+/// The receipt of a fix that never finished.
 pub struct OpenReceipt {
-    /// Its id.
     pub id: String,
-    /// Whether it was being undone.
+    /// Whether an undo was interrupted, and not the fix itself.
     pub is_undo: bool,
     /// The operations that were begun and are not rolled back, in words.
     pub operations: Vec<String>,
@@ -43,12 +40,12 @@ impl InterruptedFixes {
     /// One finding for each receipt of this host.
     pub fn findings(&self, host: &NodeName) -> Findings<'static> {
         let mut out = Findings::new(&META);
-        for OpenReceipt {
-            id,
-            is_undo,
-            operations,
-        } in &self.receipts
-        {
+        for receipt in &self.receipts {
+            let OpenReceipt {
+                id,
+                is_undo,
+                operations,
+            } = receipt;
             let source = Source {
                 need: FactGroup::Info,
                 artifact: String::new(),
@@ -60,6 +57,7 @@ impl InterruptedFixes {
             });
             let what = if *is_undo { "the undo of" } else { "the fix" };
             let summary = format!("{what} {id} was interrupted and may be only half done");
+
             // A receipt without such an operation has left nothing behind.
             let Some(finding) = out.report_all(Subject::Node(host.clone()), summary, evidence)
             else {

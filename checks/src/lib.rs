@@ -1,4 +1,13 @@
-//! What can be wrong with a swarm: one pure check a file, over the facts in [`swarm_facts::Snapshot`].
+//! The built-in checks: everything that the doctor knows can be wrong with a swarm.
+//!
+//! A check is a pure function. It reads the facts of a [`swarm_facts::Snapshot`] through a [`CheckContext`], and adds a
+//! [`Finding`], with its [`Evidence`] and [`Remedy`], to [`Findings`]. If a fact that it needs could not be collected, it returns
+//! that [`swarm_facts::Gap`] instead of guessing.
+//!
+//! Each check has its own file, named after its id. The file opens with a `check!` block, which holds the users' documentation
+//! and names the facts that the check needs. The `CHECKS` list of its folder registers it, and [`built_in`] joins those lists.
+//!
+//! To begin, read `host/loopback_down.rs` for a minimal check, and `engine/live_restore.rs` for one with several sources.
 
 #[macro_use(check, edit, remedy, step)]
 extern crate swarm_model;
@@ -21,8 +30,9 @@ pub mod temporary_fix;
 mod vital;
 pub mod what_if;
 
-// The types of a finding, under the names that earlier releases gave them.
 pub use renamed::{RENAMED, renamed};
+
+// The types of a finding, under the names that earlier releases gave them.
 pub use swarm_model::{
     BuiltIn, Check, CheckContext, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk,
     Severity, Step, Str, Subject, Target, Thresholds,
@@ -51,7 +61,7 @@ pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {
     .copied()
 }
 
-/// The checks from whose findings those of this check may follow directly.
+/// The ids of the checks whose findings can directly cause a finding of `check`.
 pub fn possible_causes(check: &Meta) -> Vec<&str> {
     swarm_model::conditions::possible_causes(check, built_in().map(|other| &other.meta))
 }

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use swarm_facts::{FactGroup, NodeName, Source};
 use swarm_model::{Evidence, Findings, Meta, Remedy, Role, Severity, Step, Subject};
 
-/// What is known of the check before it runs.
 pub static META: Meta = Meta {
     id: Cow::Borrowed("change/fix-temporary"),
     title: Cow::Borrowed("a reboot may undo a fix"),
@@ -37,6 +36,7 @@ pub fn report(
         source,
         shown: "the boot configuration was not changed".to_owned(),
     };
+
     out.report(
         Subject::Node(host.clone()),
         format!("a reboot may undo the fix \"{title}\""),

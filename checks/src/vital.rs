@@ -1,4 +1,4 @@
-//! A broken vital as a finding, for the checks that report what no other one explains.
+//! Turns a failed health measurement (a [`Vital`]) into a finding, for the checks that report what no other check explains.
 
 use swarm_model::vitals::{Channel, Part, Vital};
 use swarm_model::{Confidence, Finding, Findings, Flow, Role, Subject};
@@ -11,6 +11,7 @@ pub(crate) fn restate<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut F
     );
     finding.role = Role::showing(vital.part.conditions());
     finding.restates = Some(vital.part.clone());
+
     match &vital.part {
         Part::Link {
             channel: Channel::GossipTcp,
@@ -34,6 +35,7 @@ pub(crate) fn restate<'f>(vital: &Vital, out: &'f mut Findings<'_>) -> &'f mut F
         Part::Site(site) => finding.urls.push(site.digest.clone()),
         _ => {}
     }
+
     finding
         .confidence(Confidence::Medium)
         .suspect("the cause is not known".to_owned())

@@ -1,4 +1,4 @@
-//! A hosts file alone.
+//! Checks a hosts file on its own, without a running swarm.
 
 use super::{File, quote, subject};
 use std::collections::BTreeMap;
@@ -15,13 +15,14 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
     let mut out = Findings::new(&crate::dns::vip_pinned_in_hosts::CHECK.meta);
     let hosts = swarm_facts::parse::hosts_file(&file.0);
 
+    // The first line for each name, separately for IPv4 and IPv6.
     let mut first_lines: BTreeMap<(String, bool), &HostsLine> = BTreeMap::new();
     for line in &hosts.0 {
         for name in &line.names {
             let first = *first_lines
                 .entry((name.to_ascii_lowercase(), line.addr.is_ipv4()))
                 .or_insert(line);
-            if let Some(summary) = fault_of(name, line, first)
+            if let Some(summary) = describe_fault(name, line, first)
                 && out.found.len() < MAX_FINDINGS
             {
                 let edit = format!("remove {name} from the line with the wrong address");
@@ -41,22 +42,22 @@ pub fn check_hosts(file: &File) -> Vec<Findings<'static>> {
     names.sort();
     names.dedup();
     if !names.is_empty() {
-        let what = format!(
+        let reason = format!(
             "only the swarm knows whether a VIP is overridden for {}; use `swarm-doctor run hosts` on a node",
             join_names(&names)
         );
-        out.inconclusive(subject(file), file.undecidable(what));
+        out.inconclusive(subject(file), file.undecidable(reason));
     }
     vec![out]
 }
 
 /// `first` is the first line with this name, which most programs use.
-fn fault_of(name: &str, line: &HostsLine, first: &HostsLine) -> Option<String> {
+fn describe_fault(name: &str, line: &HostsLine, first: &HostsLine) -> Option<String> {
     // Docker writes a container's hostname once for each of its networks.
     let is_container_id = name.len() == 12 && name.chars().all(|digit| digit.is_ascii_hexdigit());
-    let is_alike = |kind: fn(IpAddr) -> bool| kind(first.addr) && kind(line.addr);
-    let is_usual = is_alike(is_in_default_pool)
-        || is_alike(|addr| addr.is_loopback())
+    let are_both = |kind: fn(IpAddr) -> bool| kind(first.addr) && kind(line.addr);
+    let is_harmless = are_both(is_in_default_pool)
+        || are_both(|addr| addr.is_loopback())
         || name.starts_with("localhost")
         || is_container_id;
 
@@ -65,7 +66,7 @@ fn fault_of(name: &str, line: &HostsLine, first: &HostsLine) -> Option<String> {
             "{name} is pinned to {}, but each new task gets another address",
             line.addr
         ))
-    } else if first.addr != line.addr && !is_usual {
+    } else if first.addr != line.addr && !is_harmless {
         Some(format!(
             "{name} has the address {} in line {}, which hides {}",
             first.addr, first.number, line.addr

@@ -1,4 +1,4 @@
-//! What a file shows alone, without the container that would use it. The findings have the ids of the checks that find
+//! Checks of single files, without the container that would use them. The findings have the ids of the checks that find
 //! the same faults in a running swarm.
 
 mod hosts;

@@ -1,4 +1,4 @@
-//! A nifi.properties alone.
+//! Checks a nifi.properties file on its own, without a running swarm.
 
 use super::{File, quote, subject};
 use crate::apps::{
