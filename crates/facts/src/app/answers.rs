@@ -1,15 +1,14 @@
-//! The answers of NiFi.
+//! Responses of NiFi's REST API.
 
 use super::{App, HttpProbe, Reply};
 use serde::Deserialize;
 
-/// A node in the list of a NiFi.
+/// A node in NiFi's list of cluster members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterNode {
     /// The address that the node advertised.
     pub address: String,
-    /// Its port.
     pub api_port: u16,
     /// Such as `CONNECTED`.
     pub status: String,
@@ -21,25 +20,18 @@ pub struct ClusterNode {
 pub struct Membership {
     /// Whether it is configured as a cluster node.
     pub clustered: bool,
-    /// Whether it is connected.
     pub connected_to_cluster: bool,
-    /// The connected nodes.
     pub connected_node_count: u32,
-    /// All nodes.
     pub total_node_count: u32,
 }
 
 impl App {
-    /// The first answer to a path, whatever its status.
+    /// The first response for `path`, whatever its status.
     pub fn answer(&self, path: &str) -> Option<(&HttpProbe, &Reply)> {
-        let mut answers = self
-            .http_probes
-            .iter()
-            .filter(|asked| asked.host.is_none() && asked.url.ends_with(path));
-        answers.find_map(|asked| Some((asked, asked.result.as_ref().ok()?)))
+        self.responses(path).next()
     }
 
-    /// The nodes that it lists; empty without an answer.
+    /// The cluster nodes that this NiFi lists. Empty if it did not respond.
     pub fn nodes(&self) -> Vec<ClusterNode> {
         #[derive(Deserialize)]
         struct Body {
@@ -50,26 +42,26 @@ impl App {
             #[serde(default)]
             nodes: Vec<ClusterNode>,
         }
+
         let body = self
-            .good("/nifi-api/controller/cluster")
+            .json_body("/nifi-api/controller/cluster")
             .and_then(|body| serde_json::from_str::<Body>(body).ok());
         body.map(|body| body.cluster.nodes).unwrap_or_default()
     }
 
-    /// Its state in its cluster.
     pub fn membership(&self) -> Option<Membership> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Body {
             cluster_summary: Membership,
         }
-        let body = self.good("/nifi-api/flow/cluster/summary")?;
+
+        let body = self.json_body("/nifi-api/flow/cluster/summary")?;
         serde_json::from_str::<Body>(body)
             .ok()
             .map(|body| body.cluster_summary)
     }
 
-    /// Its version.
     pub fn version(&self) -> Option<String> {
         #[derive(Deserialize)]
         struct Body {
@@ -79,24 +71,26 @@ impl App {
         struct About {
             version: String,
         }
-        let body = self.good("/nifi-api/flow/about")?;
+
+        let body = self.json_body("/nifi-api/flow/about")?;
         serde_json::from_str::<Body>(body)
             .ok()
             .map(|body| body.about.version)
     }
 
-    /// The body of a JSON answer to a path.
-    fn good(&self, path: &str) -> Option<&str> {
-        let answers = self
-            .http_probes
+    fn json_body(&self, path: &str) -> Option<&str> {
+        // NiFi refuses an unknown host with status 200 and an HTML page, so look at the body too.
+        self.responses(path)
+            .find(|(_, reply)| reply.status == 200 && reply.body.trim_start().starts_with('{'))
+            .map(|(_, reply)| reply.body.as_str())
+    }
+
+    /// The responses to those probes of `path` that did not override the `Host` header.
+    fn responses(&self, path: &str) -> impl Iterator<Item = (&HttpProbe, &Reply)> {
+        self.http_probes
             .iter()
-            .filter(|asked| asked.host.is_none() && asked.url.ends_with(path));
-        let mut good = answers
-            .filter_map(|asked| asked.result.as_ref().ok())
-            .filter(|reply| reply.status == 200);
-        // A refused host is answered with 200 and a page.
-        good.find(|reply| reply.body.trim_start().starts_with('{'))
-            .map(|reply| reply.body.as_str())
+            .filter(move |probe| probe.host.is_none() && probe.url.ends_with(path))
+            .filter_map(|probe| Some((probe, probe.result.as_ref().ok()?)))
     }
 }
 

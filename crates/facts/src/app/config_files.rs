@@ -1,139 +1,175 @@
-//! Settings in structured text: the leaves of JSON, YAML and XML, with their paths.
+//! Extracts the settings from configuration files in JSON, YAML, XML and `name=value` form.
+//!
+//! YAML and XML are read line by line, because the text need not be well-formed: a swarm config may be an unrendered template,
+//! and a file that a stack mounts has `***` in place of its secrets. A strict parser would stop at the first such line.
 
 use serde_json::Value;
 
-/// A leaf.
-pub(super) struct Line {
-    /// The line, from 1.
+/// A scalar value in a configuration file.
+pub(super) struct Leaf {
+    /// The line number, from 1.
     pub(super) line: u32,
-    /// The path, the outermost name first.
+    /// The keys that lead to the value, outermost first.
     pub(super) path: Vec<String>,
-    /// Its value.
     pub(super) value: String,
 }
 
-/// The leaves of a text that is a JSON object, by their own names; none of any other text.
-pub(super) fn json(text: &str) -> Vec<(String, String)> {
+/// If a variable holds a JSON object, returns each scalar in it under its innermost key.
+pub(super) fn inline_json_settings(text: &str) -> Vec<(String, String)> {
     let text = text.trim();
-    match text
-        .starts_with('{')
-        .then(|| serde_json::from_str::<Value>(text))
-    {
-        Some(Ok(value)) => {
-            let mut leaves = Vec::new();
-            descend(&value, &mut Vec::new(), &mut leaves);
-            leaves
-                .into_iter()
-                .filter_map(|(path, value)| Some((path.last()?.clone(), value)))
-                .collect()
-        }
-        _ => Vec::new(),
+    if !text.starts_with('{') {
+        return Vec::new();
     }
+    flatten_json(text)
+        .into_iter()
+        .filter_map(|(mut path, value)| Some((path.pop()?, value)))
+        .collect()
 }
 
-/// The leaves of a file of JSON.
-pub(super) fn json_lines(text: &str) -> Vec<Line> {
-    let Ok(value) = serde_json::from_str::<Value>(text) else {
-        return Vec::new();
-    };
+pub(super) fn json_leaves(text: &str) -> Vec<Leaf> {
     let mut leaves = Vec::new();
-    descend(&value, &mut Vec::new(), &mut leaves);
-    let one = |(path, value): (Vec<String>, String)| {
-        let quoted = format!(
-            "\"{}\"",
-            path.last().map(String::as_str).unwrap_or_default()
-        );
-        let at = text
-            .lines()
-            .position(|line| line.contains(&quoted))
-            .unwrap_or_default();
-        Line {
-            line: number(at),
+    for (path, value) in flatten_json(text) {
+        // serde_json keeps no positions, so take the first line that has the key.
+        let quoted_key = format!("\"{}\"", path.last().map_or("", String::as_str));
+        let index = text.lines().position(|line| line.contains(&quoted_key));
+        leaves.push(Leaf {
+            line: line_number(index.unwrap_or_default()),
             path,
             value,
-        }
-    };
-    leaves.into_iter().map(one).collect()
+        });
+    }
+    leaves
 }
 
-fn descend(value: &Value, path: &mut Vec<String>, leaves: &mut Vec<(Vec<String>, String)>) {
+/// Each scalar with its path. Empty if the text is not valid JSON.
+fn flatten_json(text: &str) -> Vec<(Vec<String>, String)> {
+    let mut scalars = Vec::new();
+    if let Ok(value) = serde_json::from_str(text) {
+        collect_scalars(&value, &mut Vec::new(), &mut scalars);
+    }
+    scalars
+}
+
+fn collect_scalars(value: &Value, path: &mut Vec<String>, leaves: &mut Vec<(Vec<String>, String)>) {
     match value {
         Value::Object(map) => {
             for (name, value) in map {
                 path.push(name.clone());
-                descend(value, path, leaves);
+                collect_scalars(value, path, leaves);
                 path.pop();
             }
         }
         // The items of a list have the name of the list.
-        Value::Array(items) => items.iter().for_each(|item| descend(item, path, leaves)),
+        Value::Array(items) => {
+            for item in items {
+                collect_scalars(item, path, leaves);
+            }
+        }
         Value::String(text) => leaves.push((path.clone(), text.clone())),
         Value::Null => {}
         other => leaves.push((path.clone(), other.to_string())),
     }
 }
 
-/// The leaves of a file of YAML, as configurations have it: mappings, and lists of plain values.
-pub(super) fn yaml(text: &str) -> Vec<Line> {
-    let mut above: Vec<(usize, String)> = Vec::new();
+/// Reads block mappings and lists of scalars line by line, so that a line of invalid YAML does not hide the others.
+pub(super) fn yaml_leaves(text: &str) -> Vec<Leaf> {
+    let mut parents: Vec<(usize, String)> = Vec::new();
     let mut leaves = Vec::new();
-    for (at, whole) in text.lines().enumerate() {
-        let bare = whole.split(" #").next().unwrap_or_default().trim_end();
-        let line = bare.trim_start();
-        let indent = bare.len() - line.len();
+    for (index, raw_line) in text.lines().enumerate() {
+        let uncommented = raw_line.split(" #").next().unwrap_or_default().trim_end();
+        let line = uncommented.trim_start();
+        let indent = uncommented.len() - line.len();
         if line.is_empty() || line.starts_with(['#', '%']) || line == "---" {
             continue;
         }
+
+        // The items of a list may have the same indentation as the list's key.
         let item = line.strip_prefix("- ").map(str::trim_start);
-        // The items of a list may stand as far to the left as its name.
-        above.retain(|(column, _)| *column < indent || (item.is_some() && *column == indent));
-        let names = || above.iter().map(|(_, name)| name.clone());
-        let pair = item
-            .unwrap_or(line)
-            .split_once(": ")
-            .or(item.unwrap_or(line).strip_suffix(':').map(|it| (it, "")));
-        match (pair, item) {
-            (Some((name, value)), _) if value.trim().is_empty() => {
-                above.push((indent, plain(name)))
+        parents.retain(|(column, _)| *column < indent || (item.is_some() && *column == indent));
+
+        let (key, value) = match (split_yaml_pair(item.unwrap_or(line)), item) {
+            (Some((key, value)), _) if value.trim().is_empty() => {
+                // The key opens a nested block.
+                parents.push((indent, unquote(key)));
+                continue;
             }
-            (Some((name, value)), _) => leaves.push(Line {
-                line: number(at),
-                path: names().chain([plain(name)]).collect(),
-                value: plain(value),
-            }),
-            (None, Some(item)) => {
-                leaves.push(Line {
-                    line: number(at),
-                    path: names().collect(),
-                    value: plain(item),
-                });
-            }
-            (None, None) => {}
-        }
+            (Some((key, value)), _) => (Some(unquote(key)), value),
+            (None, Some(item)) => (None, item),
+            (None, None) => continue,
+        };
+        let parent_keys = parents.iter().map(|(_, key)| key.clone());
+        leaves.push(Leaf {
+            line: line_number(index),
+            path: parent_keys.chain(key).collect(),
+            value: unquote(value),
+        });
     }
     leaves
 }
 
-/// The elements of a file of XML that stand on one line with their text.
-pub(super) fn xml(text: &str) -> Vec<Line> {
-    let one = |(at, line): (usize, &str)| {
-        let (name, rest) = line.trim().strip_prefix('<')?.split_once('>')?;
-        let (value, _) = rest.split_once("</")?;
-        let name = name.split_whitespace().next()?.to_owned();
-        Some(Line {
-            line: number(at),
-            path: vec![name],
-            value: value.trim().to_owned(),
-        })
-    };
-    text.lines().enumerate().filter_map(one).collect()
+fn split_yaml_pair(line: &str) -> Option<(&str, &str)> {
+    line.split_once(": ")
+        .or_else(|| Some((line.strip_suffix(':')?, "")))
 }
 
-fn plain(text: &str) -> String {
+/// Reads the lines of the form `<name>text</name>`.
+pub(super) fn xml_leaves(text: &str) -> Vec<Leaf> {
+    text.lines()
+        .enumerate()
+        .filter_map(|(index, line)| parse_xml_line(index, line))
+        .collect()
+}
+
+fn parse_xml_line(index: usize, line: &str) -> Option<Leaf> {
+    let (tag, rest) = line.trim().strip_prefix('<')?.split_once('>')?;
+    let (value, _) = rest.split_once("</")?;
+    let name = tag.split_whitespace().next()?;
+    Some(Leaf {
+        line: line_number(index),
+        path: vec![name.to_owned()],
+        value: value.trim().to_owned(),
+    })
+}
+
+/// Reads lines of `name=value` and `name: value`, and of `name value` if that name is wanted.
+pub(super) fn property_leaves(
+    text: &str,
+    file_name: &str,
+    wanted: &dyn Fn(&str) -> bool,
+) -> Vec<Leaf> {
+    let mut leaves = Vec::new();
+    for (index, line) in text.lines().map(str::trim).enumerate() {
+        if line.is_empty() || line.starts_with(['#', '!']) {
+            continue;
+        }
+
+        let separator = line.find('=').into_iter().chain(line.find(": ")).min();
+        let (name, value) = match (separator, line.split_once(char::is_whitespace)) {
+            (Some(separator), _) => (&line[..separator], &line[separator + 1..]),
+            (None, Some((name, value))) if wanted(name) => (name, value),
+            // A bare value, such as in ZooKeeper's `myid`, is named after its file.
+            (None, _) => (line.strip_suffix(':').unwrap_or(file_name), line),
+        };
+
+        // A closing quote without an opening one belongs to the last of several words, so it stays.
+        let mut value = value.trim();
+        if value.starts_with('"') {
+            value = value.trim_matches('"');
+        }
+        leaves.push(Leaf {
+            line: line_number(index),
+            path: vec![name.trim().to_owned()],
+            value: value.to_owned(),
+        });
+    }
+    leaves
+}
+
+fn unquote(text: &str) -> String {
     text.trim().trim_matches(['"', '\'']).to_owned()
 }
 
-fn number(index: usize) -> u32 {
+fn line_number(index: usize) -> u32 {
     u32::try_from(index + 1).unwrap_or(u32::MAX)
 }
 
@@ -141,7 +177,7 @@ fn number(index: usize) -> u32 {
 mod tests {
     use super::*;
 
-    fn shown(lines: &[Line]) -> Vec<String> {
+    fn shown(lines: &[Leaf]) -> Vec<String> {
         lines
             .iter()
             .map(|line| format!("{} {}={}", line.line, line.path.join("."), line.value))
@@ -159,7 +195,7 @@ mod tests {
             "9 node.name=n1",
             "10 hosts=[a, b]",
         ];
-        assert_eq!(shown(&yaml(text)), wanted);
+        assert_eq!(shown(&yaml_leaves(text)), wanted);
     }
 
     #[test]
@@ -171,10 +207,16 @@ mod tests {
             "4 retry_join=a",
             "4 retry_join=b",
         ];
-        assert_eq!(shown(&json_lines(text)), wanted);
-        assert!(json("no JSON").is_empty() && json("{").is_empty());
-        assert_eq!(json(r#"{"a":{"b":1}}"#), [("b".to_owned(), "1".to_owned())]);
+        assert_eq!(shown(&json_leaves(text)), wanted);
+        assert!(inline_json_settings("no JSON").is_empty() && inline_json_settings("{").is_empty());
+        assert_eq!(
+            inline_json_settings(r#"{"a":{"b":1}}"#),
+            [("b".to_owned(), "1".to_owned())]
+        );
         let text = "<network>\n <public-address>localhost:5701</public-address>\n</network>";
-        assert_eq!(shown(&xml(text)), ["2 public-address=localhost:5701"]);
+        assert_eq!(
+            shown(&xml_leaves(text)),
+            ["2 public-address=localhost:5701"]
+        );
     }
 }

@@ -27,13 +27,13 @@ pub use settings::{Origin, Setting, Settings, setting_names};
 /// The option with which Consul finds its address. It names a subnet, because eth0 may be on the ingress network.
 pub const CONSUL_BIND: &str = "-bind '{{ GetAllInterfaces | include \"network\" \"SUBNET\" | attr \"address\" }}' in the command, with the subnet of the network that its peers share";
 
-/// The label, of a service or a container, that names the program where nothing else shows it.
+/// The service or container label that names the program if it cannot be recognised otherwise.
 pub const LABEL: &str = "swarm-doctor.app";
 
 /// The applications on one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Apps {
-    /// The program of a service, by the service's name, where the user named it.
+    /// The programs that the user has named, by service name.
     pub named: BTreeMap<String, String>,
     /// The containers that run a known program, or ran it last.
     pub apps: Vec<App>,
@@ -58,9 +58,9 @@ pub struct Exited {
     pub exit_code: i64,
     /// Whether the kernel's OOM killer killed a process of it.
     pub oom_killed: bool,
-    /// The last lines that it wrote, the oldest first; empty where its log cannot be read back.
+    /// The last lines of its output, oldest first. Empty if its log cannot be read.
     pub lines: Vec<String>,
-    /// The output of its last health check, where that failed.
+    /// The output of its last health check, if that check failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub health: String,
 }
@@ -86,12 +86,12 @@ pub struct App {
     pub hostname: String,
     /// Whether it runs.
     pub running: bool,
-    /// For how many seconds it has run, where it runs.
+    /// The uptime in seconds, if the container is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_seconds: Option<i64>,
-    /// The exit code, where it exited.
+    /// The exit code, if the container has exited.
     pub exit_code: i64,
-    /// Its addresses, with their networks; none where it does not run.
+    /// Its addresses, with their networks. Empty if it is not running.
     pub addresses: Vec<Address>,
     /// The ports of its host that lead to it without the routing mesh.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -119,11 +119,11 @@ pub struct App {
 pub struct Resolved {
     /// The name.
     pub name: String,
-    /// The addresses in the container's hosts file, which counts before DNS.
+    /// The addresses in the container's hosts file, which takes precedence over DNS.
     pub hosts: Vec<IpAddr>,
     /// The answer of the engine's DNS server, or why there is no address.
     pub dns: Result<Vec<IpAddr>, String>,
-    /// Its answer for `tasks.NAME`: the tasks, where the name is a service.
+    /// The DNS answer for `tasks.NAME`, which lists the tasks if the name is a service.
     pub tasks: Vec<IpAddr>,
 }
 
@@ -137,7 +137,7 @@ impl Resolved {
         }
     }
 
-    /// The VIPs among the addresses that peers get: those that are no task's.
+    /// The addresses in the DNS answer that belong to no task, and are therefore VIPs.
     pub fn vips(&self) -> Vec<IpAddr> {
         let addrs = self.dns.as_deref().unwrap_or_default();
         if self.tasks.is_empty() {
@@ -157,7 +157,7 @@ impl Resolved {
 pub struct HttpProbe {
     /// The address with its scheme, name and port, such as `http://nifi1:8080/nifi-api/flow/about`.
     pub url: String,
-    /// The `Host` header, where it was not that of the address.
+    /// The `Host` header, if it differs from the host in the URL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
     /// What the name stands for: `its task's address`, `its VIP`, `localhost`.
@@ -172,12 +172,12 @@ pub struct HttpProbe {
 }
 
 impl HttpProbe {
-    /// The name and the port in its address.
+    /// The `host:port` part of the URL.
     pub fn authority(&self) -> &str {
         self.url.split('/').nth(2).unwrap_or_default()
     }
 
-    /// The name alone.
+    /// The host in the URL.
     pub fn name(&self) -> &str {
         self.authority()
             .rsplit_once(':')

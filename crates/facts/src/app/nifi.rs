@@ -54,19 +54,19 @@ pub(super) const NIFI: Program = Program {
     read,
 };
 
-/// From here on the image serves HTTPS unless a port for HTTP is set.
+/// Since this version, the image serves HTTPS unless an HTTP port is set.
 const HTTPS_FIRST: (u32, u32) = (1, 14);
-/// From here on it checks the host of requests over HTTPS, and takes a list of others.
+/// Since this version, NiFi checks the host of HTTPS requests, and accepts a list of further hosts.
 const HOST_CHECKED: (u32, u32) = (1, 6);
-/// From here on it checks the port instead.
+/// Since this version, NiFi checks the port instead of the host.
 const PORT_CHECKED: (u32, u32) = (2, 3);
-/// From here on nodes listen for one another's balanced load, at the cluster address by default.
+/// Since this version, nodes have a listener for load balancing, by default at the cluster address.
 const LOAD_BALANCE: (u32, u32) = (1, 8);
-/// The least version that the tag `latest` of the official image stands for.
+/// The oldest version that the tag `latest` of the official image can mean.
 pub(super) const LATEST: (u32, u32) = (2, 11);
 
-/// The lines with a host that the official image writes from a variable at each start.
-const WRITTEN: [(&str, &str); 5] = [
+/// The host properties that the official image overwrites from a variable at each start.
+const GENERATED_PROPERTIES: [(&str, &str); 5] = [
     ("nifi.web.http.host", "NIFI_WEB_HTTP_HOST"),
     ("nifi.web.https.host", "NIFI_WEB_HTTPS_HOST"),
     ("nifi.cluster.node.address", "NIFI_CLUSTER_ADDRESS"),
@@ -79,72 +79,69 @@ const WRITTEN: [(&str, &str); 5] = [
 
 /// The variable from which the official image writes this line of nifi.properties.
 pub fn nifi_variable(property: &str) -> Option<&'static str> {
-    let (_, variable) = WRITTEN.iter().find(|(line, _)| *line == property)?;
+    let (_, variable) = GENERATED_PROPERTIES
+        .iter()
+        .find(|(line, _)| *line == property)?;
     Some(variable)
 }
 
 /// The line of nifi.properties that the official image writes from this variable.
 pub fn nifi_property(variable: &str) -> Option<&'static str> {
-    let (line, _) = WRITTEN.iter().find(|(_, own)| *own == variable)?;
+    let (line, _) = GENERATED_PROPERTIES
+        .iter()
+        .find(|(_, name)| *name == variable)?;
     Some(line)
 }
 
-/// The settings without the lines that only repeat a variable: a change of such a line would not last.
-fn without_written(settings: &Settings) -> Settings {
-    let is_written = |setting: &Setting| {
-        let mut variables = WRITTEN.iter().filter(|(line, _)| *line == setting.name);
-        variables.any(|(_, variable)| {
-            settings
-                .value(&[variable])
-                .is_some_and(|value| value.value == setting.value)
-        })
-    };
-    let mut settings = settings.clone();
-    settings.entries.retain(|setting| !is_written(setting));
-    settings
+/// Where the settings were found.
+#[derive(Clone, Copy, PartialEq)]
+enum Source {
+    PropertiesFile,
+    VariablesOnly,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Scheme {
+    Http,
+    Https,
+}
+
+/// Drops the properties that only repeat a variable, because the image would undo a change to them.
+fn without_generated_properties(settings: &Settings) -> Settings {
+    let mut kept = settings.clone();
+    kept.entries
+        .retain(|property| !repeats_variable(property, settings));
+    kept
+}
+
+fn repeats_variable(property: &Setting, settings: &Settings) -> bool {
+    nifi_variable(&property.name)
+        .and_then(|name| settings.value(&[name]))
+        .is_some_and(|variable| variable.value == property.value)
 }
 
 fn read(settings: &Settings, version: Version) -> Config {
-    let in_file = settings
+    let has_file = settings
         .entries
         .iter()
         .any(|setting| matches!(setting.origin, Origin::File { .. }));
-    let settings = &without_written(settings);
-    let clustered = settings.is_true(&["nifi.cluster.is.node", "NIFI_CLUSTER_IS_NODE"]);
-    let plain = is_plain(settings, in_file, version);
-    let web = web(settings, in_file, plain, version);
-    let address = host(
-        settings,
-        in_file,
-        "nifi.cluster.node.address",
-        "NIFI_CLUSTER_ADDRESS",
-    );
-    let mut endpoints = vec![web];
-    if clustered {
-        endpoints.push(Endpoint {
-            what: "cluster node".into(),
-            bind: None,
-            advertise: address.as_ref().map(advertised),
-            port: settings.port(&[
-                "nifi.cluster.node.protocol.port",
-                "NIFI_CLUSTER_NODE_PROTOCOL_PORT",
-            ]),
-        });
-        endpoints.extend(load_balance(settings, address.as_ref(), version));
-    }
-    let remote = settings.value(&["nifi.remote.input.host", "NIFI_REMOTE_INPUT_HOST"]);
-    if clustered {
-        endpoints.extend(remote.map(|setting| Endpoint {
-            what: "site-to-site input".into(),
-            advertise: Some(HostSetting::of(setting)),
-            ..Endpoint::default()
-        }));
-    }
-    let peers = settings.value(&["nifi.zookeeper.connect.string", "NIFI_ZK_CONNECT_STRING"]);
-    let host_check = if plain {
-        None
+    let source = if has_file {
+        Source::PropertiesFile
     } else {
-        host_check(settings, version)
+        Source::VariablesOnly
+    };
+    let settings = &without_generated_properties(settings);
+    let clustered = settings.is_true(&["nifi.cluster.is.node", "NIFI_CLUSTER_IS_NODE"]);
+    let scheme = web_scheme(settings, source, version);
+
+    let mut endpoints = vec![web_endpoint(settings, source, scheme, version)];
+    if clustered {
+        endpoints.extend(cluster_endpoints(settings, source, version));
+    }
+
+    let host_check = match scheme {
+        Scheme::Http => None,
+        Scheme::Https => host_check(settings, version),
     };
     Config {
         clustered,
@@ -152,80 +149,110 @@ fn read(settings: &Settings, version: Version) -> Config {
         identity: settings
             .value(&["nifi.cluster.node.address", "NIFI_CLUSTER_ADDRESS"])
             .cloned(),
-        peers: peers
-            .map(|setting| {
-                setting
-                    .value
-                    .split(',')
-                    .map(|it| host_of(it).to_owned())
-                    .collect()
-            })
-            .unwrap_or_default(),
-        tls: !plain,
+        peers: zookeeper_hosts(settings),
+        tls: scheme == Scheme::Https,
         host_check,
         malformed: settings
             .entries
             .iter()
             .filter(|setting| is_malformed(setting))
-            .map(malformed)
+            .map(describe_malformed)
             .collect(),
         ..Config::default()
     }
 }
 
+fn cluster_endpoints(settings: &Settings, source: Source, version: Version) -> Vec<Endpoint> {
+    let address = find_host_setting(
+        settings,
+        source,
+        "nifi.cluster.node.address",
+        "NIFI_CLUSTER_ADDRESS",
+    );
+    let mut endpoints = vec![Endpoint {
+        what: "cluster node".into(),
+        bind: None,
+        advertise: address.as_ref().map(advertised_host),
+        port: settings.port(&[
+            "nifi.cluster.node.protocol.port",
+            "NIFI_CLUSTER_NODE_PROTOCOL_PORT",
+        ]),
+    }];
+    endpoints.extend(load_balance_endpoint(settings, address.as_ref(), version));
+
+    if let Some(setting) = settings.value(&["nifi.remote.input.host", "NIFI_REMOTE_INPUT_HOST"]) {
+        endpoints.push(Endpoint {
+            what: "site-to-site input".into(),
+            advertise: Some(HostSetting::of(setting)),
+            ..Endpoint::default()
+        });
+    }
+    endpoints
+}
+
+fn zookeeper_hosts(settings: &Settings) -> Vec<String> {
+    let Some(servers) =
+        settings.value(&["nifi.zookeeper.connect.string", "NIFI_ZK_CONNECT_STRING"])
+    else {
+        return Vec::new();
+    };
+    servers
+        .value
+        .split(',')
+        .map(|server| host_of(server).to_owned())
+        .collect()
+}
+
 /// What `HostHeaderHandler` and, in later versions, `HostPortValidatorHandler` and Jetty's check of the SNI require.
 fn host_check(settings: &Settings, version: Version) -> Option<HostCheck> {
-    let listed = settings.first(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"]);
-    let listed = listed
+    let proxy_hosts = settings.first(&["nifi.web.proxy.host", "NIFI_WEB_PROXY_HOST"]);
+    let proxy_hosts = proxy_hosts
         .map(|setting| setting.value.clone())
         .unwrap_or_default();
-    let is_generated = listed.is_empty() && settings.value(&["KEYSTORE_PATH"]).is_none();
+    let is_generated = proxy_hosts.is_empty() && settings.value(&["KEYSTORE_PATH"]).is_none();
     match version? {
         version if version >= PORT_CHECKED && is_generated => Some(HostCheck::Certificate),
-        version if version >= PORT_CHECKED => Some(HostCheck::Ports(listed)),
-        version if version >= HOST_CHECKED => Some(HostCheck::Names(listed)),
+        version if version >= PORT_CHECKED => Some(HostCheck::Ports(proxy_hosts)),
+        version if version >= HOST_CHECKED => Some(HostCheck::Names(proxy_hosts)),
         _ => None,
     }
 }
 
-/// Whether it serves HTTP. The image of 2.0 and later knows no variables for that.
-fn is_plain(settings: &Settings, in_file: bool, version: Version) -> bool {
-    if in_file {
-        settings.value(&["nifi.web.http.port"]).is_some()
-    } else if version >= Some((2, 0)) {
-        false
+fn web_scheme(settings: &Settings, source: Source, version: Version) -> Scheme {
+    let serves_http = match source {
+        Source::PropertiesFile => settings.value(&["nifi.web.http.port"]).is_some(),
+        // Since 2.0, the image has no variables for HTTP.
+        Source::VariablesOnly if version >= Some((2, 0)) => false,
+        Source::VariablesOnly => {
+            settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some()
+                || version.is_some_and(|version| version < HTTPS_FIRST)
+        }
+    };
+    if serves_http {
+        Scheme::Http
     } else {
-        settings.value(&["NIFI_WEB_HTTP_PORT"]).is_some()
-            || version.is_some_and(|version| version < HTTPS_FIRST)
+        Scheme::Https
     }
 }
 
-/// The web server binds the host that it advertises, unless interfaces are named for it.
-fn web(settings: &Settings, in_file: bool, plain: bool, version: Version) -> Endpoint {
-    let (scheme, variable, interfaces) = if plain {
-        (
-            "nifi.web.http",
-            "NIFI_WEB_HTTP",
-            "nifi.web.http.network.interface.",
-        )
-    } else {
-        (
-            "nifi.web.https",
-            "NIFI_WEB_HTTPS",
-            "nifi.web.https.network.interface.",
-        )
+/// The web server binds the host that it advertises, unless interfaces are configured for it.
+fn web_endpoint(settings: &Settings, source: Source, scheme: Scheme, version: Version) -> Endpoint {
+    let (property, variable, image_port) = match scheme {
+        Scheme::Http => ("nifi.web.http", "NIFI_WEB_HTTP", 8080),
+        Scheme::Https => ("nifi.web.https", "NIFI_WEB_HTTPS", 8443),
     };
-    let port = settings.port(&[&format!("{scheme}.port"), &format!("{variable}_PORT")]);
-    let default = (!in_file && version.is_some()).then_some(if plain { 8080 } else { 8443 });
-    let host = host(
+    let port = settings.port(&[&format!("{property}.port"), &format!("{variable}_PORT")]);
+    let default = (source == Source::VariablesOnly && version.is_some()).then_some(image_port);
+    let host = find_host_setting(
         settings,
-        in_file,
-        &format!("{scheme}.host"),
+        source,
+        &format!("{property}.host"),
         &format!("{variable}_HOST"),
     );
     let by_interface = settings
-        .beginning(interfaces)
+        .beginning(&format!("{property}.network.interface."))
         .any(|(_, setting)| !setting.value.is_empty());
+
     Endpoint {
         what: super::WEB_SERVER.into(),
         bind: if by_interface {
@@ -233,65 +260,68 @@ fn web(settings: &Settings, in_file: bool, plain: bool, version: Version) -> End
         } else {
             host.as_ref().map(HostSetting::of)
         },
-        advertise: host.as_ref().map(advertised),
+        advertise: host.as_ref().map(advertised_host),
         port: port.or(default),
     }
 }
 
-/// This one listens at the host that it advertises, and takes the cluster's address where it has none.
-fn load_balance(
+/// The load balancing listener binds the host that it advertises, or else the node's cluster address.
+fn load_balance_endpoint(
     settings: &Settings,
     address: Option<&Setting>,
     version: Version,
 ) -> Option<Endpoint> {
-    let known = settings
+    let has_listener = settings
         .first(&["nifi.cluster.load.balance.port"])
         .is_some()
         || version >= Some(LOAD_BALANCE);
-    let own = settings.value(&[
+    if !has_listener {
+        return None;
+    }
+
+    let configured_host = settings.value(&[
         "nifi.cluster.load.balance.host",
         "NIFI_CLUSTER_LOAD_BALANCE_HOST",
     ]);
-    let setting = own.or(address).filter(|setting| !setting.value.is_empty());
-    if known {
-        setting.map(|setting| Endpoint {
-            what: "load balancing listener".into(),
-            bind: Some(HostSetting::of(setting)),
-            // The cluster's address is an endpoint of its own.
-            advertise: own.map(HostSetting::of),
-            port: settings
-                .port(&["nifi.cluster.load.balance.port"])
-                .or(Some(6342)),
-        })
-    } else {
-        None
+    let setting = configured_host
+        .or(address)
+        .filter(|setting| !setting.value.is_empty())?;
+    Some(Endpoint {
+        what: "load balancing listener".into(),
+        bind: Some(HostSetting::of(setting)),
+        // The cluster address is already advertised by another endpoint.
+        advertise: configured_host.map(HostSetting::of),
+        port: settings
+            .port(&["nifi.cluster.load.balance.port"])
+            .or(Some(6342)),
+    })
+}
+
+/// A property that is missing from nifi.properties counts as blank.
+fn find_host_setting(
+    settings: &Settings,
+    source: Source,
+    property: &str,
+    variable: &str,
+) -> Option<Setting> {
+    match source {
+        Source::PropertiesFile => {
+            let setting = settings.first(&[property, variable]).cloned();
+            Some(setting.unwrap_or_else(|| Setting::unset(property)))
+        }
+        Source::VariablesOnly => settings.value(&[variable]).cloned(),
     }
 }
 
-/// A host, from the file where there is one; a file that does not name it leaves it blank.
-fn host(settings: &Settings, in_file: bool, line: &str, variable: &str) -> Option<Setting> {
-    let unsaid = || Setting::unset(line);
-    if in_file {
-        Some(
-            settings
-                .first(&[line, variable])
-                .cloned()
-                .unwrap_or_else(unsaid),
-        )
-    } else {
-        settings.value(&[variable]).cloned()
-    }
-}
-
-/// What is blank is advertised as `localhost`.
-fn advertised(setting: &Setting) -> HostSetting {
+/// NiFi advertises a blank host as `localhost`.
+fn advertised_host(setting: &Setting) -> HostSetting {
     match setting.value.as_str() {
         "" => HostSetting::host("localhost", setting),
         host => HostSetting::host(host, setting),
     }
 }
 
-fn malformed(setting: &Setting) -> Malformed {
+fn describe_malformed(setting: &Setting) -> Malformed {
     let meant = setting
         .value
         .trim_matches(['=', ' ', '/'])
@@ -306,13 +336,13 @@ fn malformed(setting: &Setting) -> Malformed {
     }
 }
 
-/// A host that begins with what ends a name: the sign of a doubled `=`.
+/// Detects a port that is not a number, and a host with a stray character, such as from a doubled `=`.
 fn is_malformed(setting: &Setting) -> bool {
-    let is_host = setting.name.ends_with(".host")
-        || setting.name.ends_with(".address")
-        || setting.name.ends_with("_HOST");
-    is_host && setting.name != "nifi.web.proxy.host" && setting.value.contains(['=', ' ', '/'])
-        || setting.name.ends_with(".port")
-            && !setting.value.is_empty()
-            && setting.value.parse::<u16>().is_err()
+    let Setting { name, value, .. } = setting;
+    if name.ends_with(".port") {
+        return !value.is_empty() && value.parse::<u16>().is_err();
+    }
+
+    let is_host = name.ends_with(".host") || name.ends_with(".address") || name.ends_with("_HOST");
+    is_host && name != "nifi.web.proxy.host" && value.contains(['=', ' ', '/'])
 }

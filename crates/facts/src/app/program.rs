@@ -1,7 +1,8 @@
-//! The known programs: how they are recognised, where their addresses are configured, and what follows.
+//! How a clustered program is recognised, and the model of its network configuration.
 
 use super::settings::{Setting, Settings};
 use super::{nifi, programs};
+use crate::service::base_name;
 
 /// A program that forms clusters of its own.
 #[derive(Debug)]
@@ -14,25 +15,25 @@ pub struct Program {
     pub images: &'static [&'static str],
     /// Variables, or properties in variables and arguments, that only its servers have.
     pub signature_vars: &'static [&'static str],
-    /// Its configuration files; a mount or an argument that ends in the same name leads to one as well.
+    /// The usual configuration files. A mount or an argument with the same file name counts too.
     pub files: &'static [&'static str],
-    /// The settings about addresses; one that ends in `*` stands for all with that prefix.
+    /// The names of the settings about addresses. A trailing `*` matches any suffix.
     pub keys: &'static [&'static str],
-    /// What follows from its settings.
+    /// Derives the network configuration from the settings.
     pub read: fn(&Settings, Version) -> Config,
 }
 
-/// The program's version, as far as the image's tag names it.
+/// The major and minor version, if the image's tag names them.
 pub type Version = Option<(u32, u32)>;
 
-/// What follows from the settings of a program.
+/// The network configuration of a program.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Config {
     /// Whether it is configured to be a member of a cluster.
     pub clustered: bool,
     /// Where it listens and what it advertises.
     pub endpoints: Vec<Endpoint>,
-    /// What must be unique in its cluster.
+    /// The setting that must be unique in the cluster.
     pub identity: Option<Setting>,
     /// The hosts with which it finds its cluster; two members that share one are of the same cluster.
     pub peers: Vec<String>,
@@ -53,12 +54,12 @@ pub struct Config {
 /// Where the settings of a program accept a hostname. A remedy must not put one anywhere else.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Addressing {
-    /// Where it listens, and in what it advertises.
+    /// Both the bind address and the advertised address may be hostnames.
     #[default]
     Names,
-    /// Only in what it advertises. It may listen at 0.0.0.0.
+    /// Only the advertised address may be a hostname. The program may listen at 0.0.0.0.
     AdvertisedNames,
-    /// Nowhere.
+    /// Only IP addresses are accepted.
     Addresses {
         /// The option with which it finds its own IP address.
         option: &'static str,
@@ -83,44 +84,40 @@ pub const SERVICE_NAME: &str = "{{.Service.Name}}";
 /// What a web server requires of the `Host` header of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostCheck {
-    /// A host that is its own or in this list.
+    /// The host must be the server's own, or in this list.
     Names(String),
-    /// A port that is its own or behind a host in this list.
+    /// The port must be the server's own, or that of an entry in this list.
     Ports(String),
-    /// Its own port, and a host in the certificate that it generates: its hostname or localhost.
+    /// The port must be the server's own, and the host must be in its generated certificate: its hostname or localhost.
     Certificate,
 }
 
 /// What the settings of a program require of the network in which it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Requirement {
-    /// It advertises an address that it picks from its interfaces, so peers must reach each of them.
+    /// The program advertises any one of its addresses, so peers must be able to reach them all.
     OneNetwork {
-        /// The setting.
         setting: Setting,
-        /// How it picks.
+        /// How the program picks the address, as part of a sentence.
         how: &'static str,
         /// What to configure instead.
         fix: &'static str,
-        /// The variables that do so, with their values; empty if they depend on more.
+        /// The variables and values that apply `fix`. Empty if they depend on other settings.
         variables: &'static [(&'static str, &'static str)],
         /// Whether it picks the address of the ingress network whenever it has one.
         certain: bool,
     },
-    /// It advertises the address of the interface with the default route, which leads to `docker_gwbridge`.
+    /// The program advertises the interface with the default route, which leads to `docker_gwbridge`.
     OwnInterface {
-        /// The setting.
         setting: Setting,
         /// What to configure instead.
         fix: &'static str,
-        /// The argument that does so, as a word for a shell.
+        /// The shell argument that applies `fix`.
         argument: Option<&'static str>,
     },
     /// Peers take its address from its connection to this host, so the host must not be a VIP.
     DirectConnection {
-        /// The setting.
         setting: Setting,
-        /// The host.
         host: String,
         /// What to configure instead.
         fix: &'static str,
@@ -137,72 +134,52 @@ pub enum Requirement {
         advertises: u16,
     },
     /// Its hostname must be a fully qualified domain name.
-    FullHostname {
-        /// The setting.
-        setting: Setting,
-    },
+    FullHostname { setting: Setting },
     /// One of the hosts that it lists must resolve to its own address.
     OwnEntry {
-        /// The list.
         setting: Setting,
-        /// The hosts.
         hosts: Vec<String>,
     },
-    /// It finds its peers by this host, which must resolve to each of them and not to their VIP.
-    EachPeer {
-        /// The setting.
-        setting: Setting,
-        /// The host.
-        host: String,
-    },
-    /// It finds its peers by multicast, which overlay networks do not carry.
+    /// The program discovers its peers through this host, which must resolve to each peer and not to their VIP.
+    EachPeer { setting: Setting, host: String },
+    /// The program discovers its peers by multicast, which overlay networks do not carry.
     Multicast {
-        /// The setting.
         setting: Setting,
         /// What to configure instead; `NAME` is its service.
         fix: &'static str,
-        /// The variables that do so, with their values; empty if they depend on more.
+        /// The variables and values that apply `fix`. Empty if they depend on other settings.
         variables: &'static [(&'static str, &'static str)],
     },
-    /// It stores its data under its hostname, so the hostname must stay.
+    /// The program stores its data under its hostname, so the hostname must not change.
     StableHostname {
         /// The folder of its data.
         data: &'static str,
     },
     /// Peers derive its name from its address, for which the engine's DNS server returns the name of the task.
-    TaskName {
-        /// The setting.
-        setting: Setting,
-    },
-    /// The servers of its cluster need one common ID, and each generates its own where none is set.
+    TaskName { setting: Setting },
+    /// All servers need the same cluster ID, but each generates its own if none is set.
     CommonId {
         /// The setting that is missing.
         setting: Setting,
     },
-    /// Its name must be in the list of the first members.
+    /// The member's name must be in the list of initial members.
     Listed {
-        /// The list.
         setting: Setting,
         /// The names in the list.
         names: Vec<String>,
         /// Its own name.
         own: Setting,
     },
-    /// It creates a new cluster at its start, which only one member may do.
-    FirstMember {
-        /// The setting.
-        setting: Setting,
-    },
+    /// The program creates a new cluster at startup, which only one member may do.
+    FirstMember { setting: Setting },
     /// Its cluster is created by the nodes in this list, which must be names of nodes.
     NodeName {
-        /// The list.
         setting: Setting,
-        /// The names.
         names: Vec<String>,
-        /// Its own name; the hostname where none is set.
+        /// This node's name. The program uses the hostname if none is set.
         own: Option<String>,
     },
-    /// It starts only with one private address, or where one of several is configured.
+    /// The program starts only if it has a single private address, or if one is configured.
     ChosenAddress {
         /// What to configure.
         fix: &'static str,
@@ -214,11 +191,10 @@ pub enum Requirement {
 /// A setting with an invalid value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Malformed {
-    /// The setting.
     pub setting: Setting,
     /// The effect.
     pub why: String,
-    /// The intended value, where it can be derived.
+    /// The intended value, if it can be derived.
     pub meant: Option<String>,
     /// What to do.
     pub advice: String,
@@ -229,11 +205,10 @@ pub struct Malformed {
 pub struct Endpoint {
     /// Its purpose, such as `web server`.
     pub what: String,
-    /// Where it is configured to listen; `None` where no address is configured.
+    /// The bind address, if one is configured.
     pub bind: Option<HostSetting>,
     /// What it is configured to advertise.
     pub advertise: Option<HostSetting>,
-    /// Its port.
     pub port: Option<u16>,
 }
 
@@ -242,7 +217,6 @@ pub struct Endpoint {
 pub struct HostSetting {
     /// The host; blank means every interface.
     pub host: String,
-    /// The setting.
     pub setting: Setting,
 }
 
@@ -275,7 +249,7 @@ pub static PROGRAMS: &[Program] = &[
     programs::CONSUL,
     programs::HAZELCAST,
     programs::ETCD,
-    // It may have the seeds of a Cassandra in its environment.
+    // Temporal precedes Cassandra, because it may have Cassandra's seeds in its environment.
     programs::TEMPORAL,
     programs::CASSANDRA,
     programs::REDIS,
@@ -306,33 +280,39 @@ pub static PROGRAMS: &[Program] = &[
 ];
 
 impl Program {
-    /// The program of this name.
     pub fn named(name: &str) -> Option<&'static Self> {
         PROGRAMS.iter().find(|program| program.name == name)
     }
 
-    /// The program that an image, the names of its settings and mounts belong to.
+    /// Recognises a program by its image, or else by the names of its settings or the targets of its mounts.
     pub fn recognised<'a>(
         image: &str,
         names: impl Iterator<Item = &'a str> + Clone,
         targets: impl Iterator<Item = &'a str> + Clone,
     ) -> Option<&'static Self> {
-        let image = image_name(image);
-        PROGRAMS
+        let image = base_name(image);
+        if let Some(program) = PROGRAMS
             .iter()
-            .find(|it| it.images.contains(&image))
-            .or_else(|| {
-                PROGRAMS.iter().find(|it| {
-                    names.clone().any(|name| it.signature_vars.contains(&name))
-                        || targets.clone().any(|target| it.files.contains(&target))
-                })
-            })
+            .find(|program| program.images.contains(&image))
+        {
+            return Some(program);
+        }
+
+        PROGRAMS.iter().find(|program| {
+            names
+                .clone()
+                .any(|name| program.signature_vars.contains(&name))
+                || targets
+                    .clone()
+                    .any(|target| program.files.contains(&target))
+        })
     }
 
-    /// What follows from the settings of a task of this service.
+    /// Derives the network configuration of a task of `service`.
     pub fn config(&self, settings: &Settings, version: Version, service: &str) -> Config {
         let mut config = (self.read)(settings, version);
-        // What a shell replaces is not known.
+
+        // The result of a shell substitution is unknown, so such hosts are dropped.
         let is_known = |host: &HostSetting| !host.host.contains(['$', '`']);
         for endpoint in &mut config.endpoints {
             endpoint.bind = endpoint.bind.take().filter(is_known);
@@ -346,24 +326,15 @@ impl Program {
 
     /// Whether a setting of this name is about addresses.
     pub fn wants(&self, name: &str) -> bool {
-        let is = |key: &&str| match key.strip_suffix('*') {
+        self.keys.iter().any(|key| match key.strip_suffix('*') {
             Some(prefix) => name.starts_with(prefix),
             None => name == *key,
-        };
-        self.keys.iter().any(is)
+        })
     }
 
-    /// The names of its files.
     pub fn file_names(&self) -> impl Iterator<Item = &'static str> {
         self.files.iter().filter_map(|path| path.rsplit('/').next())
     }
-}
-
-/// The last part of an image's name, without its tag.
-fn image_name(image: &str) -> &str {
-    let image = image.split('@').next().unwrap_or_default();
-    let last = image.rsplit('/').next().unwrap_or_default();
-    last.split(':').next().unwrap_or_default()
 }
 
 /// The version in an image's tag.
@@ -375,13 +346,16 @@ pub fn version(image: &str) -> Version {
     ) {
         return Some(nifi::LATEST);
     }
+
     let image = image.split('@').next().unwrap_or_default();
     let tag = image.rsplit('/').next()?.split_once(':')?.1;
     let mut numbers = tag
         .trim_start_matches('v')
         .split(['.', '-', '_'])
         .map(|part| part.parse().ok());
-    Some((numbers.next()??, numbers.next().flatten().unwrap_or(0)))
+    let major = numbers.next()??;
+    let minor = numbers.next().flatten().unwrap_or(0);
+    Some((major, minor))
 }
 
 /// The host of `host:port`, `[v6]:port` or a bare host.

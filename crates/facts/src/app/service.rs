@@ -1,11 +1,11 @@
-//! The program of a service, and its settings, by the specification alone.
+//! Finds the program of a service and its settings in the service's specification.
 
 use super::{LABEL, Program, Settings, setting_names};
 use crate::service::Service;
 use std::collections::BTreeMap;
 
 impl Program {
-    /// The program that a service runs: as the user names it, by the service's name, as its label does, or as its image shows.
+    /// The program that a service runs. The user's choice in `named` comes first, then the service's label, then detection.
     pub fn of_service(
         service: &Service,
         named: &BTreeMap<String, String>,
@@ -20,14 +20,14 @@ impl Program {
         }
     }
 
-    /// Its settings in the environment and the arguments of a service.
+    /// The program's settings in the environment and the arguments of a service.
     pub fn settings_of(&self, service: &Service) -> Settings {
         Settings::from_env_and_args(environment(service), &command_line(service), &|name| {
             self.wants(name)
         })
     }
 
-    /// Whether it may take settings from this mounted file.
+    /// Whether the program may read settings from this mounted file.
     pub fn reads(&self, path: &str) -> bool {
         self.file_names()
             .any(|name| path.rsplit('/').next() == Some(name))
@@ -37,7 +37,7 @@ impl Program {
 
 /// Whether a path has the extension of a configuration file.
 pub fn is_settings(path: &str) -> bool {
-    const ENDS: &[&str] = &[
+    const EXTENSIONS: &[&str] = &[
         "properties",
         "conf",
         "cfg",
@@ -50,7 +50,7 @@ pub fn is_settings(path: &str) -> bool {
         "hcl",
     ];
     path.rsplit_once('.')
-        .is_some_and(|(_, end)| ENDS.contains(&end))
+        .is_some_and(|(_, extension)| EXTENSIONS.contains(&extension))
         && path != "/etc/resolv.conf"
 }
 

@@ -27,7 +27,7 @@ pub struct Setting {
 }
 
 impl Setting {
-    /// One that is not set.
+    /// A placeholder for a setting that is not set.
     pub fn unset(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -66,7 +66,7 @@ pub enum Origin {
 
 impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, value) = (&self.name, &self.value);
+        let Self { name, value, .. } = self;
         match &self.origin {
             Origin::Environment => write!(f, "{name}={value}"),
             Origin::Nested { variable } => write!(f, "{name}={value} in {variable}"),
@@ -95,106 +95,63 @@ impl Settings {
                 });
             }
         };
+
         for (variable, value) in env {
             push(variable, value, Origin::Environment);
-            let within = || Origin::Nested {
+            let nested_origin = || Origin::Nested {
                 variable: variable.to_owned(),
             };
-            for (name, value) in options(value) {
-                push(name, value, within());
+            for (name, value) in parse_options(value) {
+                push(name, value, nested_origin());
             }
-            for (name, value) in config_files::json(value) {
-                push(&name, &value, within());
+            for (name, value) in config_files::inline_json_settings(value) {
+                push(&name, &value, nested_origin());
             }
         }
-        for (name, value) in options(&args.join(" ")) {
+        for (name, value) in parse_options(&args.join(" ")) {
             push(name, value, Origin::Argument);
         }
+
         Self {
             entries,
             files: Vec::new(),
         }
     }
 
-    /// Adds the wanted settings of a file: lines of `name=value`, `name: value` or `name value`, or the leaves of JSON,
-    /// YAML and XML.
+    /// Adds the wanted settings of a file. The extension selects JSON, YAML or XML. Any other file is read as lines of
+    /// `name=value`, `name: value` or `name value`.
     pub fn add_file(&mut self, path: &str, text: &str, wanted: &dyn Fn(&str) -> bool) {
         self.files.push(path.to_owned());
-        let extension = path
-            .rsplit_once('.')
-            .map(|(_, extension)| extension)
-            .unwrap_or_default();
-        let found = match extension {
-            "json" => config_files::json_lines(text),
-            "yml" | "yaml" => config_files::yaml(text),
-            "xml" => config_files::xml(text),
-            _ => Vec::new(),
+
+        let file_name = path.rsplit('/').next().unwrap_or_default();
+        let leaves = match path.rsplit_once('.') {
+            Some((_, "json")) => config_files::json_leaves(text),
+            Some((_, "yml" | "yaml")) => config_files::yaml_leaves(text),
+            Some((_, "xml")) => config_files::xml_leaves(text),
+            _ => config_files::property_leaves(text, file_name, wanted),
         };
-        for config_files::Line {
-            line,
-            path: names,
-            value,
-        } in found
-        {
-            // The whole path where it is wanted, as for Elasticsearch, else its last name.
-            let whole = names.join(".");
-            let name = match names.last() {
-                Some(last) if !wanted(&whole) => last.clone(),
-                _ => whole,
+
+        for leaf in leaves {
+            // Some programs, such as Elasticsearch, know a setting by its dotted path. Others know it by its last key.
+            let dotted_path = leaf.path.join(".");
+            let name = match leaf.path.last() {
+                Some(last_key) if !wanted(&dotted_path) => last_key.clone(),
+                _ => dotted_path,
             };
             if wanted(&name) {
-                let origin = Origin::File {
-                    path: path.to_owned(),
-                    line,
-                };
                 self.entries.push(Setting {
                     name,
-                    value,
-                    origin,
-                });
-            }
-        }
-        if matches!(extension, "json" | "yml" | "yaml" | "xml") {
-            return;
-        }
-        // A file with a single value, such as ZooKeeper's `myid`, is named after itself.
-        let own = path.rsplit('/').next().unwrap_or_default();
-        for (index, line) in text.lines().enumerate() {
-            let line = line.trim();
-            if line.is_empty() || line.starts_with(['#', '!']) {
-                continue;
-            }
-            let at = line.find('=').into_iter().chain(line.find(": ")).min();
-            let (name, value) = match (at, line.split_once(char::is_whitespace)) {
-                (Some(at), _) => (&line[..at], line.get(at + 1..).unwrap_or_default()),
-                (None, Some((name, value))) if wanted(name) => (name, value),
-                (None, _) => (line.strip_suffix(':').unwrap_or(own), line),
-            };
-            let name = name.trim();
-            if wanted(name) {
-                let line = u32::try_from(index + 1).unwrap_or(u32::MAX);
-                let value = value.trim();
-                // A quote at the end alone belongs to the last of several words.
-                let value = if value.starts_with('"') {
-                    value.trim_matches('"')
-                } else {
-                    value
-                }
-                .to_owned();
-                let origin = Origin::File {
-                    path: path.to_owned(),
-                    line,
-                };
-                self.entries.push(Setting {
-                    name: name.to_owned(),
-                    value,
-                    origin,
+                    value: leaf.value,
+                    origin: Origin::File {
+                        path: path.to_owned(),
+                        line: leaf.line,
+                    },
                 });
             }
         }
     }
 
-    /// The first of these names that is set, even if blank; the last of two entries counts.
+    /// The first of these names that is set, even if blank. If a name is set twice, the later entry wins.
     pub fn first(&self, names: &[&str]) -> Option<&Setting> {
         names.iter().find_map(|name| {
             self.entries
@@ -223,7 +180,7 @@ impl Settings {
             .is_some_and(|setting| setting.value.eq_ignore_ascii_case("true"))
     }
 
-    /// The settings with this prefix.
+    /// The settings whose names start with `prefix`, each with the rest of its name.
     pub fn beginning<'a>(
         &'a self,
         prefix: &'a str,
@@ -240,58 +197,57 @@ pub fn setting_names<'a>(
     args: &[String],
 ) -> Vec<String> {
     let mut names = Vec::new();
-    let properties = |text: &str| -> Vec<String> {
-        options(text)
-            .into_iter()
-            .map(|(name, _)| name)
-            .filter(|name| name.contains('.'))
-            .map(str::to_owned)
-            .collect()
-    };
     for (variable, value) in env {
         names.push(variable.to_owned());
-        names.extend(properties(value));
+        names.extend(property_names(value));
     }
-    names.extend(properties(&args.join(" ")));
+    names.extend(property_names(&args.join(" ")));
     names
+}
+
+/// The names of the options that are dotted properties, such as in `-Dakka.cluster.seed-nodes.0=...`.
+fn property_names(text: &str) -> impl Iterator<Item = String> {
+    parse_options(text)
+        .into_iter()
+        .filter(|(name, _)| name.contains('.'))
+        .map(|(name, _)| name.to_owned())
 }
 
 /// The options in a command line or in a variable such as `JAVA_OPTS`: `-name=value`, `--name value`, `-Dname=value`. A URL
 /// that belongs to no option has no name.
-fn options(line: &str) -> Vec<(&str, &str)> {
+fn parse_options(line: &str) -> Vec<(&str, &str)> {
     let words: Vec<&str> = line
         .split_whitespace()
         .map(|word| word.trim_matches(['"', '\'']))
         .collect();
+
     let mut options = Vec::new();
-    for (at, word) in words.iter().enumerate() {
-        let Some(option) = word
-            .strip_prefix('-')
-            .map(|rest| rest.strip_prefix('-').unwrap_or(rest))
-        else {
-            let before = at.checked_sub(1).and_then(|at| words.get(at));
-            let is_value =
-                before.is_some_and(|before| before.starts_with('-') && !before.contains('='));
-            if word.contains("://") && !is_value {
-                options.push(("", *word));
-            }
-            continue;
-        };
-        // `-Dname` of Java, `-Ename` of Elasticsearch and `-Cname` of CrateDB set a property of that name.
-        let property = option
-            .strip_prefix(['C', 'D', 'E'])
-            .filter(|name| name.contains('.'));
-        let option = property.unwrap_or(option);
-        let next = words.get(at + 1).filter(|next| !next.starts_with('-'));
-        match option.split_once('=') {
-            Some((name, value)) => options.push((name, value)),
-            None if matches!(option, "E" | "override") => {
-                options.extend(next.and_then(|next| next.split_once('=')))
-            }
-            None => options.push((option, next.copied().unwrap_or_default())),
+    let mut expects_value = false;
+    for (index, word) in words.iter().enumerate() {
+        if let Some(option) = word.strip_prefix("--").or(word.strip_prefix('-')) {
+            let next_word = words.get(index + 1).filter(|next| !next.starts_with('-'));
+            options.extend(parse_option(option, next_word.copied()));
+        } else if word.contains("://") && !expects_value {
+            options.push(("", *word));
         }
+        expects_value = word.starts_with('-') && !word.contains('=');
     }
     options
+}
+
+/// Splits an option, given without its dashes, into name and value.
+fn parse_option<'a>(option: &'a str, next_word: Option<&'a str>) -> Option<(&'a str, &'a str)> {
+    // Java's `-Dname`, Elasticsearch's `-Ename` and CrateDB's `-Cname` set the property `name`.
+    let option = option
+        .strip_prefix(['C', 'D', 'E'])
+        .filter(|name| name.contains('.'))
+        .unwrap_or(option);
+
+    match option.split_once('=') {
+        Some(pair) => Some(pair),
+        None if matches!(option, "E" | "override") => next_word?.split_once('='),
+        None => Some((option, next_word.unwrap_or_default())),
+    }
 }
 
 #[cfg(test)]
@@ -301,7 +257,7 @@ mod tests {
     #[test]
     fn reads_options_however_they_are_written() {
         let line = "agent -bind=10.0.0.1 --advertise 10.0.0.2 -Dhazelcast.local.publicAddress=x -E node.name=y -ui";
-        let options = options(line);
+        let options = parse_options(line);
         for pair in [
             ("bind", "10.0.0.1"),
             ("advertise", "10.0.0.2"),

@@ -1,28 +1,25 @@
 //! Programs with one option for the address that they advertise and one for their peers.
 
-use super::{host_of_url, is_name};
+use super::{is_peer_host, url_host_and_port};
 use crate::app::program::{
     Config, Endpoint, HostSetting, Malformed, Program, Requirement, Version,
 };
 use crate::app::settings::{Origin, Setting, Settings};
 
-/// The options of such a program.
+/// The names of such a program's options, and how the program uses them.
 struct Options {
     /// The purpose of the port.
     what: &'static str,
-    /// What it binds.
     bind: &'static [&'static str],
-    /// What it advertises; for `name@host` the host counts.
+    /// In a value such as `name@host`, only the host counts.
     advertise: &'static [&'static str],
-    /// Where it finds its peers.
     peers: &'static [&'static str],
-    /// What must be unique in its cluster.
+    /// The options whose value must be unique in the cluster.
     identity: &'static [&'static str],
-    /// Whether the peers have to resolve to each of them.
-    each: bool,
-    /// What to set where it advertises the address of the interface with the default route unless it is configured,
-    /// and the same as a word for a shell.
-    own: Option<(&'static str, &'static str)>,
+    /// Whether a peer's name must resolve to every task instead of a VIP.
+    needs_each_peer: bool,
+    /// Advice and a shell argument, for a program that by default advertises the interface with the default route.
+    default_route_fix: Option<(&'static str, &'static str)>,
     port: u16,
 }
 
@@ -40,7 +37,7 @@ pub(in crate::app) const COCKROACHDB: Program = Program {
         "join",
     ],
     read: |settings, _: Version| {
-        read(
+        read_config(
             settings,
             &Options {
                 what: "node",
@@ -48,8 +45,8 @@ pub(in crate::app) const COCKROACHDB: Program = Program {
                 advertise: &["advertise-addr", "advertise-host"],
                 peers: &["join"],
                 identity: &[],
-                each: false,
-                own: None,
+                needs_each_peer: false,
+                default_route_fix: None,
                 port: 26257,
             },
         )
@@ -80,8 +77,10 @@ pub(in crate::app) const NATS: Program = Program {
         "config",
     ],
     read: |settings, _: Version| Config {
-        malformed: without_name(settings).into_iter().collect(),
-        ..read(
+        malformed: find_unnamed_jetstream_server(settings)
+            .into_iter()
+            .collect(),
+        ..read_config(
             settings,
             &Options {
                 what: "route",
@@ -89,30 +88,31 @@ pub(in crate::app) const NATS: Program = Program {
                 advertise: &["cluster_advertise"],
                 peers: &["routes"],
                 identity: &["server_name"],
-                each: false,
-                own: None,
+                needs_each_peer: false,
+                default_route_fix: None,
                 port: 6222,
             },
         )
     },
 };
 
-/// A server of a cluster with JetStream that has no name of its own. A configuration file may have one that was not read.
-fn without_name(settings: &Settings) -> Option<Malformed> {
+/// Finds a clustered JetStream server without a name. A server with a configuration file is skipped, because the file may set one.
+fn find_unnamed_jetstream_server(settings: &Settings) -> Option<Malformed> {
     let option = |names: &[&str]| {
         settings
             .first(names)
             .filter(|setting| setting.origin == Origin::Argument)
     };
-    let named = settings
+    let may_have_name = settings
         .first(&["server_name", "name", "n", "c", "config"])
         .is_some();
-    if named || !settings.files.is_empty() {
+    if may_have_name || !settings.files.is_empty() {
         return None;
     }
-    let stored = option(&["js", "jetstream"])?;
+
+    let jetstream = option(&["js", "jetstream"])?;
     option(&["cluster", "cluster_listen"]).map(|_| Malformed {
-        setting: stored.clone(),
+        setting: jetstream.clone(),
         why: "exits at startup: a cluster with JetStream needs a name for each server".into(),
         meant: None,
         advice: "mount a configuration file with server_name: $NATS_ID, and set NATS_ID: \"{{.Service.Name}}-{{.Task.Slot}}\" under \
@@ -136,7 +136,7 @@ pub(in crate::app) const EMQX: Program = Program {
         "EMQX_CLUSTER__DNS__RECORD",
     ],
     read: |settings, _: Version| {
-        read(
+        read_config(
             settings,
             &Options {
                 what: "node name",
@@ -144,8 +144,8 @@ pub(in crate::app) const EMQX: Program = Program {
                 advertise: &["EMQX_NODE__NAME", "EMQX_NODE_NAME", "EMQX_HOST"],
                 peers: &["EMQX_CLUSTER__STATIC__SEEDS", "EMQX_CLUSTER__DNS__NAME"],
                 identity: &[],
-                each: true,
-                own: None,
+                needs_each_peer: true,
+                default_route_fix: None,
                 port: 4370,
             },
         )
@@ -160,7 +160,7 @@ pub(in crate::app) const SOLR: Program = Program {
     files: &[],
     keys: &["SOLR_HOST", "ZK_HOST"],
     read: |settings, _: Version| {
-        read(
+        read_config(
             settings,
             &Options {
                 what: "node",
@@ -168,8 +168,8 @@ pub(in crate::app) const SOLR: Program = Program {
                 advertise: &["SOLR_HOST"],
                 peers: &["ZK_HOST"],
                 identity: &[],
-                each: false,
-                own: None,
+                needs_each_peer: false,
+                default_route_fix: None,
                 port: 8983,
             },
         )
@@ -189,7 +189,7 @@ pub(in crate::app) const ALERTMANAGER: Program = Program {
         "cluster.peer",
     ],
     read: |settings, _: Version| {
-        read(
+        read_config(
             settings,
             &Options {
                 what: "gossip",
@@ -197,8 +197,8 @@ pub(in crate::app) const ALERTMANAGER: Program = Program {
                 advertise: &["cluster.advertise-address"],
                 peers: &["cluster.peer"],
                 identity: &[],
-                each: true,
-                own: Some((
+                needs_each_peer: true,
+                default_route_fix: Some((
                     "--cluster.advertise-address=$$(hostname -i):9094 in a command that sh runs, with its ports published with \
                      mode: host",
                     "--cluster.advertise-address=$(hostname -i):9094",
@@ -226,7 +226,7 @@ pub(in crate::app) const NEO4J: Program = Program {
         "NEO4J_server_default__advertised__address",
     ],
     read: |settings, _: Version| {
-        read(
+        read_config(
             settings,
             &Options {
                 what: "discovery",
@@ -244,8 +244,8 @@ pub(in crate::app) const NEO4J: Program = Program {
                     "NEO4J_dbms_cluster_discovery_endpoints",
                 ],
                 identity: &[],
-                each: true,
-                own: None,
+                needs_each_peer: true,
+                default_route_fix: None,
                 port: 5000,
             },
         )
@@ -265,8 +265,8 @@ const RING: Options = Options {
     ],
     peers: &["join_members", "memberlist.join"],
     identity: &[],
-    each: true,
-    own: Some((
+    needs_each_peer: true,
+    default_route_fix: Some((
         "-memberlist.advertise-addr to the address of the task on the common network ($$(hostname -i) in a command that sh runs)",
         "-memberlist.advertise-addr=$(hostname -i)",
     )),
@@ -291,7 +291,7 @@ pub(in crate::app) const LOKI: Program = Program {
         "/etc/loki/loki.yaml",
     ],
     keys: RING_KEYS,
-    read: |settings, _: Version| read(settings, &RING),
+    read: |settings, _: Version| read_config(settings, &RING),
 };
 
 pub(in crate::app) const MIMIR: Program = Program {
@@ -305,7 +305,7 @@ pub(in crate::app) const MIMIR: Program = Program {
         "/etc/mimir.yaml",
     ],
     keys: RING_KEYS,
-    read: |settings, _: Version| read(settings, &RING),
+    read: |settings, _: Version| read_config(settings, &RING),
 };
 
 pub(in crate::app) const TEMPO: Program = Program {
@@ -315,59 +315,21 @@ pub(in crate::app) const TEMPO: Program = Program {
     signature_vars: &[],
     files: &["/etc/tempo.yaml", "/etc/tempo/tempo.yaml"],
     keys: RING_KEYS,
-    read: |settings, _: Version| read(settings, &RING),
+    read: |settings, _: Version| read_config(settings, &RING),
 };
 
-fn read(settings: &Settings, options: &Options) -> Config {
-    let listed = settings
-        .entries
-        .iter()
-        .filter(|setting| options.peers.contains(&setting.name.as_str()));
-    let listed: Vec<(&Setting, String)> = listed
-        .flat_map(|setting| {
-            hosts(&setting.value)
-                .into_iter()
-                .map(move |host| (setting, host))
-        })
-        .collect();
-    let each = if options.each { &listed[..] } else { &[] };
-    let mut requirements: Vec<Requirement> = each
-        .iter()
-        .map(|(setting, host)| Requirement::EachPeer {
-            setting: (*setting).clone(),
-            host: host.clone(),
-        })
-        .collect();
-    let binds_one = settings.value(options.bind).is_some_and(|setting| {
-        let host = host_in(setting);
-        !host.is_empty() && host != "0.0.0.0"
-    });
-    let is_open = settings.value(options.advertise).is_none() && !binds_one;
-    if let Some((fix, argument)) = options.own
-        && let Some((setting, _)) = listed.first()
-        && is_open
-    {
-        requirements.push(Requirement::OwnInterface {
-            setting: (*setting).clone(),
-            fix,
-            argument: Some(argument),
-        });
-    }
-    let peers: Vec<String> = listed.into_iter().map(|(_, host)| host).collect();
-    let host = |names: &[&str]| {
-        // A block `cluster {` has the name of an option.
-        let setting = settings
-            .value(names)
-            .filter(|setting| !setting.value.starts_with('{'))?;
-        Some(HostSetting::host(&host_in(setting), setting))
-    };
+fn read_config(settings: &Settings, options: &Options) -> Config {
+    let peers = find_peers(settings, options);
+    let requirements = find_requirements(settings, options, &peers);
+    let peers: Vec<String> = peers.into_iter().map(|(_, host)| host).collect();
+
     Config {
         clustered: !peers.is_empty(),
         endpoints: vec![Endpoint {
             what: options.what.into(),
-            bind: host(options.bind),
+            bind: find_host(settings, options.bind),
             // `:9094` names a port only.
-            advertise: host(options.advertise).filter(|host| !host.host.is_empty()),
+            advertise: find_host(settings, options.advertise).filter(|host| !host.host.is_empty()),
             port: Some(options.port),
         }],
         identity: settings.value(options.identity).cloned(),
@@ -377,20 +339,74 @@ fn read(settings: &Settings, options: &Options) -> Config {
     }
 }
 
+/// Each peer's host, with the setting that names it.
+fn find_peers<'a>(settings: &'a Settings, options: &Options) -> Vec<(&'a Setting, String)> {
+    let mut peers = Vec::new();
+    for setting in &settings.entries {
+        if options.peers.contains(&setting.name.as_str()) {
+            peers.extend(
+                parse_peer_list(&setting.value)
+                    .into_iter()
+                    .map(|host| (setting, host)),
+            );
+        }
+    }
+    peers
+}
+
+fn find_requirements(
+    settings: &Settings,
+    options: &Options,
+    peers: &[(&Setting, String)],
+) -> Vec<Requirement> {
+    let mut requirements = Vec::new();
+    if options.needs_each_peer {
+        requirements.extend(peers.iter().map(|(setting, host)| Requirement::EachPeer {
+            setting: (*setting).clone(),
+            host: host.clone(),
+        }));
+    }
+
+    let binds_one_address = settings
+        .value(options.bind)
+        .map(host_in)
+        .is_some_and(|host| !host.is_empty() && host != "0.0.0.0");
+    let picks_address_itself = settings.value(options.advertise).is_none() && !binds_one_address;
+    if picks_address_itself
+        && let Some((fix, argument)) = options.default_route_fix
+        && let Some((setting, _)) = peers.first()
+    {
+        requirements.push(Requirement::OwnInterface {
+            setting: (*setting).clone(),
+            fix,
+            argument: Some(argument),
+        });
+    }
+    requirements
+}
+
+fn find_host(settings: &Settings, names: &[&str]) -> Option<HostSetting> {
+    // The opening line of a block, such as `cluster {`, looks like an option.
+    let setting = settings
+        .value(names)
+        .filter(|setting| !setting.value.starts_with('{'))?;
+    Some(HostSetting::host(&host_in(setting), setting))
+}
+
 /// The host of `host:port`, a URL or `name@host`.
 fn host_in(setting: &Setting) -> String {
-    host_of_url(setting.value.rsplit('@').next().unwrap_or_default())
+    url_host_and_port(setting.value.rsplit('@').next().unwrap_or_default())
         .0
         .to_owned()
 }
 
 /// The hosts of a list of addresses, URLs or node names.
-fn hosts(list: &str) -> Vec<String> {
+fn parse_peer_list(list: &str) -> Vec<String> {
     let parts = list
         .split([',', ' ', '[', ']', '"'])
         .map(|part| part.rsplit('@').next().unwrap_or_default());
     parts
-        .map(|part| host_of_url(part).0.to_owned())
-        .filter(|host| is_name(host))
+        .map(|part| url_host_and_port(part).0.to_owned())
+        .filter(|host| is_peer_host(host))
         .collect()
 }

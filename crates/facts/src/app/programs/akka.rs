@@ -1,6 +1,6 @@
 //! Akka and Pekko, libraries with which Java programs form clusters.
 
-use super::{host_of_url, is_name};
+use super::{is_peer_host, url_host_and_port};
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Version};
 use crate::app::settings::{Setting, Settings};
 
@@ -8,7 +8,7 @@ pub(in crate::app) const AKKA: Program = Program {
     name: "akka",
     title: "Akka",
     images: &[],
-    // A program of its own image is known by the properties that its command or its variables set.
+    // A library has no image, so it is recognised by the properties in the command or the variables.
     signature_vars: &[
         "akka.remote.artery.canonical.hostname",
         "akka.remote.netty.tcp.hostname",
@@ -30,65 +30,67 @@ pub(in crate::app) const AKKA: Program = Program {
         "CONFIG_FORCE_pekko_remote_*",
         "CONFIG_FORCE_pekko_cluster_seed__nodes_*",
     ],
-    read: akka,
+    read: read_config,
 };
 
 /// Each node binds its canonical host unless another one is set to bind, and accepts only messages for exactly that host.
-fn akka(settings: &Settings, _: Version) -> Config {
-    let canonical = named(
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let canonical = find_remote_setting(
         settings,
         &["artery.canonical.hostname", "netty.tcp.hostname"],
     );
-    let bound = named(
+    let bound = find_remote_setting(
         settings,
         &["artery.bind.hostname", "netty.tcp.bind-hostname"],
     );
-    let port = named(settings, &["artery.canonical.port", "netty.tcp.port"])
+    let port = find_remote_setting(settings, &["artery.canonical.port", "netty.tcp.port"])
         .and_then(|port| port.value.parse().ok());
     let peers: Vec<String> = settings
         .entries
         .iter()
-        .filter(|setting| plain(&setting.name).contains("seed-nodes."))
-        .map(seed)
+        .filter(|setting| property_path(&setting.name).contains("seed-nodes."))
+        .map(seed_host)
         .collect();
-    // `<getHostAddress>` is the container's own address.
-    let host = |setting: Option<&Setting>| {
-        setting
-            .filter(|setting| !setting.value.starts_with('<'))
-            .map(HostSetting::of)
-    };
+
     Config {
         clustered: !peers.is_empty(),
         endpoints: vec![Endpoint {
             what: "remoting".into(),
-            bind: host(bound.or(canonical)),
-            advertise: host(canonical),
+            bind: bound.or(canonical).and_then(literal_host),
+            advertise: canonical.and_then(literal_host),
             port: port.or(Some(25520)),
         }],
-        peers: peers.into_iter().filter(|host| is_name(host)).collect(),
+        peers: peers
+            .into_iter()
+            .filter(|host| is_peer_host(host))
+            .collect(),
         ..Config::default()
     }
 }
 
-/// The first of these settings of remoting that has a value.
-fn named<'a>(settings: &'a Settings, names: &[&str]) -> Option<&'a Setting> {
-    let is = |setting: &&Setting, name: &str| {
-        !setting.value.is_empty()
-            && plain(&setting.name)
-                .split_once(".remote.")
-                .is_some_and(|(_, rest)| rest == name)
-    };
+/// Skips placeholders such as `<getHostAddress>`, which is the container's own address.
+fn literal_host(setting: &Setting) -> Option<HostSetting> {
+    (!setting.value.starts_with('<')).then(|| HostSetting::of(setting))
+}
+
+/// Finds the first of `names` under `akka.remote` or `pekko.remote` that has a value.
+fn find_remote_setting<'a>(settings: &'a Settings, names: &[&str]) -> Option<&'a Setting> {
     names.iter().find_map(|name| {
         settings
             .entries
             .iter()
-            .rev()
-            .find(|setting| is(setting, name))
+            .rfind(|setting| !setting.value.is_empty() && is_remote_setting(setting, name))
     })
 }
 
+fn is_remote_setting(setting: &Setting, name: &str) -> bool {
+    property_path(&setting.name)
+        .split_once(".remote.")
+        .is_some_and(|(_, rest)| rest == name)
+}
+
 /// The path of a setting; a variable writes `_` for a dot and `__` for a hyphen.
-fn plain(name: &str) -> String {
+fn property_path(name: &str) -> String {
     match name.strip_prefix("CONFIG_FORCE_") {
         Some(name) => name.replace("__", "-").replace('_', "."),
         None => name.to_owned(),
@@ -96,7 +98,7 @@ fn plain(name: &str) -> String {
 }
 
 /// The host of `akka://system@host:port`.
-fn seed(setting: &Setting) -> String {
+fn seed_host(setting: &Setting) -> String {
     let address = setting.value.rsplit('@').next().unwrap_or_default();
-    host_of_url(address).0.to_owned()
+    url_host_and_port(address).0.to_owned()
 }

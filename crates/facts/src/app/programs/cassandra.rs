@@ -1,6 +1,6 @@
 //! Cassandra, and ScyllaDB with the same settings.
 
-use super::names;
+use super::parse_hosts;
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version};
 use crate::app::settings::Settings;
 
@@ -21,7 +21,7 @@ pub(in crate::app) const CASSANDRA: Program = Program {
         "CASSANDRA_BROADCAST_RPC_ADDRESS",
         "CASSANDRA_SEEDS",
     ],
-    read: cassandra,
+    read: read_cassandra_config,
 };
 
 pub(in crate::app) const SCYLLADB: Program = Program {
@@ -37,10 +37,10 @@ pub(in crate::app) const SCYLLADB: Program = Program {
         "broadcast-rpc-address",
         "seeds",
     ],
-    read: scylladb,
+    read: read_scylladb_config,
 };
 
-fn scylladb(settings: &Settings, _: Version) -> Config {
+fn read_scylladb_config(settings: &Settings, _: Version) -> Config {
     let host_setting = |name: &str| settings.value(&[name]).map(HostSetting::of);
     let seeds = settings.value(&["seeds"]);
     let endpoint = |what: &str, bind: &str, advertise: &str, port| Endpoint {
@@ -49,6 +49,7 @@ fn scylladb(settings: &Settings, _: Version) -> Config {
         advertise: host_setting(advertise),
         port: Some(port),
     };
+
     Config {
         clustered: seeds.is_some(),
         endpoints: vec![
@@ -56,13 +57,13 @@ fn scylladb(settings: &Settings, _: Version) -> Config {
             endpoint("client port", "rpc-address", "broadcast-rpc-address", 9042),
         ],
         peers: seeds
-            .map(|setting| names(&setting.value))
+            .map(|setting| parse_hosts(&setting.value))
             .unwrap_or_default(),
         ..Config::default()
     }
 }
 
-fn cassandra(settings: &Settings, _: Version) -> Config {
+fn read_cassandra_config(settings: &Settings, _: Version) -> Config {
     // `auto` is the container's own address.
     let host_setting = |name: &str| {
         settings
@@ -77,19 +78,7 @@ fn cassandra(settings: &Settings, _: Version) -> Config {
         advertise: host_setting(advertise),
         port: Some(port),
     };
-    let one_network = if picks_address(settings) {
-        seeds
-            .map(|seeds| Requirement::OneNetwork {
-                setting: settings.value(&["CASSANDRA_LISTEN_ADDRESS"]).unwrap_or(seeds).clone(),
-                how: "broadcasts the first of its own addresses",
-                fix: "CASSANDRA_LISTEN_ADDRESS and CASSANDRA_BROADCAST_ADDRESS to a unique hostname of the task, or \
-                      publish its ports with mode: host",
-variables: &[("CASSANDRA_LISTEN_ADDRESS", "{{.Task.Name}}"), ("CASSANDRA_BROADCAST_ADDRESS", "{{.Task.Name}}")],
-                certain: false,
-            })
-    } else {
-        None
-    };
+
     Config {
         clustered: seeds.is_some(),
         endpoints: vec![
@@ -107,12 +96,34 @@ variables: &[("CASSANDRA_LISTEN_ADDRESS", "{{.Task.Name}}"), ("CASSANDRA_BROADCA
             ),
         ],
         identity: None,
-        requirements: one_network.into_iter().collect(),
+        requirements: one_network_requirement(settings).into_iter().collect(),
         peers: seeds
-            .map(|setting| names(&setting.value))
+            .map(|setting| parse_hosts(&setting.value))
             .unwrap_or_default(),
         ..Config::default()
     }
+}
+
+fn one_network_requirement(settings: &Settings) -> Option<Requirement> {
+    let seeds = settings.value(&["CASSANDRA_SEEDS"])?;
+    if !picks_address(settings) {
+        return None;
+    }
+
+    Some(Requirement::OneNetwork {
+        setting: settings
+            .value(&["CASSANDRA_LISTEN_ADDRESS"])
+            .unwrap_or(seeds)
+            .clone(),
+        how: "broadcasts the first of its own addresses",
+        fix: "CASSANDRA_LISTEN_ADDRESS and CASSANDRA_BROADCAST_ADDRESS to a unique hostname of the task, or \
+              publish its ports with mode: host",
+        variables: &[
+            ("CASSANDRA_LISTEN_ADDRESS", "{{.Task.Name}}"),
+            ("CASSANDRA_BROADCAST_ADDRESS", "{{.Task.Name}}"),
+        ],
+        certain: false,
+    })
 }
 
 /// Whether neither the listening nor the broadcast address is configured; `auto` is the first address.

@@ -1,6 +1,6 @@
 //! ClickHouse, whose replicas fetch data from each other, and its Keeper.
 
-use super::{is_name, is_wildcard};
+use super::{is_peer_host, is_wildcard};
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Version};
 use crate::app::settings::Settings;
 
@@ -23,30 +23,33 @@ pub(in crate::app) const CLICKHOUSE: Program = Program {
         "hostname",
         "server_id",
     ],
-    read: clickhouse,
+    read: read_config,
 };
 
 /// A replica registers `interserver_http_host` in Keeper, else its own hostname.
-fn clickhouse(settings: &Settings, _: Version) -> Config {
-    let all = |name: &'static str| {
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let settings_named = |name: &'static str| {
         settings
             .entries
             .iter()
             .filter(move |setting| setting.name == name)
     };
-    let everywhere = all("listen_host").any(|setting| is_wildcard(&setting.value));
-    let hosts = if everywhere {
+
+    let listens_everywhere =
+        settings_named("listen_host").any(|setting| is_wildcard(&setting.value));
+    let hosts = if listens_everywhere {
         Vec::new()
     } else {
-        all("listen_host").collect()
+        settings_named("listen_host").collect()
     };
-    let listens = hosts.into_iter().map(|setting| Endpoint {
+    let server_endpoints = hosts.into_iter().map(|setting| Endpoint {
         what: "server".into(),
         bind: Some(HostSetting::of(setting)),
         advertise: None,
         port: Some(9000),
     });
-    let registers = settings
+
+    let replica_endpoint = settings
         .value(&["interserver_http_host"])
         .map(|setting| Endpoint {
             what: "port for replicas".into(),
@@ -54,14 +57,16 @@ fn clickhouse(settings: &Settings, _: Version) -> Config {
             advertise: Some(HostSetting::of(setting)),
             port: settings.port(&["interserver_http_port"]).or(Some(9009)),
         });
-    let peers: Vec<String> = all("host")
-        .chain(all("hostname"))
+
+    let peers: Vec<String> = settings_named("host")
+        .chain(settings_named("hostname"))
         .map(|setting| setting.value.clone())
-        .filter(|host| is_name(host))
+        .filter(|host| is_peer_host(host))
         .collect();
+
     Config {
         clustered: !peers.is_empty(),
-        endpoints: listens.chain(registers).collect(),
+        endpoints: server_endpoints.chain(replica_endpoint).collect(),
         identity: settings.value(&["server_id"]).cloned(),
         peers,
         ..Config::default()

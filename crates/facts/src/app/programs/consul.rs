@@ -1,6 +1,6 @@
 //! Consul.
 
-use super::{is_name, is_wildcard};
+use super::{is_peer_host, is_wildcard};
 use crate::app::CONSUL_BIND;
 use crate::app::program::{
     Addressing, Config, Endpoint, HostSetting, Program, Requirement, Version, host_of,
@@ -31,10 +31,10 @@ pub(in crate::app) const CONSUL: Program = Program {
         "config-dir",
         "CONSUL_BIND_INTERFACE",
     ],
-    read: consul,
+    read: read_config,
 };
 
-fn consul(settings: &Settings, _: Version) -> Config {
+fn read_config(settings: &Settings, _: Version) -> Config {
     // Templates such as `{{ GetInterfaceIP "eth0" }}` select one of the container's own addresses.
     let host_setting = |names: &[&str]| {
         settings
@@ -43,17 +43,21 @@ fn consul(settings: &Settings, _: Version) -> Config {
             .map(HostSetting::of)
     };
     let bind = host_setting(&["bind", "bind_addr"]);
-    let joins = ["retry-join", "join", "retry_join", "start_join"];
+    let specific_bind = bind.clone().filter(|bind| !is_wildcard(&bind.host));
+    let advertise = host_setting(&["advertise", "advertise_addr"]).or(specific_bind);
+
+    let join_options = ["retry-join", "join", "retry_join", "start_join"];
     let peers: Vec<_> = settings
         .entries
         .iter()
-        .filter(|setting| joins.contains(&setting.name.as_str()))
+        .filter(|setting| join_options.contains(&setting.name.as_str()))
         .collect();
     let expected = settings.port(&["bootstrap-expect", "bootstrap_expect"]);
-    let several = expected.is_some_and(|expected| expected > 1);
-    let clustered = !peers.is_empty() || several;
+    let expects_other_servers = expected.is_some_and(|expected| expected > 1);
+    let clustered = !peers.is_empty() || expects_other_servers;
+
     // Any of these chooses an address, or may do so in a file.
-    let chosen = [
+    let address_options = [
         "bind",
         "bind_addr",
         "advertise",
@@ -63,14 +67,19 @@ fn consul(settings: &Settings, _: Version) -> Config {
         "config-file",
         "config-dir",
     ];
-    let open = clustered && settings.first(&chosen).is_none();
+    let mut requirements = Vec::new();
+    if clustered && settings.first(&address_options).is_none() {
+        requirements.push(Requirement::ChosenAddress {
+            fix: CONSUL_BIND,
+            folder: "/consul/config",
+        });
+    }
+
     Config {
         clustered,
         endpoints: vec![Endpoint {
             what: "serf".into(),
-            advertise: host_setting(&["advertise", "advertise_addr"]).or(bind
-                .clone()
-                .filter(|host_setting| !is_wildcard(&host_setting.host))),
+            advertise,
             bind,
             port: Some(8301),
         }],
@@ -78,15 +87,9 @@ fn consul(settings: &Settings, _: Version) -> Config {
         peers: peers
             .iter()
             .map(|setting| host_of(&setting.value).to_owned())
-            .filter(|it| is_name(it))
+            .filter(|host| is_peer_host(host))
             .collect(),
-        requirements: open
-            .then_some(Requirement::ChosenAddress {
-                fix: CONSUL_BIND,
-                folder: "/consul/config",
-            })
-            .into_iter()
-            .collect(),
+        requirements,
         addressing: Addressing::Addresses {
             option: CONSUL_BIND,
             of_eth0: "{{ GetInterfaceIP `eth0` }}",

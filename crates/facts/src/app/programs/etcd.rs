@@ -1,6 +1,6 @@
 //! etcd.
 
-use super::{host_of_url, is_loopback, is_name};
+use super::{is_loopback, is_peer_host, url_host_and_port};
 use crate::app::program::{
     Addressing, Config, Endpoint, HostSetting, Program, Requirement, Version,
 };
@@ -27,92 +27,119 @@ pub(in crate::app) const ETCD: Program = Program {
         "ETCD_INITIAL_CLUSTER",
         "ETCD_NAME",
     ],
-    read: etcd,
+    read: read_config,
 };
 
-fn etcd(settings: &Settings, _: Version) -> Config {
+/// One URL of a comma-separated list.
+struct Url {
+    host: HostSetting,
+    port: Option<u16>,
+}
+
+fn read_config(settings: &Settings, _: Version) -> Config {
     let members = settings.value(&["initial-cluster", "ETCD_INITIAL_CLUSTER"]);
-    let peers: Vec<String> = members
-        .map(|setting| {
-            setting
-                .value
-                .split(',')
-                .filter_map(|it| Some(host_of_url(it.split_once('=')?.1).0.to_owned()))
-                .collect()
-        })
-        .unwrap_or_default();
-    let host_settings = |flag: &str, variable: &str| -> Vec<(HostSetting, Option<u16>)> {
-        let Some(setting) = settings.value(&[flag, variable]) else {
-            return Vec::new();
-        };
-        let each = |url: &str| {
-            let (host, port) = host_of_url(url);
-            (HostSetting::host(host, setting), port)
-        };
-        setting.value.split(',').map(each).collect()
-    };
-    let listens = |what: &str, host_settings: Vec<(HostSetting, Option<u16>)>| -> Vec<Endpoint> {
-        // An address for the container itself is right beside one that others reach.
-        let one = |(host_setting, port)| Endpoint {
-            what: what.into(),
-            bind: Some(host_setting),
-            advertise: None,
-            port,
-        };
-        host_settings.into_iter().map(one).collect()
-    };
-    let tells = |what: &str, host_settings: Vec<(HostSetting, Option<u16>)>| -> Vec<Endpoint> {
-        let reachable = host_settings
-            .iter()
-            .any(|(host_setting, _)| !is_loopback(&host_setting.host));
-        let configured = host_settings
-            .into_iter()
-            .filter(move |(host_setting, _)| !reachable || !is_loopback(&host_setting.host));
-        configured
-            .map(|(host_setting, port)| Endpoint {
-                what: what.into(),
-                bind: None,
-                advertise: Some(host_setting),
-                port,
-            })
-            .collect()
-    };
-    let mut endpoints = listens(
-        "peer port",
-        host_settings("listen-peer-urls", "ETCD_LISTEN_PEER_URLS"),
-    );
-    endpoints.extend(listens(
-        "client port",
-        host_settings("listen-client-urls", "ETCD_LISTEN_CLIENT_URLS"),
-    ));
-    endpoints.extend(tells(
-        "peer port",
-        host_settings(
-            "initial-advertise-peer-urls",
-            "ETCD_INITIAL_ADVERTISE_PEER_URLS",
-        ),
-    ));
-    // Clients may ask any member, so a name that stands for all of them is right.
-    let mut for_clients = host_settings("advertise-client-urls", "ETCD_ADVERTISE_CLIENT_URLS");
-    for_clients.retain(|(it, _)| !is_name(&it.host) || it.host.parse::<IpAddr>().is_ok());
-    endpoints.extend(tells("client port", for_clients));
+    let name = settings.value(&["name", "ETCD_NAME"]);
+    let peers = members.map(member_hosts).unwrap_or_default();
+
+    let mut requirements = Vec::new();
+    if let (Some(members), Some(name)) = (members, name) {
+        requirements.push(membership_requirement(members, name));
+    }
+
     Config {
         clustered: peers.len() > 1,
-        endpoints,
-        requirements: members
-            .zip(settings.value(&["name", "ETCD_NAME"]))
-            .map(listed)
+        endpoints: find_endpoints(settings),
+        requirements,
+        identity: name.cloned(),
+        peers: peers
             .into_iter()
+            .filter(|host| is_peer_host(host))
             .collect(),
-        identity: settings.value(&["name", "ETCD_NAME"]).cloned(),
-        peers: peers.into_iter().filter(|host| is_name(host)).collect(),
         addressing: Addressing::AdvertisedNames,
         ..Config::default()
     }
 }
 
-/// A member finds its own peer URLs by its name in the list of the first members.
-fn listed((members, own): (&Setting, &Setting)) -> Requirement {
+/// The hosts in `name=URL,name=URL`.
+fn member_hosts(members: &Setting) -> Vec<String> {
+    members
+        .value
+        .split(',')
+        .filter_map(|member| member.split_once('='))
+        .map(|(_, url)| url_host_and_port(url).0.to_owned())
+        .collect()
+}
+
+fn find_endpoints(settings: &Settings) -> Vec<Endpoint> {
+    let peer_binds = parse_urls(settings, "listen-peer-urls", "ETCD_LISTEN_PEER_URLS");
+    let client_binds = parse_urls(settings, "listen-client-urls", "ETCD_LISTEN_CLIENT_URLS");
+    let for_peers = parse_urls(
+        settings,
+        "initial-advertise-peer-urls",
+        "ETCD_INITIAL_ADVERTISE_PEER_URLS",
+    );
+
+    // Clients may ask any member, so a name that resolves to all of them needs no check.
+    let mut for_clients = parse_urls(
+        settings,
+        "advertise-client-urls",
+        "ETCD_ADVERTISE_CLIENT_URLS",
+    );
+    for_clients
+        .retain(|url| !is_peer_host(&url.host.host) || url.host.host.parse::<IpAddr>().is_ok());
+
+    let mut endpoints = bound_endpoints("peer port", peer_binds);
+    endpoints.extend(bound_endpoints("client port", client_binds));
+    endpoints.extend(advertised_endpoints("peer port", for_peers));
+    endpoints.extend(advertised_endpoints("client port", for_clients));
+    endpoints
+}
+
+fn parse_urls(settings: &Settings, flag: &str, variable: &str) -> Vec<Url> {
+    let Some(setting) = settings.value(&[flag, variable]) else {
+        return Vec::new();
+    };
+    setting
+        .value
+        .split(',')
+        .map(url_host_and_port)
+        .map(|(host, port)| Url {
+            host: HostSetting::host(host, setting),
+            port,
+        })
+        .collect()
+}
+
+fn bound_endpoints(purpose: &str, urls: Vec<Url>) -> Vec<Endpoint> {
+    urls.into_iter()
+        .map(|url| Endpoint {
+            what: purpose.into(),
+            bind: Some(url.host),
+            advertise: None,
+            port: url.port,
+        })
+        .collect()
+}
+
+fn advertised_endpoints(purpose: &str, mut urls: Vec<Url>) -> Vec<Endpoint> {
+    // A loopback URL is fine as long as there is also one that others can reach.
+    let is_reachable = |url: &Url| !is_loopback(&url.host.host);
+    if urls.iter().any(is_reachable) {
+        urls.retain(is_reachable);
+    }
+
+    urls.into_iter()
+        .map(|url| Endpoint {
+            what: purpose.into(),
+            bind: None,
+            advertise: Some(url.host),
+            port: url.port,
+        })
+        .collect()
+}
+
+/// A member finds its own peer URLs by looking up its name in the list of initial members.
+fn membership_requirement(members: &Setting, own: &Setting) -> Requirement {
     let names = members
         .value
         .split(',')

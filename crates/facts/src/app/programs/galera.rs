@@ -1,6 +1,6 @@
 //! Galera, in MariaDB and in Percona's XtraDB cluster.
 
-use super::{is_loopback, names};
+use super::{is_loopback, parse_hosts};
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version, host_of};
 use crate::app::settings::Settings;
 
@@ -32,10 +32,10 @@ pub(in crate::app) const GALERA: Program = Program {
         "wsrep-new-cluster",
         "MARIADB_GALERA_CLUSTER_BOOTSTRAP",
     ],
-    read: galera,
+    read: read_config,
 };
 
-fn galera(settings: &Settings, _: Version) -> Config {
+fn read_config(settings: &Settings, _: Version) -> Config {
     let cluster = settings.value(&[
         "wsrep-cluster-address",
         "wsrep_cluster_address",
@@ -46,17 +46,32 @@ fn galera(settings: &Settings, _: Version) -> Config {
         "wsrep_node_address",
         "MARIADB_GALERA_NODE_ADDRESS",
     ]);
-    // A member that joins receives what it missed at its own address, unless another one is set for that.
+
+    // A joining member receives the changes that it missed at its node address, unless `ist.recv_*` sets another.
     let options = settings.value(&["wsrep-provider-options", "wsrep_provider_options"]);
-    let is_set = options.is_some_and(|options| options.value.contains("ist.recv_"));
-    let receives = node.filter(|setting| !is_set && !is_loopback(host_of(&setting.value)));
-    let list = cluster
-        .map(|setting| setting.value.trim_start_matches("gcomm://"))
-        .unwrap_or_default();
-    let creates = settings
-        .first(&["wsrep-new-cluster", "MARIADB_GALERA_CLUSTER_BOOTSTRAP"])
-        .filter(|setting| setting.value != "no");
-    let hosts = names(list.split('?').next().unwrap_or_default());
+    let has_receive_option = options.is_some_and(|options| options.value.contains("ist.recv_"));
+    let receive_address =
+        node.filter(|setting| !has_receive_option && !is_loopback(host_of(&setting.value)));
+
+    let mut requirements = Vec::new();
+    let mut hosts = Vec::new();
+    if let Some(setting) = cluster {
+        let list = setting.value.trim_start_matches("gcomm://");
+        hosts = parse_hosts(list.split('?').next().unwrap_or_default());
+        requirements.extend(hosts.iter().map(|host| Requirement::EachPeer {
+            setting: setting.clone(),
+            host: host.clone(),
+        }));
+    }
+    if let Some(bootstrap) =
+        settings.first(&["wsrep-new-cluster", "MARIADB_GALERA_CLUSTER_BOOTSTRAP"])
+        && bootstrap.value != "no"
+    {
+        requirements.push(Requirement::FirstMember {
+            setting: bootstrap.clone(),
+        });
+    }
+
     Config {
         clustered: cluster.is_some(),
         endpoints: vec![
@@ -68,7 +83,8 @@ fn galera(settings: &Settings, _: Version) -> Config {
             },
             Endpoint {
                 what: "receiver of changes".into(),
-                bind: receives.map(|setting| HostSetting::host(host_of(&setting.value), setting)),
+                bind: receive_address
+                    .map(|setting| HostSetting::host(host_of(&setting.value), setting)),
                 advertise: None,
                 port: Some(4568),
             },
@@ -81,18 +97,7 @@ fn galera(settings: &Settings, _: Version) -> Config {
                 port: Some(3306),
             },
         ],
-        requirements: cluster
-            .into_iter()
-            .flat_map(|setting| {
-                hosts
-                    .iter()
-                    .map(move |host| (setting.clone(), host.clone()))
-            })
-            .map(|(setting, host)| Requirement::EachPeer { setting, host })
-            .chain(creates.map(|setting| Requirement::FirstMember {
-                setting: setting.clone(),
-            }))
-            .collect(),
+        requirements,
         peers: hosts,
         ..Config::default()
     }

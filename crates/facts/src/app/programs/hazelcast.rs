@@ -1,6 +1,6 @@
 //! Hazelcast.
 
-use super::names;
+use super::parse_hosts;
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version, host_of};
 use crate::app::settings::{Setting, Settings};
 
@@ -25,21 +25,24 @@ pub(in crate::app) const HAZELCAST: Program = Program {
         "HAZELCAST_CONFIG",
         "HZ_NETWORK_JOIN_*",
     ],
-    read: hazelcast,
+    read: read_config,
 };
 
-/// The configuration of the image, which leaves it to the server how it finds its peers.
-const OF_IMAGE: &str = "/opt/hazelcast/config/hazelcast-docker.xml";
+/// The image's own configuration file, which lets the server detect how to find its peers.
+const DEFAULT_FILE: &str = "/opt/hazelcast/config/hazelcast-docker.xml";
 
 /// Without any configuration a server looks for its peers by multicast, except in Kubernetes and some clouds.
-fn by_multicast(settings: &Settings) -> Option<Requirement> {
-    let configured = ["hazelcast.config", "HAZELCAST_CONFIG"];
-    let otherwise = settings.value(&configured).is_some()
+fn multicast_requirement(settings: &Settings) -> Option<Requirement> {
+    let file_options = ["hazelcast.config", "HAZELCAST_CONFIG"];
+    let has_own_configuration = settings.value(&file_options).is_some()
         || settings.beginning("HZ_NETWORK_JOIN_").next().is_some()
-        || settings.files.iter().any(|file| file != OF_IMAGE);
-    let setting = || Setting::unset("HZ_NETWORK_JOIN_TCPIP_MEMBERS");
-    (!otherwise).then(|| Requirement::Multicast {
-        setting: setting(),
+        || settings.files.iter().any(|file| file != DEFAULT_FILE);
+    if has_own_configuration {
+        return None;
+    }
+
+    Some(Requirement::Multicast {
+        setting: Setting::unset("HZ_NETWORK_JOIN_TCPIP_MEMBERS"),
         fix: "HZ_NETWORK_JOIN_TCPIP_MEMBERS to tasks.NAME, HZ_NETWORK_JOIN_TCPIP_ENABLED to true and \
               HZ_NETWORK_JOIN_AUTODETECTION_ENABLED to false",
         variables: &[
@@ -50,33 +53,35 @@ fn by_multicast(settings: &Settings) -> Option<Requirement> {
     })
 }
 
-fn hazelcast(settings: &Settings, _: Version) -> Config {
+fn read_config(settings: &Settings, _: Version) -> Config {
     let public = settings.value(&[
         "hazelcast.local.publicAddress",
         "HZ_NETWORK_PUBLICADDRESS",
         "public-address",
     ]);
-    let listed = settings
+    let in_variables = settings
         .beginning("HZ_NETWORK_JOIN_TCPIP_MEMBER")
         .map(|(_, setting)| setting);
-    let listed = listed.chain(
-        settings
-            .entries
-            .iter()
-            .filter(|setting| setting.name == "member-list"),
-    );
-    let members: Vec<_> = listed
-        .flat_map(|setting| {
-            names(&setting.value)
-                .into_iter()
-                .map(move |host| (setting, host))
-        })
-        .collect();
-    let multicast = if members.is_empty() {
-        by_multicast(settings)
-    } else {
-        None
-    };
+    let in_files = settings
+        .entries
+        .iter()
+        .filter(|setting| setting.name == "member-list");
+
+    let mut peers = Vec::new();
+    let mut requirements = Vec::new();
+    for setting in in_variables.chain(in_files) {
+        for host in parse_hosts(&setting.value) {
+            peers.push(host.clone());
+            requirements.push(Requirement::EachPeer {
+                setting: setting.clone(),
+                host,
+            });
+        }
+    }
+    if peers.is_empty() {
+        requirements.extend(multicast_requirement(settings));
+    }
+
     Config {
         clustered: true,
         endpoints: vec![Endpoint {
@@ -87,15 +92,8 @@ fn hazelcast(settings: &Settings, _: Version) -> Config {
             advertise: public.map(|setting| HostSetting::host(host_of(&setting.value), setting)),
             port: Some(5701),
         }],
-        requirements: members
-            .iter()
-            .map(|(setting, host)| Requirement::EachPeer {
-                setting: (*setting).clone(),
-                host: host.clone(),
-            })
-            .chain(multicast)
-            .collect(),
-        peers: members.into_iter().map(|(_, host)| host).collect(),
+        requirements,
+        peers,
         ..Config::default()
     }
 }

@@ -1,6 +1,6 @@
 //! Kafka.
 
-use super::{is_loopback, is_name};
+use super::{is_loopback, is_peer_host};
 use crate::app::program::{
     Config, Endpoint, HostSetting, Malformed, Program, Requirement, Version, host_of, port_of,
 };
@@ -46,165 +46,159 @@ pub(in crate::app) const KAFKA: Program = Program {
         "KAFKA_KRAFT_CLUSTER_ID",
         "KAFKA_CLUSTER_ID",
     ],
-    read: kafka,
+    read: read_config,
 };
 
-fn kafka(settings: &Settings, _: Version) -> Config {
-    // The image writes the variables into the file, so they count before it is read.
-    let of = |name: &str, variable: &str| {
-        let names = [
-            format!("KAFKA_{variable}"),
-            format!("KAFKA_CFG_{variable}"),
-            name.to_owned(),
-        ];
-        settings
-            .value(&names.each_ref().map(String::as_str))
-            .cloned()
-    };
-    let listeners = of("listeners", "LISTENERS");
-    let advertised = of("advertised.listeners", "ADVERTISED_LISTENERS");
-    let peers = of("controller.quorum.voters", "CONTROLLER_QUORUM_VOTERS")
-        .or(of("zookeeper.connect", "ZOOKEEPER_CONNECT"));
-    let parts = |setting: &Option<Setting>| -> Vec<String> {
-        let text = setting
-            .as_ref()
-            .map(|setting| setting.value.clone())
-            .unwrap_or_default();
-        let pairs = text
-            .split(',')
-            .filter_map(|part| part.trim().split_once("://"));
-        pairs.map(|(_, rest)| rest.to_owned()).collect()
-    };
-    let configured = parts(&advertised);
-    // A listener for the host itself is right beside one for the cluster; it is wrong where all are so.
-    let reachable = configured.iter().any(|rest| !is_loopback(host_of(rest)));
-    let mut endpoints = Vec::new();
-    for rest in parts(&listeners) {
-        endpoints.extend(listeners.as_ref().map(|setting| Endpoint {
-            what: "listener".into(),
-            bind: Some(HostSetting::host(host_of(&rest), setting)),
-            advertise: None,
-            port: port_of(&rest),
-        }));
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let listeners = find_setting(settings, "listeners", "LISTENERS");
+    let advertised = find_setting(settings, "advertised.listeners", "ADVERTISED_LISTENERS");
+    let advertised_host = settings.value(&["KAFKA_ADVERTISED_HOST_NAME"]);
+    let peers = find_setting(
+        settings,
+        "controller.quorum.voters",
+        "CONTROLLER_QUORUM_VOTERS",
+    )
+    .or(find_setting(
+        settings,
+        "zookeeper.connect",
+        "ZOOKEEPER_CONNECT",
+    ));
+    let id = find_setting(settings, "node.id", "NODE_ID")
+        .or(find_setting(settings, "broker.id", "BROKER_ID"))
+        .filter(|id| !id.value.starts_with('-'));
+
+    let mut endpoints = listeners.map(bound_endpoints).unwrap_or_default();
+    if let Some(advertised) = advertised {
+        endpoints.extend(advertised_endpoints(advertised));
+    } else if advertised_host.is_none() {
+        endpoints.extend(listeners.and_then(implicitly_advertised_wildcard));
     }
-    for rest in configured {
-        let host = host_of(&rest);
-        if !reachable || !is_loopback(host) {
-            endpoints.extend(advertised.as_ref().map(|setting| Endpoint {
-                what: "listener".into(),
-                bind: None,
-                advertise: Some(HostSetting::host(host, setting)),
-                port: port_of(&rest),
-            }));
-        }
+    if let Some(setting) = advertised_host {
+        endpoints.push(Endpoint {
+            what: "broker".into(),
+            advertise: Some(HostSetting::of(setting)),
+            ..Endpoint::default()
+        });
     }
-    let named = settings.value(&["KAFKA_ADVERTISED_HOST_NAME"]);
-    // By default a broker advertises where it listens, and it refuses to advertise `0.0.0.0`.
-    let listening = if advertised.is_none() && named.is_none() {
-        listeners.as_ref()
-    } else {
-        None
-    };
-    let wild = |part: &str| !part.contains("CONTROLLER") && part.contains("://0.0.0.0:");
-    endpoints.extend(
-        listening
-            .filter(|setting| setting.value.split(',').any(wild))
-            .map(|setting| Endpoint {
-                what: "listener".into(),
-                bind: None,
-                advertise: Some(HostSetting::host("0.0.0.0", setting)),
-                port: setting
-                    .value
-                    .split(',')
-                    .find(|part| wild(part))
-                    .and_then(port_of),
-            }),
-    );
-    endpoints.extend(named.map(|setting| Endpoint {
-        what: "broker".into(),
-        advertise: Some(HostSetting::of(setting)),
-        ..Endpoint::default()
-    }));
-    let hosts = peers
-        .as_ref()
-        .map(|setting| setting.value.as_str())
-        .unwrap_or_default()
-        .split(',');
-    let id = of("node.id", "NODE_ID").or(of("broker.id", "BROKER_ID"));
-    let id = id.filter(|setting| !setting.value.starts_with('-'));
+
+    let mut malformed = Vec::new();
+    malformed.extend(peers.and_then(|voters| voters_on_loopback(voters, id)));
+    malformed.extend(listeners.and_then(find_listener_without_port));
+    malformed.extend(advertised.and_then(find_listener_without_port));
+
+    let mut requirements = Vec::new();
+    if let (Some(listeners), Some(advertised)) = (listeners, advertised) {
+        requirements.extend(listener_requirements(listeners, advertised));
+    }
+    requirements.extend(common_id_requirement(settings));
+
     Config {
         // A single broker serves others, too.
         clustered: true,
         endpoints,
-        malformed: peers
-            .as_ref()
-            .and_then(|voters| voters_on_loopback(voters, id.as_ref()))
-            .into_iter()
-            .chain(listeners.iter().chain(&advertised).filter_map(without_port))
-            .collect(),
-        requirements: own_listeners(listeners.as_ref(), advertised.as_ref())
-            .into_iter()
-            .chain(common_id(settings))
-            .collect(),
-        identity: id,
-        peers: hosts
-            .map(|it| {
-                host_of(
-                    it.split('/')
-                        .next()
-                        .unwrap_or_default()
-                        .rsplit('@')
-                        .next()
-                        .unwrap_or_default(),
-                )
-                .to_owned()
-            })
-            .filter(|it| is_name(it))
-            .collect(),
+        malformed,
+        requirements,
+        identity: id.cloned(),
+        peers: peers.map(peer_hosts).unwrap_or_default(),
         ..Config::default()
     }
 }
 
-/// Each listener that advertises a port, with the port on which it listens.
-fn own_listeners(listeners: Option<&Setting>, advertised: Option<&Setting>) -> Vec<Requirement> {
-    let ports = |setting: &Setting| -> Vec<(String, u16)> {
-        let parts = setting
-            .value
-            .split(',')
-            .filter_map(|part| part.trim().split_once("://"));
-        parts
-            .filter_map(|(name, rest)| Some((name.to_owned(), port_of(rest)?)))
-            .collect()
-    };
-    let (Some(listeners), Some(setting)) = (listeners, advertised) else {
-        return Vec::new();
-    };
-    let listening = ports(listeners);
-    let of_listener = |(name, advertises): (String, u16)| {
-        let listens = listening.iter().find(|(other, _)| *other == name)?.1;
-        Some(Requirement::Listener {
-            setting: setting.clone(),
-            name,
-            listens,
-            advertises,
+/// The images write their variables into server.properties, so a variable takes precedence over the property.
+fn find_setting<'a>(settings: &'a Settings, property: &str, variable: &str) -> Option<&'a Setting> {
+    settings.value(&[
+        &format!("KAFKA_{variable}"),
+        &format!("KAFKA_CFG_{variable}"),
+        property,
+    ])
+}
+
+/// Splits `NAME://host:port,...` into names and addresses.
+fn split_listeners(setting: &Setting) -> impl Iterator<Item = (&str, &str)> {
+    setting
+        .value
+        .split(',')
+        .filter_map(|listener| listener.trim().split_once("://"))
+}
+
+fn listener_ports(setting: &Setting) -> impl Iterator<Item = (&str, u16)> {
+    split_listeners(setting).filter_map(|(name, address)| Some((name, port_of(address)?)))
+}
+
+fn bound_endpoints(listeners: &Setting) -> Vec<Endpoint> {
+    split_listeners(listeners)
+        .map(|(_, address)| Endpoint {
+            what: "listener".into(),
+            bind: Some(HostSetting::host(host_of(address), listeners)),
+            advertise: None,
+            port: port_of(address),
         })
-    };
-    ports(setting).into_iter().filter_map(of_listener).collect()
+        .collect()
+}
+
+fn advertised_endpoints(advertised: &Setting) -> Vec<Endpoint> {
+    // A loopback listener is fine as long as there is also one that the cluster can reach.
+    let is_all_loopback =
+        split_listeners(advertised).all(|(_, address)| is_loopback(host_of(address)));
+
+    split_listeners(advertised)
+        .filter(|(_, address)| is_all_loopback || !is_loopback(host_of(address)))
+        .map(|(_, address)| Endpoint {
+            what: "listener".into(),
+            bind: None,
+            advertise: Some(HostSetting::host(host_of(address), advertised)),
+            port: port_of(address),
+        })
+        .collect()
+}
+
+/// By default a broker advertises the addresses of its listeners, but it refuses to advertise `0.0.0.0`.
+fn implicitly_advertised_wildcard(listeners: &Setting) -> Option<Endpoint> {
+    let listener = listeners
+        .value
+        .split(',')
+        .find(|listener| !listener.contains("CONTROLLER") && listener.contains("://0.0.0.0:"))?;
+    Some(Endpoint {
+        what: "listener".into(),
+        bind: None,
+        advertise: Some(HostSetting::host("0.0.0.0", listeners)),
+        port: port_of(listener),
+    })
+}
+
+/// The hosts in a list of voters (`id@host:port`) or of ZooKeeper servers (`host:port/chroot`).
+fn peer_hosts(peers: &Setting) -> Vec<String> {
+    let mut hosts = Vec::new();
+    for peer in peers.value.split(',') {
+        let without_chroot = peer.split('/').next().unwrap_or_default();
+        let host = host_of(without_chroot.rsplit('@').next().unwrap_or_default());
+        if is_peer_host(host) {
+            hosts.push(host.to_owned());
+        }
+    }
+    hosts
+}
+
+/// Pairs each advertised port with the port that the same listener binds.
+fn listener_requirements(listeners: &Setting, advertised: &Setting) -> Vec<Requirement> {
+    let bound: Vec<_> = listener_ports(listeners).collect();
+    let mut requirements = Vec::new();
+    for (name, advertises) in listener_ports(advertised) {
+        if let Some(&(_, listens)) = bound.iter().find(|(other, _)| *other == name) {
+            requirements.push(Requirement::Listener {
+                setting: advertised.clone(),
+                name: name.to_owned(),
+                listens,
+                advertises,
+            });
+        }
+    }
+    requirements
 }
 
 /// A listener without `:PORT`. An address with a variable or template is not judged.
-fn without_port(setting: &Setting) -> Option<Malformed> {
-    let is_plain = |address: &str| {
-        !address.is_empty()
-            && address.chars().all(|char| {
-                char.is_ascii_lowercase() || char.is_ascii_digit() || ".-".contains(char)
-            })
-    };
-    let mut listeners = setting
-        .value
-        .split(',')
-        .filter_map(|part| part.trim().split_once("://"));
-    let (name, _) = listeners.find(|(_, address)| is_plain(address))?;
+fn find_listener_without_port(setting: &Setting) -> Option<Malformed> {
+    let (name, _) = split_listeners(setting).find(|(_, address)| is_bare_host(address))?;
     Some(Malformed {
         setting: setting.clone(),
         why: format!("cannot parse its listener {name}, which does not end with :PORT"),
@@ -213,14 +207,27 @@ fn without_port(setting: &Setting) -> Option<Malformed> {
     })
 }
 
-/// Controllers that are all listed at the address of the reader itself, although there are several.
+fn is_bare_host(address: &str) -> bool {
+    !address.is_empty()
+        && address
+            .chars()
+            .all(|char| matches!(char, 'a'..='z' | '0'..='9' | '.' | '-'))
+}
+
+/// Detects several controllers that are listed at a loopback address.
 fn voters_on_loopback(voters: &Setting, id: Option<&Setting>) -> Option<Malformed> {
     let hosts = voters
         .value
         .split(',')
         .filter_map(|voter| Some(host_of(voter.split_once('@')?.1)));
-    let most = usize::from(id.is_none_or(|id| !id.value.contains("{{")));
-    (hosts.filter(|host| is_loopback(host)).count() > most).then(|| Malformed {
+    // A template in the ID means that several tasks share this list, so even one loopback entry is wrong.
+    let is_shared_list = id.is_some_and(|id| id.value.contains("{{"));
+    let allowed = if is_shared_list { 0 } else { 1 };
+    if hosts.filter(|host| is_loopback(host)).count() <= allowed {
+        return None;
+    }
+
+    Some(Malformed {
         setting: voters.clone(),
         why: "lists all controllers at its own loopback address and reaches only itself".into(),
         meant: None,
@@ -230,8 +237,8 @@ fn voters_on_loopback(voters: &Setting, id: Option<&Setting>) -> Option<Malforme
     })
 }
 
-/// The image of Bitnami gives each controller a cluster ID of its own where none is set.
-fn common_id(settings: &Settings) -> Option<Requirement> {
+/// Unless a cluster ID is set, Bitnami's image generates a different one for each controller.
+fn common_id_requirement(settings: &Settings) -> Option<Requirement> {
     let voters = settings.value(&["KAFKA_CFG_CONTROLLER_QUORUM_VOTERS"])?;
     let is_set = settings
         .value(&["KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CLUSTER_ID"])

@@ -1,6 +1,6 @@
 //! MinIO, where several servers form one store.
 
-use super::{host_of_url, is_name};
+use super::{is_peer_host, url_host_and_port};
 use crate::app::program::{Config, Malformed, Program, Requirement, Version};
 use crate::app::settings::{Origin, Setting, Settings};
 
@@ -10,53 +10,58 @@ pub(in crate::app) const MINIO: Program = Program {
     images: &["minio"],
     signature_vars: &["MINIO_DISTRIBUTED_NODES"],
     files: &[],
+    // A URL that stands alone in the command has the empty name.
     keys: &["", "MINIO_VOLUMES", "MINIO_DISTRIBUTED_NODES"],
-    read: minio,
+    read: read_config,
 };
 
 /// The most servers that a range such as `{1...4}` is expanded to.
 const MAX_SERVERS: u32 = 64;
 
 /// Every server has the same list of endpoints, and finds its own entry by its address.
-fn minio(settings: &Settings, _: Version) -> Config {
-    let lists = || {
-        settings
-            .entries
-            .iter()
-            .filter(|setting| lists_servers(setting))
-    };
-    let words = lists().flat_map(|setting| setting.value.split([' ', ',']));
-    let mut hosts: Vec<String> = words
-        .flat_map(|word| expanded(host_of_url(word).0))
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let lists: Vec<&Setting> = settings
+        .entries
+        .iter()
+        .filter(|setting| lists_servers(setting))
         .collect();
-    hosts.retain(|host| is_name(host));
+    let words = lists
+        .iter()
+        .flat_map(|setting| setting.value.split([' ', ',']));
+    let mut hosts: Vec<String> = words
+        .map(|word| url_host_and_port(word).0)
+        .flat_map(|host| expand_range(host).unwrap_or_else(|| vec![host.to_owned()]))
+        .collect();
+    hosts.retain(|host| is_peer_host(host));
     hosts.dedup();
-    let own = if hosts.len() > 1 {
-        lists().next()
-    } else {
-        None
-    };
-    let own = own.map(|setting| Requirement::OwnEntry {
-        setting: setting.clone(),
-        hosts: hosts.clone(),
-    });
+
+    let clustered = hosts.len() > 1;
+    let mut requirements = Vec::new();
+    if clustered && let Some(&setting) = lists.first() {
+        requirements.push(Requirement::OwnEntry {
+            setting: setting.clone(),
+            hosts: hosts.clone(),
+        });
+    }
+    let malformed = lists.into_iter().find_map(find_host_with_underscore);
+
     Config {
-        clustered: hosts.len() > 1,
-        malformed: lists().find_map(underscore).into_iter().collect(),
-        requirements: own.into_iter().collect(),
+        clustered,
+        malformed: malformed.into_iter().collect(),
+        requirements,
         peers: hosts,
         ..Config::default()
     }
 }
 
-/// An endpoint whose host MinIO does not accept, as each name STACK_SERVICE is (minio/minio#5759).
-fn underscore(setting: &Setting) -> Option<Malformed> {
+/// MinIO rejects a host with an underscore, which every STACK_SERVICE name has (minio/minio#5759).
+fn find_host_with_underscore(setting: &Setting) -> Option<Malformed> {
     let urls = setting
         .value
         .split([' ', ','])
         .filter(|word| word.contains("://"));
     let host = urls
-        .map(|url| host_of_url(url).0)
+        .map(|url| url_host_and_port(url).0)
         .find(|host| host.contains('_') && !host.contains('$'))?;
     Some(Malformed {
         setting: setting.clone(),
@@ -66,7 +71,7 @@ fn underscore(setting: &Setting) -> Option<Malformed> {
     })
 }
 
-/// Whether it names servers and not only folders.
+/// Whether the setting names servers, as opposed to local folders.
 fn lists_servers(setting: &Setting) -> bool {
     match setting.name.as_str() {
         "" => setting.origin == Origin::Argument,
@@ -75,23 +80,20 @@ fn lists_servers(setting: &Setting) -> bool {
     }
 }
 
-/// The hosts of `minio{1...4}`.
-fn expanded(host: &str) -> Vec<String> {
-    let range = host.split_once('{').and_then(|(before, rest)| {
-        let (range, after) = rest.split_once('}')?;
-        let (first, last) = range.split_once("...")?;
-        Some((
-            before,
-            first.parse::<u32>().ok()?,
-            last.parse::<u32>().ok()?,
-            after,
-        ))
-    });
-    match range {
-        Some((before, first, last, after)) if last.saturating_sub(first) < MAX_SERVERS => (first
-            ..=last)
+/// Expands `minio{1...4}`. Returns `None` if the host has no range, or if the range is too large.
+fn expand_range(host: &str) -> Option<Vec<String>> {
+    let (before, rest) = host.split_once('{')?;
+    let (range, after) = rest.split_once('}')?;
+    let (first, last) = range.split_once("...")?;
+    let first: u32 = first.parse().ok()?;
+    let last: u32 = last.parse().ok()?;
+    if last.saturating_sub(first) >= MAX_SERVERS {
+        return None;
+    }
+
+    Some(
+        (first..=last)
             .map(|number| format!("{before}{number}{after}"))
             .collect(),
-        _ => vec![host.to_owned()],
-    }
+    )
 }

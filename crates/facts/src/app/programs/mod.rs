@@ -53,16 +53,16 @@ pub(super) use vault::VAULT;
 pub(super) use vernemq::VERNEMQ;
 pub(super) use zookeeper::ZOOKEEPER;
 
-/// The names in a list.
-fn names(list: &str) -> Vec<String> {
+/// The hosts in a list such as `a:1,b:2` or `["a", "b"]`, without wildcards and loopback.
+fn parse_hosts(list: &str) -> Vec<String> {
     let parts = list
         .split([',', ' ', '[', ']', '"'])
         .map(|part| host_of(part).to_owned());
-    parts.filter(|host| is_name(host)).collect()
+    parts.filter(|host| is_peer_host(host)).collect()
 }
 
 /// Host and port of `http://host:port`.
-fn host_of_url(url: &str) -> (&str, Option<u16>) {
+fn url_host_and_port(url: &str) -> (&str, Option<u16>) {
     let rest = url
         .trim()
         .split_once("://")
@@ -71,8 +71,8 @@ fn host_of_url(url: &str) -> (&str, Option<u16>) {
     (host_of(authority), port_of(authority))
 }
 
-/// A host that means a thing among others: neither blank, a wildcard nor loopback.
-fn is_name(host: &str) -> bool {
+/// Whether the host can identify a peer: it is not blank, a wildcard or loopback.
+fn is_peer_host(host: &str) -> bool {
     !host.is_empty() && !is_wildcard(host) && !is_loopback(host)
 }
 

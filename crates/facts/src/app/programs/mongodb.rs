@@ -27,39 +27,41 @@ pub(in crate::app) const MONGODB: Program = Program {
         "MONGODB_REPLICA_SET_MODE",
         "MONGODB_ADVERTISED_HOSTNAME",
     ],
-    read: mongodb,
+    read: read_config,
 };
 
-/// Where nothing is setting, `mongod` listens at localhost; the makers' images say `--bind_ip_all` then.
-fn mongodb(settings: &Settings, _: Version) -> Config {
-    let set = settings.value(&[
+/// By default `mongod` listens on localhost, but the official images then pass `--bind_ip_all`.
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let replica_set = settings.value(&[
         "replSet",
         "replSetName",
         "MONGODB_REPLICA_SET_NAME",
         "MONGODB_REPLICA_SET_MODE",
     ]);
-    let endpoint = |bind, advertise| Endpoint {
+
+    let server = Endpoint {
         what: "server".into(),
-        bind,
-        advertise,
         port: Some(27017),
+        ..Endpoint::default()
     };
-    let bound = settings
-        .value(&["bind_ip", "bindIp"])
-        .into_iter()
-        .flat_map(|setting| {
-            let hosts = setting.value.split(',').map(str::trim);
-            hosts
-                .map(|host| HostSetting::host(host, setting))
-                .collect::<Vec<_>>()
+    let mut endpoints = Vec::new();
+    if let Some(setting) = settings.value(&["bind_ip", "bindIp"]) {
+        for host in setting.value.split(',') {
+            endpoints.push(Endpoint {
+                bind: Some(HostSetting::host(host.trim(), setting)),
+                ..server.clone()
+            });
+        }
+    }
+    if let Some(setting) = settings.value(&["MONGODB_ADVERTISED_HOSTNAME"]) {
+        endpoints.push(Endpoint {
+            advertise: Some(HostSetting::of(setting)),
+            ..server
         });
-    let mut endpoints: Vec<Endpoint> = bound
-        .map(|host_setting| endpoint(Some(host_setting), None))
-        .collect();
-    let advertised = settings.value(&["MONGODB_ADVERTISED_HOSTNAME"]);
-    endpoints.extend(advertised.map(|setting| endpoint(None, Some(HostSetting::of(setting)))));
+    }
+
     Config {
-        clustered: set.is_some(),
+        clustered: replica_set.is_some(),
         endpoints,
         ..Config::default()
     }

@@ -1,8 +1,8 @@
 //! Nomad.
 
-use super::{is_name, names};
+use super::parse_hosts;
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Version, host_of};
-use crate::app::settings::{Setting, Settings};
+use crate::app::settings::Settings;
 
 pub(in crate::app) const NOMAD: Program = Program {
     name: "nomad",
@@ -29,40 +29,44 @@ pub(in crate::app) const NOMAD: Program = Program {
         "bootstrap-expect",
         "bootstrap_expect",
     ],
-    read: nomad,
+    read: read_config,
 };
 
-fn nomad(settings: &Settings, _: Version) -> Config {
-    // Templates such as `{{ GetInterfaceIP "eth0" }}` select one of the container's own addresses. The block `ports` has
-    // settings of the same names with numbers.
-    let is_host =
-        |setting: &&Setting| !setting.value.contains("{{") && setting.value.parse::<u16>().is_err();
-    let host = |names: &[&str]| {
-        let setting = settings.value(names).filter(is_host)?;
-        Some(HostSetting::host(host_of(&setting.value), setting))
-    };
-    let joins = ["join", "retry-join", "start_join", "retry_join"];
-    let joined = settings
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let join_options = ["join", "retry-join", "start_join", "retry_join"];
+    let join_settings = settings
         .entries
         .iter()
-        .filter(|setting| joins.contains(&setting.name.as_str()));
-    let peers: Vec<String> = joined
-        .flat_map(|setting| names(&setting.value))
-        .filter(|host| is_name(host))
+        .filter(|setting| join_options.contains(&setting.name.as_str()));
+    let peers: Vec<String> = join_settings
+        .flat_map(|setting| parse_hosts(&setting.value))
         .collect();
-    let several = settings
+    let expects_other_servers = settings
         .port(&["bootstrap-expect", "bootstrap_expect"])
         .is_some_and(|expected| expected > 1);
+
     Config {
-        clustered: several || !peers.is_empty(),
+        clustered: expects_other_servers || !peers.is_empty(),
         endpoints: vec![Endpoint {
             what: "serf".into(),
-            bind: host(&["bind", "bind_addr"]),
-            advertise: host(&["serf", "rpc"]),
+            bind: find_host(settings, &["bind", "bind_addr"]),
+            advertise: find_host(settings, &["serf", "rpc"]),
             port: Some(4648),
         }],
         identity: settings.value(&["node", "name"]).cloned(),
         peers,
         ..Config::default()
     }
+}
+
+fn find_host(settings: &Settings, names: &[&str]) -> Option<HostSetting> {
+    let setting = settings.value(names)?;
+    // A template such as `{{ GetInterfaceIP "eth0" }}` selects one of the container's own addresses.
+    let is_template = setting.value.contains("{{");
+    // The `ports` block uses the same names for port numbers.
+    let is_port = setting.value.parse::<u16>().is_ok();
+    if is_template || is_port {
+        return None;
+    }
+    Some(HostSetting::host(host_of(&setting.value), setting))
 }

@@ -1,6 +1,6 @@
 //! Patroni, which makes a cluster of PostgreSQL servers.
 
-use super::names;
+use super::parse_hosts;
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Version, host_of};
 use crate::app::settings::Settings;
 
@@ -28,27 +28,19 @@ pub(in crate::app) const PATRONI: Program = Program {
         "etcd.hosts",
         "etcd3.hosts",
     ],
-    read: patroni,
+    read: read_config,
 };
 
 /// Each member writes its two addresses into the configuration store, where the others read them.
-fn patroni(settings: &Settings, _: Version) -> Config {
-    let endpoint = |what: &str, names: &[&str], port| {
-        let setting = settings.value(names)?;
-        let host = HostSetting::host(host_of(&setting.value), setting);
-        Some(Endpoint {
-            what: what.into(),
-            bind: None,
-            advertise: Some(host),
-            port: Some(port),
-        })
-    };
-    let api = endpoint(
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let api = advertised_endpoint(
+        settings,
         "REST API",
         &["PATRONI_RESTAPI_CONNECT_ADDRESS", "restapi.connect_address"],
         8008,
     );
-    let server = endpoint(
+    let server = advertised_endpoint(
+        settings,
         "SQL",
         &[
             "PATRONI_POSTGRESQL_CONNECT_ADDRESS",
@@ -56,7 +48,7 @@ fn patroni(settings: &Settings, _: Version) -> Config {
         ],
         5432,
     );
-    let stores = [
+    let store_options = [
         "PATRONI_ETCD3_HOSTS",
         "PATRONI_ETCD_HOSTS",
         "PATRONI_CONSUL_HOST",
@@ -64,14 +56,30 @@ fn patroni(settings: &Settings, _: Version) -> Config {
         "etcd3.hosts",
         "etcd.hosts",
     ];
+
     Config {
         clustered: true,
         endpoints: api.into_iter().chain(server).collect(),
         identity: settings.value(&["PATRONI_NAME", "name"]).cloned(),
         peers: settings
-            .value(&stores)
-            .map(|setting| names(&setting.value))
+            .value(&store_options)
+            .map(|setting| parse_hosts(&setting.value))
             .unwrap_or_default(),
         ..Config::default()
     }
+}
+
+fn advertised_endpoint(
+    settings: &Settings,
+    purpose: &str,
+    names: &[&str],
+    port: u16,
+) -> Option<Endpoint> {
+    let setting = settings.value(names)?;
+    Some(Endpoint {
+        what: purpose.into(),
+        bind: None,
+        advertise: Some(HostSetting::host(host_of(&setting.value), setting)),
+        port: Some(port),
+    })
 }

@@ -1,7 +1,7 @@
 //! RabbitMQ.
 
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version};
-use crate::app::settings::Settings;
+use crate::app::settings::{Setting, Settings};
 
 pub(in crate::app) const RABBITMQ: Program = Program {
     name: "rabbitmq",
@@ -17,35 +17,22 @@ pub(in crate::app) const RABBITMQ: Program = Program {
         "cluster_formation.peer_discovery_backend",
         "cluster_formation.classic_config.nodes.*",
     ],
-    read: rabbitmq,
+    read: read_config,
 };
 
-/// The part of a node's name behind the `@` is the host to which peers connect.
-fn rabbitmq(settings: &Settings, _: Version) -> Config {
+fn read_config(settings: &Settings, _: Version) -> Config {
     let name = settings.value(&["RABBITMQ_NODENAME", "RABBITMQ_NODE_NAME"]);
     let peers: Vec<String> = settings
         .beginning("cluster_formation.classic_config.nodes.")
-        .filter_map(|(_, setting)| Some(setting.value.split_once('@')?.1.to_owned()))
+        .filter_map(|(_, setting)| node_host(setting))
+        .map(str::to_owned)
         .collect();
-    // A node name with a full host needs no hostname.
-    let has_full_host = name
-        .and_then(|name| name.value.split_once('@'))
-        .is_some_and(|(_, host)| host.contains('.'));
-    let long = if has_full_host {
-        None
-    } else {
-        settings.first(&["RABBITMQ_USE_LONGNAME"])
-    };
-    let long = long.filter(|setting| setting.value.eq_ignore_ascii_case("true"));
-    let by_dns = settings
-        .value(&["cluster_formation.peer_discovery_backend"])
-        .filter(|setting| matches!(setting.value.as_str(), "dns" | "rabbit_peer_discovery_dns"));
     let joins = settings.value(&[
         "RABBITMQ_CLUSTER_NODE_NAME",
         "cluster_formation.peer_discovery_backend",
     ]);
-    let advertise =
-        name.and_then(|setting| Some(HostSetting::host(setting.value.split_once('@')?.1, setting)));
+    let advertise = name.and_then(|name| Some(HostSetting::host(node_host(name)?, name)));
+
     Config {
         clustered: joins.is_some() || !peers.is_empty(),
         endpoints: vec![Endpoint {
@@ -54,20 +41,46 @@ fn rabbitmq(settings: &Settings, _: Version) -> Config {
             advertise,
             port: Some(25672),
         }],
-        requirements: long
-            .map(|setting| Requirement::FullHostname {
-                setting: setting.clone(),
-            })
-            .into_iter()
-            .chain(by_dns.map(|setting| Requirement::TaskName {
-                setting: setting.clone(),
-            }))
-            .chain(name.is_none().then_some(Requirement::StableHostname {
-                data: "/var/lib/rabbitmq",
-            }))
-            .collect(),
+        requirements: find_requirements(settings, name),
         identity: name.cloned(),
         peers,
         ..Config::default()
     }
+}
+
+/// Peers connect to the host in a node name such as `rabbit@host`.
+fn node_host(node_name: &Setting) -> Option<&str> {
+    node_name.value.split_once('@').map(|(_, host)| host)
+}
+
+fn find_requirements(settings: &Settings, node_name: Option<&Setting>) -> Vec<Requirement> {
+    let mut requirements = Vec::new();
+
+    // If the node name has a fully qualified host, the container's hostname does not matter.
+    let has_full_host = node_name
+        .and_then(node_host)
+        .is_some_and(|host| host.contains('.'));
+    if !has_full_host
+        && let Some(setting) = settings.first(&["RABBITMQ_USE_LONGNAME"])
+        && setting.value.eq_ignore_ascii_case("true")
+    {
+        requirements.push(Requirement::FullHostname {
+            setting: setting.clone(),
+        });
+    }
+
+    if let Some(setting) = settings.value(&["cluster_formation.peer_discovery_backend"])
+        && matches!(setting.value.as_str(), "dns" | "rabbit_peer_discovery_dns")
+    {
+        requirements.push(Requirement::TaskName {
+            setting: setting.clone(),
+        });
+    }
+
+    if node_name.is_none() {
+        requirements.push(Requirement::StableHostname {
+            data: "/var/lib/rabbitmq",
+        });
+    }
+    requirements
 }

@@ -1,6 +1,6 @@
 //! Redis and Valkey: clusters, and replicas with Sentinel.
 
-use super::{is_name, is_wildcard};
+use super::is_peer_host;
 use crate::app::program::{
     Config, Endpoint, HostSetting, Malformed, Program, Requirement, Version, host_of,
 };
@@ -47,16 +47,21 @@ pub(in crate::app) const REDIS: Program = Program {
         "REDIS_SENTINEL_*",
         "sentinel",
     ],
-    read: redis,
+    read: read_config,
 };
 
+const SERVER_PORT: u16 = 6379;
 const SENTINEL_PORT: u16 = 26379;
 
-/// Without an announced address, the primary takes the address that a replica's connection comes from. Behind a VIP
-/// that is the balancer's.
-fn redis(settings: &Settings, _: Version) -> Config {
-    let of_sentinel = of_sentinel(settings);
-    let settings = of_sentinel.as_ref().unwrap_or(settings);
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let sentinel_settings = sentinel_settings(settings);
+    let default_port = if sentinel_settings.is_some() {
+        SENTINEL_PORT
+    } else {
+        SERVER_PORT
+    };
+    let settings = sentinel_settings.as_ref().unwrap_or(settings);
+
     let announced = settings.value(&[
         "cluster-announce-ip",
         "cluster-announce-hostname",
@@ -66,143 +71,160 @@ fn redis(settings: &Settings, _: Version) -> Config {
         "REDIS_CLUSTER_ANNOUNCE_HOSTNAME",
         "REDIS_REPLICA_IP",
     ]);
-    let of_cluster = settings
+    let is_cluster_enabled = settings
         .first(&["cluster-enabled"])
         .is_some_and(|setting| setting.value == "yes");
-    let mode = settings
-        .first(&["REDIS_REPLICATION_MODE"])
-        .map(|setting| setting.value.as_str());
-    let of_image = settings.value(&["REDIS_MASTER_HOST"]);
-    let of_replica = if matches!(mode, Some("slave" | "replica")) {
-        of_image
-    } else {
-        None
-    };
-    let primary = settings.value(&["replicaof", "slaveof"]).or(of_replica);
-    let is_sentinel = settings.first(&["sentinel"]).is_some()
-        || settings.beginning("REDIS_SENTINEL_").next().is_some()
-        || (of_image.is_some() && mode.is_none());
     let nodes = settings.value(&["REDIS_NODES"]);
-    let port = settings.port(&["port"]).or(Some(if of_sentinel.is_some() {
-        SENTINEL_PORT
-    } else {
-        6379
-    }));
-    let endpoint = |bind, advertise| Endpoint {
-        what: "server".into(),
-        bind,
-        advertise,
-        port,
-    };
-    // An address that begins with `-` may be missing on the host.
-    let bound = settings.value(&["bind"]).into_iter().flat_map(|setting| {
-        let addrs = setting
-            .value
-            .split_whitespace()
-            .map(|addr| addr.trim_start_matches('-'));
-        addrs
-            .map(|addr| HostSetting::host(addr, setting))
-            .collect::<Vec<_>>()
-    });
-    let mut endpoints: Vec<Endpoint> = bound
-        .map(|host_setting| endpoint(Some(host_setting), None))
-        .collect();
-    endpoints.extend(announced.map(|setting| endpoint(None, Some(HostSetting::of(setting)))));
+    let primary = find_primary(settings);
+    let primary_address = primary.and_then(|setting| setting.value.split_whitespace().next());
     let sentinel = sentinel_endpoint(settings);
-    endpoints.extend(sentinel.clone());
-    let listed = nodes
-        .map(|setting| setting.value.as_str())
-        .unwrap_or_default();
-    let direct = if announced.is_none() {
-        primary.and_then(|setting| {
-        let host = host_of(setting.value.split_whitespace().next()?).to_owned();
-        Some(Requirement::DirectConnection {
-            setting: setting.clone(),
-            host,
-            fix: "replica-announce-ip (REDIS_REPLICA_IP) to a unique hostname of the task, or the host of the primary to \
-                  tasks.NAME",
-        })
-    })
-    } else {
-        None
-    };
-    let primary = primary
-        .and_then(|setting| setting.value.split_whitespace().next())
-        .unwrap_or_default();
-    let peers = listed.split([' ', ',']).chain([primary]).map(host_of);
+    let clustered = is_cluster_enabled
+        || announced.is_some()
+        || primary_address.is_some()
+        || nodes.is_some()
+        || sentinel.is_some();
+
+    let mut endpoints = server_endpoints(settings, announced, default_port);
+    endpoints.extend(sentinel);
+
+    // Without an announced address, the primary records the source of a replica's connection. Behind a VIP, that is the load balancer.
+    let mut requirements = Vec::new();
+    if announced.is_none()
+        && let (Some(setting), Some(address)) = (primary, primary_address)
+    {
+        requirements.push(direct_connection_requirement(setting, address));
+    }
+
+    let node_list = nodes.map_or("", |setting| &setting.value);
+    let peers = node_list
+        .split([' ', ','])
+        .chain(primary_address)
+        .map(host_of)
+        .filter(|host| is_peer_host(host))
+        .map(str::to_owned)
+        .collect();
+
     Config {
-        clustered: of_cluster
-            || announced.is_some()
-            || !primary.is_empty()
-            || nodes.is_some()
-            || sentinel.is_some(),
+        clustered,
         endpoints,
-        requirements: direct.into_iter().collect(),
+        requirements,
         malformed: unresolved_primary(settings).into_iter().collect(),
-        is_sentinel,
-        peers: peers
-            .filter(|host| is_name(host) && !is_wildcard(host))
-            .map(str::to_owned)
-            .collect(),
+        is_sentinel: is_sentinel(settings),
+        peers,
         ..Config::default()
     }
 }
 
-/// The settings of a Sentinel with a file of its own. It does not read the `redis.conf` that its image may have as well.
-fn of_sentinel(settings: &Settings) -> Option<Settings> {
-    fn file(setting: &Setting) -> Option<&str> {
-        if let Origin::File { path, .. } = &setting.origin {
-            Some(path)
-        } else {
-            None
+fn direct_connection_requirement(primary: &Setting, address: &str) -> Requirement {
+    Requirement::DirectConnection {
+        setting: primary.clone(),
+        host: host_of(address).to_owned(),
+        fix: "replica-announce-ip (REDIS_REPLICA_IP) to a unique hostname of the task, or the host of the primary to \
+              tasks.NAME",
+    }
+}
+
+/// The setting that names the primary, if this server is a replica.
+fn find_primary(settings: &Settings) -> Option<&Setting> {
+    if let Some(primary) = settings.value(&["replicaof", "slaveof"]) {
+        return Some(primary);
+    }
+    match settings.first(&["REDIS_REPLICATION_MODE"])?.value.as_str() {
+        "slave" | "replica" => settings.value(&["REDIS_MASTER_HOST"]),
+        _ => None,
+    }
+}
+
+fn is_sentinel(settings: &Settings) -> bool {
+    let only_watches_primary = settings.value(&["REDIS_MASTER_HOST"]).is_some()
+        && settings.first(&["REDIS_REPLICATION_MODE"]).is_none();
+    only_watches_primary
+        || settings.first(&["sentinel"]).is_some()
+        || settings.beginning("REDIS_SENTINEL_").next().is_some()
+}
+
+fn server_endpoints(
+    settings: &Settings,
+    announced: Option<&Setting>,
+    default_port: u16,
+) -> Vec<Endpoint> {
+    let server = Endpoint {
+        what: "server".into(),
+        port: settings.port(&["port"]).or(Some(default_port)),
+        ..Endpoint::default()
+    };
+
+    let mut endpoints = Vec::new();
+    if let Some(setting) = settings.value(&["bind"]) {
+        for address in setting.value.split_whitespace() {
+            // A leading `-` marks an address as optional.
+            let host = HostSetting::host(address.trim_start_matches('-'), setting);
+            endpoints.push(Endpoint {
+                bind: Some(host),
+                ..server.clone()
+            });
         }
     }
-    let own: BTreeSet<_> = settings
+    if let Some(setting) = announced {
+        endpoints.push(Endpoint {
+            advertise: Some(HostSetting::of(setting)),
+            ..server
+        });
+    }
+    endpoints
+}
+
+/// The settings of a Sentinel that has its own file, and therefore ignores any `redis.conf` in its image.
+fn sentinel_settings(settings: &Settings) -> Option<Settings> {
+    let sentinel_files: BTreeSet<_> = sentinel_lines(settings).filter_map(source_file).collect();
+    if sentinel_files.is_empty() {
+        return None;
+    }
+
+    let mut kept = settings.clone();
+    kept.entries
+        .retain(|entry| source_file(entry).is_none_or(|path| sentinel_files.contains(path)));
+    Some(kept)
+}
+
+fn source_file(setting: &Setting) -> Option<&str> {
+    match &setting.origin {
+        Origin::File { path, .. } => Some(path),
+        _ => None,
+    }
+}
+
+fn sentinel_lines(settings: &Settings) -> impl DoubleEndedIterator<Item = &Setting> {
+    settings
         .entries
         .iter()
-        .filter(|entry| entry.name == "sentinel")
-        .filter_map(file)
-        .collect();
-    let entries = settings
-        .entries
-        .iter()
-        .filter(|entry| file(entry).is_none_or(|path| own.contains(path)));
-    (!own.is_empty()).then(|| Settings {
-        entries: entries.cloned().collect(),
-        files: settings.files.clone(),
+        .filter(|setting| setting.name == "sentinel")
+}
+
+/// Finds an option in its variable, or else in the last line of the form `sentinel NAME VALUE`.
+fn find_sentinel_option(settings: &Settings, name: &str, variable: &str) -> Option<Setting> {
+    if let Some(setting) = settings.value(&[variable]) {
+        return Some(setting.clone());
+    }
+    sentinel_lines(settings)
+        .rev()
+        .find_map(|line| parse_sentinel_line(line, name))
+        .filter(|setting| !setting.value.is_empty())
+}
+
+fn parse_sentinel_line(line: &Setting, name: &str) -> Option<Setting> {
+    let value = line.value.strip_prefix(name)?.split_whitespace().next()?;
+    Some(Setting {
+        name: format!("sentinel {name}"),
+        value: value.trim_matches('"').to_owned(),
+        origin: line.origin.clone(),
     })
 }
 
-/// The address at which the other Sentinels ask this one for its vote, where one is configured.
+/// The configured address at which the other Sentinels ask this one for its vote.
 fn sentinel_endpoint(settings: &Settings) -> Option<Endpoint> {
-    let option = |name: &str, variable: &str| {
-        let mut lines = settings
-            .entries
-            .iter()
-            .rev()
-            .filter(|setting| setting.name == "sentinel");
-        let of_file = lines.find_map(|line| {
-            let value = line
-                .value
-                .strip_prefix(name)?
-                .split_whitespace()
-                .next()?
-                .trim_matches('"')
-                .to_owned();
-            Some(Setting {
-                name: format!("sentinel {name}"),
-                value,
-                origin: line.origin.clone(),
-            })
-        });
-        settings
-            .value(&[variable])
-            .cloned()
-            .or(of_file)
-            .filter(|setting| !setting.value.is_empty())
-    };
-    let host = option("announce-ip", "REDIS_SENTINEL_ANNOUNCE_IP")?;
-    let port = option("announce-port", "REDIS_SENTINEL_ANNOUNCE_PORT")
+    let host = find_sentinel_option(settings, "announce-ip", "REDIS_SENTINEL_ANNOUNCE_IP")?;
+    let port = find_sentinel_option(settings, "announce-port", "REDIS_SENTINEL_ANNOUNCE_PORT")
         .and_then(|port| port.value.parse().ok());
     Some(Endpoint {
         what: "Sentinel".into(),
@@ -214,23 +236,25 @@ fn sentinel_endpoint(settings: &Settings) -> Option<Endpoint> {
     })
 }
 
-/// A primary that Sentinel monitors by its name, which it resolves only with an option.
+/// The host in `sentinel monitor NAME HOST ...`, unless it is an IP address.
+fn monitored_hostname(line: &Setting) -> Option<&str> {
+    let host = line
+        .value
+        .strip_prefix("monitor ")?
+        .split_whitespace()
+        .nth(1)?;
+    (is_peer_host(host) && host.parse::<std::net::IpAddr>().is_err()).then_some(host)
+}
+
+/// Sentinel resolves the hostname of a primary only with `resolve-hostnames yes`.
 fn unresolved_primary(settings: &Settings) -> Option<Malformed> {
-    let lines = || {
-        settings
-            .entries
-            .iter()
-            .filter(|setting| setting.name == "sentinel")
-    };
-    let resolves = lines().any(|setting| setting.value.trim() == "resolve-hostnames yes");
-    let monitored = |value: &str| {
-        let host = value.strip_prefix("monitor ")?.split_whitespace().nth(1)?;
-        Some(host.to_owned())
-            .filter(|host| is_name(host) && host.parse::<std::net::IpAddr>().is_err())
-    };
+    if sentinel_lines(settings).any(|line| line.value.trim() == "resolve-hostnames yes") {
+        return None;
+    }
+
     let (setting, host) =
-        lines().find_map(|setting| Some((setting, monitored(&setting.value)?)))?;
-    (!resolves).then(|| Malformed {
+        sentinel_lines(settings).find_map(|line| Some((line, monitored_hostname(line)?)))?;
+    Some(Malformed {
         setting: setting.clone(),
         why: format!("exits at startup: resolve-hostnames is off, so {host} is not resolved"),
         meant: None,

@@ -1,6 +1,6 @@
 //! Elasticsearch and OpenSearch.
 
-use super::{is_wildcard, names};
+use super::{is_wildcard, parse_hosts};
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version};
 use crate::app::settings::{Setting, Settings};
 
@@ -29,7 +29,7 @@ pub(in crate::app) const ELASTICSEARCH: Program = Program {
     signature_vars: &[],
     files: &["/usr/share/elasticsearch/config/elasticsearch.yml"],
     keys: SEARCH_KEYS,
-    read: search,
+    read: read_config,
 };
 
 pub(in crate::app) const OPENSEARCH: Program = Program {
@@ -39,7 +39,7 @@ pub(in crate::app) const OPENSEARCH: Program = Program {
     signature_vars: &[],
     files: &["/usr/share/opensearch/config/opensearch.yml"],
     keys: SEARCH_KEYS,
-    read: search,
+    read: read_config,
 };
 
 /// CrateDB is built on Elasticsearch and has its settings.
@@ -50,11 +50,19 @@ pub(in crate::app) const CRATEDB: Program = Program {
     signature_vars: &[],
     files: &["/crate/config/crate.yml"],
     keys: SEARCH_KEYS,
-    read: search,
+    read: read_config,
 };
 
-fn search(settings: &Settings, _: Version) -> Config {
-    let single = settings
+/// The settings that determine the published transport address, in order of precedence.
+const PUBLISH_KEYS: &[&str] = &[
+    "transport.publish_host",
+    "transport.host",
+    "network.publish_host",
+    "network.host",
+];
+
+fn read_config(settings: &Settings, _: Version) -> Config {
+    let is_single_node = settings
         .first(&["discovery.type"])
         .is_some_and(|setting| setting.value == "single-node");
     let seeds = settings.value(&["discovery.seed_hosts", "discovery.zen.ping.unicast.hosts"]);
@@ -62,62 +70,35 @@ fn search(settings: &Settings, _: Version) -> Config {
         "cluster.initial_master_nodes",
         "cluster.initial_cluster_manager_nodes",
     ]);
-    let host_setting = |names: &[&str]| {
-        settings
-            .value(names)
-            .filter(|setting| !setting.value.starts_with(['_', '[', '$']))
-            .map(HostSetting::of)
-    };
-    let both = host_setting(&["network.host"]);
-    // For a wildcard, one of the container's own addresses is published.
-    let published = [
-        &[
-            "transport.publish_host",
-            "transport.host",
-            "network.publish_host",
-        ][..],
-        &["network.host"],
-    ]
-    .into_iter()
-    .find_map(host_setting)
-    .filter(|host_setting| !is_wildcard(&host_setting.host));
-    // Names may repeat, except those of the first masters.
-    let of_master = |name: &&Setting| {
-        masters.is_some_and(|masters| names(&masters.value).contains(&name.value))
-    };
-    let local = settings
-        .value(&[
-            "transport.publish_host",
-            "transport.host",
-            "network.publish_host",
-            "network.host",
-        ])
-        .filter(|setting| setting.value == "_local_")
-        .map(|setting| HostSetting::host("localhost", setting));
-    let address = if !single && (seeds.is_some() || masters.is_some()) {
-        picks_address(settings)
-    } else {
-        None
-    };
-    let node_name = if single {
-        None
-    } else {
-        masters.map(|setting| Requirement::NodeName {
+    let master_names = masters
+        .map(|masters| parse_hosts(&masters.value))
+        .unwrap_or_default();
+    let node_name = settings.value(&["node.name"]);
+    let clustered = !is_single_node && (seeds.is_some() || masters.is_some());
+
+    // Only the names of the initial masters must be unique.
+    let identity = node_name.filter(|name| master_names.contains(&name.value));
+
+    let mut requirements = Vec::new();
+    if clustered {
+        requirements.extend(one_network_requirement(settings));
+        requirements.extend(masters.map(|setting| Requirement::NodeName {
             setting: setting.clone(),
-            names: names(&setting.value),
-            own: settings
-                .value(&["node.name"])
-                .map(|name| name.value.clone()),
-        })
-    };
+            names: master_names,
+            own: node_name.map(|name| name.value.clone()),
+        }));
+    }
+
     Config {
-        clustered: !single && (seeds.is_some() || masters.is_some()),
+        clustered,
         endpoints: vec![
             Endpoint {
                 what: "transport".into(),
-                bind: host_setting(&["transport.bind_host", "transport.host", "network.bind_host"])
-                    .or(both),
-                advertise: local.or(published),
+                bind: find_host(
+                    settings,
+                    &["transport.bind_host", "transport.host", "network.bind_host"],
+                ),
+                advertise: published_host(settings),
                 port: Some(9300),
             },
             Endpoint {
@@ -126,30 +107,45 @@ fn search(settings: &Settings, _: Version) -> Config {
                 ..Endpoint::default()
             },
         ],
-        identity: settings.value(&["node.name"]).filter(of_master).cloned(),
-        requirements: address.into_iter().chain(node_name).collect(),
+        identity: identity.cloned(),
+        requirements,
         peers: seeds
-            .map(|setting| names(&setting.value))
+            .map(|setting| parse_hosts(&setting.value))
             .unwrap_or_default(),
         ..Config::default()
     }
 }
 
-/// Of a wildcard, the first of the container's addresses in order of value is published. That of the ingress network
-/// comes before those of other overlay networks.
-fn picks_address(settings: &Settings) -> Option<Requirement> {
-    let publish = settings.value(&[
-        "transport.publish_host",
-        "transport.host",
-        "network.publish_host",
-        "network.host",
-    ]);
+/// Finds a literal host in `names`, or else in `network.host`. Special values, lists and variables do not count.
+fn find_host(settings: &Settings, names: &[&str]) -> Option<HostSetting> {
+    [settings.value(names), settings.value(&["network.host"])]
+        .into_iter()
+        .flatten()
+        .find(|setting| !setting.value.starts_with(['_', '[', '$']))
+        .map(HostSetting::of)
+}
+
+fn published_host(settings: &Settings) -> Option<HostSetting> {
+    let setting = settings.value(PUBLISH_KEYS)?;
+    if setting.value == "_local_" {
+        return Some(HostSetting::host("localhost", setting));
+    }
+
+    // For a wildcard, the node publishes one of the container's own addresses.
+    find_host(settings, PUBLISH_KEYS).filter(|published| !is_wildcard(&published.host))
+}
+
+/// For a wildcard, a node publishes the lowest of its addresses. The address on the ingress network is lower than those on other
+/// overlay networks.
+fn one_network_requirement(settings: &Settings) -> Option<Requirement> {
     // The official images listen on all addresses unless configured otherwise.
-    let unset = || Setting::unset("network.host");
-    let host = publish.cloned().unwrap_or_else(unset);
-    let wild =
+    let host = settings
+        .value(PUBLISH_KEYS)
+        .cloned()
+        .unwrap_or_else(|| Setting::unset("network.host"));
+    let picks_address =
         is_wildcard(&host.value) || matches!(host.value.as_str(), "" | "_site_" | "_global_");
-    wild.then_some(Requirement::OneNetwork {
+    picks_address.then_some(Requirement::OneNetwork {
         setting: host,
         how: "publishes the lowest of its own addresses",
         fix: "network.publish_host to the name of the task, which does not resolve to the ingress network, or publish no port through the routing mesh",

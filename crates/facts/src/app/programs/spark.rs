@@ -1,6 +1,6 @@
 //! The master and the workers of Spark.
 
-use super::host_of_url;
+use super::url_host_and_port;
 use crate::app::program::{Config, Endpoint, HostSetting, Malformed, Program, Version};
 use crate::app::settings::Settings;
 
@@ -18,43 +18,45 @@ pub(in crate::app) const SPARK: Program = Program {
         "master",
         "",
     ],
-    read: spark,
+    read: read_config,
 };
 
-/// The master listens at the host that it is configured with, and exits where its container does not have the address. Workers
-/// go on with the connection that they made, whatever address the master names.
-fn spark(settings: &Settings, _: Version) -> Config {
+/// The master binds its configured host, and exits if the container does not have that address. Workers keep using their
+/// connection, whatever address the master advertises.
+fn read_config(settings: &Settings, _: Version) -> Config {
     // A worker may have the variables of its master.
-    let of_worker = settings
+    let is_worker = settings
         .entries
         .iter()
         .any(|setting| setting.value.contains("deploy.worker.Worker"));
-    let host = if of_worker {
+    let host = if is_worker {
         None
     } else {
         settings.value(&["SPARK_MASTER_HOST"]).map(HostSetting::of)
     };
+
     let endpoint = host.map(|host| Endpoint {
         what: "master".into(),
         advertise: Some(host.clone()).filter(|host| host.host != "0.0.0.0"),
         bind: Some(host),
         port: None,
     });
+
     Config {
         endpoints: endpoint.into_iter().collect(),
-        malformed: underscore(settings).into_iter().collect(),
+        malformed: find_host_with_underscore(settings).into_iter().collect(),
         ..Config::default()
     }
 }
 
 /// A URL of the master whose host `java.net.URI` does not accept.
-fn underscore(settings: &Settings) -> Option<Malformed> {
+fn find_host_with_underscore(settings: &Settings) -> Option<Malformed> {
     let masters = settings
         .entries
         .iter()
         .filter(|setting| setting.value.starts_with("spark://"));
     let (setting, host) = masters
-        .map(|setting| (setting, host_of_url(&setting.value).0))
+        .map(|setting| (setting, url_host_and_port(&setting.value).0))
         .find(|(_, host)| host.contains('_') && !host.contains("{{"))?;
     Some(Malformed {
         setting: setting.clone(),

@@ -7,7 +7,7 @@ pub(in crate::app) const SPRING_CLOUD: Program = Program {
     name: "spring-cloud",
     title: "Spring Cloud",
     images: &[],
-    signature_vars: IPS,
+    signature_vars: REGISTER_BY_ADDRESS,
     files: &[],
     keys: &[
         "EUREKA_INSTANCE_PREFER_IP_ADDRESS",
@@ -23,29 +23,29 @@ pub(in crate::app) const SPRING_CLOUD: Program = Program {
         "SPRING_CLOUD_INETUTILS_IGNOREDINTERFACES",
         "SPRING_CLOUD_INETUTILS_IGNORED_INTERFACES",
     ],
-    read: spring,
+    read: read_config,
 };
 
-/// Settings with which a service registers an address and no name.
-const IPS: &[&str] = &[
+/// Settings that make a service register its IP address instead of its name.
+const REGISTER_BY_ADDRESS: &[&str] = &[
     "EUREKA_INSTANCE_PREFER_IP_ADDRESS",
     "EUREKA_INSTANCE_PREFERIPADDRESS",
     "SPRING_CLOUD_NACOS_DISCOVERY_SERVER_ADDR",
     "SPRING_CLOUD_NACOS_DISCOVERY_SERVERADDR",
 ];
 
-/// Without another setting it registers the address of its first network interface.
+/// Unless another setting chooses an address, a service registers that of its first network interface.
 ///
 /// Source: spring-cloud-commons `InetUtils.java`; spring-cloud/spring-cloud-netflix#1820, alibaba/nacos#310.
-fn spring(settings: &Settings, _: Version) -> Config {
+fn read_config(settings: &Settings, _: Version) -> Config {
     let by_address = settings
-        .value(IPS)
+        .value(REGISTER_BY_ADDRESS)
         .filter(|setting| !setting.value.eq_ignore_ascii_case("false"));
-    let chosen = settings
-        .entries
-        .iter()
-        .any(|setting| !IPS.contains(&setting.name.as_str()) && !setting.value.is_empty());
-    let requirement = if chosen {
+    let is_address_chosen = settings.entries.iter().any(|setting| {
+        !REGISTER_BY_ADDRESS.contains(&setting.name.as_str()) && !setting.value.is_empty()
+    });
+
+    let requirement = if is_address_chosen {
         None
     } else {
         by_address.map(|setting| Requirement::OneNetwork {
@@ -56,6 +56,7 @@ variables: &[],
         certain: true,
     })
     };
+
     Config {
         clustered: by_address.is_some(),
         requirements: requirement.into_iter().collect(),

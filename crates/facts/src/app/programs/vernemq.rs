@@ -1,6 +1,6 @@
 //! VerneMQ.
 
-use super::names;
+use super::parse_hosts;
 use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version};
 use crate::app::settings::{Setting, Settings};
 
@@ -16,21 +16,22 @@ pub(in crate::app) const VERNEMQ: Program = Program {
         "DOCKER_NET_INTERFACE",
         "DOCKER_IP_ADDRESS",
     ],
-    read: vernemq,
+    read: read_config,
 };
 
 /// The image names the node after the address of the interface with the default route. In a task that is the one of
 /// `docker_gwbridge`, which other nodes do not reach.
-fn vernemq(settings: &Settings, _: Version) -> Config {
+fn read_config(settings: &Settings, _: Version) -> Config {
     let name = settings.value(&["DOCKER_VERNEMQ_NODENAME", "DOCKER_IP_ADDRESS"]);
     let discovery = settings.value(&["DOCKER_VERNEMQ_DISCOVERY_NODE"]);
-    let unset = || Setting::unset("DOCKER_NET_INTERFACE");
-    let chosen = name.is_some() || settings.value(&["DOCKER_NET_INTERFACE"]).is_some();
-    let requirement = (discovery.is_some() && !chosen).then(|| Requirement::OwnInterface {
-        setting: unset(),
+
+    let is_address_chosen = name.is_some() || settings.value(&["DOCKER_NET_INTERFACE"]).is_some();
+    let requirement = (discovery.is_some() && !is_address_chosen).then(|| Requirement::OwnInterface {
+        setting: Setting::unset("DOCKER_NET_INTERFACE"),
         fix: "DOCKER_NET_INTERFACE to the interface of the overlay network that its peers share, such as eth0",
         argument: None,
     });
+
     Config {
         clustered: discovery.is_some(),
         endpoints: vec![Endpoint {
@@ -41,7 +42,7 @@ fn vernemq(settings: &Settings, _: Version) -> Config {
         }],
         requirements: requirement.into_iter().collect(),
         peers: discovery
-            .map(|setting| names(&setting.value))
+            .map(|setting| parse_hosts(&setting.value))
             .unwrap_or_default(),
         ..Config::default()
     }

@@ -1,6 +1,6 @@
 //! ZooKeeper.
 
-use super::is_name;
+use super::is_peer_host;
 use crate::app::program::{Config, Endpoint, HostSetting, Malformed, Program, Version, host_of};
 use crate::app::settings::{Setting, Settings};
 
@@ -41,67 +41,104 @@ pub(in crate::app) const ZOOKEEPER: Program = Program {
         "ZOOKEEPER_CLIENT_PORT",
         "ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS",
     ],
-    read: zookeeper,
+    read: read_config,
 };
 
-/// Each server binds the host of its own entry for elections, unless it is configured to listen on all addresses.
-fn zookeeper(settings: &Settings, version: Version) -> Config {
+/// An entry in the list of an ensemble's servers.
+struct Server {
+    number: String,
+    host: String,
+    setting: Setting,
+}
+
+fn read_config(settings: &Settings, version: Version) -> Config {
     let id = settings.value(&["myid", "ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID"]);
-    let servers = servers(settings);
-    let everywhere = [
-        "quorumListenOnAllIPs",
-        "ZOO_LISTEN_ALLIPS_ENABLED",
-        "ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS",
-    ];
-    let everywhere = everywhere.iter().any(|name| {
-        settings
-            .first(&[name])
-            .is_some_and(|setting| ["true", "yes"].contains(&setting.value.to_lowercase().as_str()))
-    });
-    let extra = settings.value(&["ZOO_CFG_EXTRA"]);
-    let everywhere = everywhere
-        || extra.is_some_and(|setting| setting.value.contains("quorumListenOnAllIPs=true"));
-    let endpoint = |(number, host, setting): &(String, String, Setting)| {
-        let own = id.is_none_or(|id| id.value == *number);
-        let host_setting = HostSetting::host(host, setting);
-        Endpoint {
-            what: format!("server.{number}"),
-            bind: (own && id.is_some() && !everywhere).then(|| host_setting.clone()),
-            // A server's own entry may be a wildcard; no other server reads it.
-            advertise: (!own).then_some(host_setting),
-            port: None,
+    let servers = find_servers(settings);
+
+    let mut malformed = Vec::new();
+    if let Some(id) = id {
+        match servers.iter().find(|server| server.number == id.value) {
+            Some(own) => malformed.extend(check_client_port(&own.setting, settings, version)),
+            None => malformed.extend(describe_unlisted_id(id, &servers)),
         }
-    };
-    let client = settings
-        .value(&["clientPortAddress"])
-        .map(|setting| Endpoint {
-            what: "client port".into(),
-            bind: Some(HostSetting::of(setting)),
-            advertise: None,
-            port: settings.port(&["clientPort"]),
-        });
+    }
+
     Config {
         clustered: servers.len() > 1,
-        endpoints: servers.iter().map(endpoint).chain(client).collect(),
+        endpoints: find_endpoints(settings, id, &servers),
         identity: id.cloned(),
-        malformed: unlisted(id, &servers)
-            .into_iter()
-            .chain(without_client_port(id, &servers, settings, version))
-            .collect(),
+        malformed,
         peers: servers
-            .iter()
-            .map(|(_, host, _)| host.clone())
-            .filter(|host| is_name(host))
+            .into_iter()
+            .map(|server| server.host)
+            .filter(|host| is_peer_host(host))
             .collect(),
         ..Config::default()
     }
 }
 
-/// A number without an entry: such a server does not start.
-fn unlisted(id: Option<&Setting>, servers: &[(String, String, Setting)]) -> Option<Malformed> {
-    let id = id.filter(|id| servers.len() > 1 && !id.value.contains("{{"))?;
-    let numbers: Vec<&str> = servers.iter().map(|(number, ..)| number.as_str()).collect();
-    (!numbers.contains(&id.value.as_str())).then(|| Malformed {
+/// A server binds the host of its own entry for elections, unless it is configured to listen on all addresses.
+fn find_endpoints(settings: &Settings, id: Option<&Setting>, servers: &[Server]) -> Vec<Endpoint> {
+    let binds_own_entry = !listens_on_all_addresses(settings);
+
+    let mut endpoints = Vec::new();
+    for server in servers {
+        let host = HostSetting::host(&server.host, &server.setting);
+        let mut endpoint = Endpoint {
+            what: format!("server.{}", server.number),
+            ..Endpoint::default()
+        };
+        match id {
+            // The server's own entry is not advertised: no other server reads it, so it may be a wildcard.
+            Some(id) if id.value == server.number => {
+                endpoint.bind = binds_own_entry.then_some(host)
+            }
+            Some(_) => endpoint.advertise = Some(host),
+            None => {}
+        }
+        endpoints.push(endpoint);
+    }
+
+    if let Some(setting) = settings.value(&["clientPortAddress"]) {
+        endpoints.push(Endpoint {
+            what: "client port".into(),
+            bind: Some(HostSetting::of(setting)),
+            advertise: None,
+            port: settings.port(&["clientPort"]),
+        });
+    }
+    endpoints
+}
+
+fn listens_on_all_addresses(settings: &Settings) -> bool {
+    let is_enabled = [
+        "quorumListenOnAllIPs",
+        "ZOO_LISTEN_ALLIPS_ENABLED",
+        "ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS",
+    ]
+    .iter()
+    .filter_map(|name| settings.first(&[name]))
+    .any(|setting| matches!(setting.value.to_lowercase().as_str(), "true" | "yes"));
+    is_enabled || extra_config_contains(settings, "quorumListenOnAllIPs=true")
+}
+
+fn extra_config_contains(settings: &Settings, text: &str) -> bool {
+    settings
+        .value(&["ZOO_CFG_EXTRA"])
+        .is_some_and(|extra| extra.value.contains(text))
+}
+
+/// A server of an ensemble does not start if its ID has no entry.
+fn describe_unlisted_id(id: &Setting, servers: &[Server]) -> Option<Malformed> {
+    if servers.len() <= 1 || id.value.contains("{{") {
+        return None;
+    }
+
+    let numbers: Vec<&str> = servers
+        .iter()
+        .map(|server| server.number.as_str())
+        .collect();
+    Some(Malformed {
         setting: id.clone(),
         why: format!(
             "is server {}, but its server list has only {}",
@@ -117,89 +154,86 @@ fn unlisted(id: Option<&Setting>, servers: &[(String, String, Setting)]) -> Opti
 /// From this version on the entry names the client port, which nothing else opens.
 const CLIENT_PORT_IN_ENTRY: (u32, u32) = (3, 5);
 
-/// An own entry without a client port, in the variable of the official image.
-fn without_client_port(
-    id: Option<&Setting>,
-    servers: &[(String, String, Setting)],
-    settings: &Settings,
-    version: Version,
-) -> Option<Malformed> {
-    let (_, _, own) = servers
-        .iter()
-        .find(|(number, ..)| id.is_some_and(|id| id.value == *number))?;
-    let elsewhere = settings.value(&["clientPort"]).is_some()
-        || settings
-            .value(&["ZOO_CFG_EXTRA"])
-            .is_some_and(|setting| setting.value.contains("clientPort"));
-    let makers = own.name == "ZOO_SERVERS" && own.value.starts_with("server.");
+/// Detects that the server's own entry in the official image's variable lacks the client port.
+fn check_client_port(own: &Setting, settings: &Settings, version: Version) -> Option<Malformed> {
+    let is_official_image = own.name == "ZOO_SERVERS" && own.value.starts_with("server.");
+    let has_client_port = own.value.contains(';')
+        || settings.value(&["clientPort"]).is_some()
+        || extra_config_contains(settings, "clientPort");
+    if has_client_port || !is_official_image || version < Some(CLIENT_PORT_IN_ENTRY) {
+        return None;
+    }
+
     let meant = format!("{};2181", own.value);
-    (makers && version >= Some(CLIENT_PORT_IN_ENTRY) && !elsewhere && !own.value.contains(';'))
-        .then(|| Malformed {
-            why: "opens no client port because its own server entry has none".into(),
-            advice: format!(
-                "replace {} with {meant}, and each entry likewise",
-                own.value
-            ),
-            setting: own.clone(),
-            meant: None,
-        })
+    Some(Malformed {
+        why: "opens no client port because its own server entry has none".into(),
+        advice: format!(
+            "replace {} with {meant}, and each entry likewise",
+            own.value
+        ),
+        setting: own.clone(),
+        meant: None,
+    })
 }
 
-/// The servers of an ensemble: number, host and setting. A variable lists them in one of three ways: `server.1=a:2888:3888;2181 …`, `a:2888:3888::1,…` or, numbered as they stand, `a:2888:3888;…`.
-fn servers(settings: &Settings) -> Vec<(String, String, Setting)> {
-    let first_host = |entry: &str| {
-        let entry = entry.trim();
-        if entry.starts_with('[') {
-            host_of(entry).to_owned()
-        } else {
-            entry
-                .split([':', '|', ';'])
-                .next()
-                .unwrap_or_default()
-                .to_owned()
-        }
-    };
-    let mut servers: Vec<_> = settings
+/// Finds the servers in the `server.N` settings, or else in the image's variable.
+fn find_servers(settings: &Settings) -> Vec<Server> {
+    let servers: Vec<_> = settings
         .beginning("server.")
-        .map(|(number, setting)| {
-            (
-                number.to_owned(),
-                first_host(&setting.value),
-                setting.clone(),
-            )
+        .map(|(number, setting)| Server {
+            number: number.to_owned(),
+            host: first_host(&setting.value).to_owned(),
+            setting: setting.clone(),
         })
         .collect();
     if !servers.is_empty() {
         return servers;
     }
-    let Some(setting) = settings.value(&["ZOO_SERVERS", "ZOOKEEPER_SERVERS"]) else {
-        return servers;
+
+    let Some(list) = settings.value(&["ZOO_SERVERS", "ZOOKEEPER_SERVERS"]) else {
+        return Vec::new();
     };
-    let parts: Vec<&str> = match setting.name.as_str() {
-        "ZOOKEEPER_SERVERS" => setting.value.split(';').collect(),
-        _ => setting.value.split([',', ' ']).collect(),
+    let separators: &[char] = match list.name.as_str() {
+        "ZOOKEEPER_SERVERS" => &[';'],
+        _ => &[',', ' '],
     };
-    for (index, part) in parts
-        .into_iter()
-        .filter(|part| !part.trim().is_empty())
+    list.value
+        .split(separators)
+        .filter(|entry| !entry.trim().is_empty())
         .enumerate()
-    {
-        let (number, entry) = match part
-            .trim()
-            .strip_prefix("server.")
-            .and_then(|it| it.split_once('='))
-        {
-            Some((number, entry)) => (number.to_owned(), entry),
-            None => match part.rsplit_once("::") {
-                Some((entry, number)) => (number.to_owned(), entry),
-                None => ((index + 1).to_string(), part),
-            },
-        };
-        let shown = Setting {
-            value: part.trim().to_owned(),
-            ..setting.clone()
-        };
-        servers.push((number, first_host(entry), shown));
+        .map(|(index, entry)| parse_server(entry, index + 1, list))
+        .collect()
+}
+
+/// Parses `server.1=a:2888:3888;2181`, `a:2888:3888::1`, or `a:2888:3888`, which is numbered by its position.
+fn parse_server(entry: &str, position: usize, list: &Setting) -> Server {
+    let assignment = entry
+        .trim()
+        .strip_prefix("server.")
+        .and_then(|rest| rest.split_once('='));
+    let (number, address) = if let Some((number, address)) = assignment {
+        (number.to_owned(), address)
+    } else if let Some((address, number)) = entry.rsplit_once("::") {
+        (number.to_owned(), address)
+    } else {
+        (position.to_string(), entry)
+    };
+
+    Server {
+        number,
+        host: first_host(address).to_owned(),
+        setting: Setting {
+            value: entry.trim().to_owned(),
+            ..list.clone()
+        },
     }
-    servers
+}
+
+fn first_host(address: &str) -> &str {
+    let address = address.trim();
+    if address.starts_with('[') {
+        host_of(address)
+    } else {
+        address.split([':', '|', ';']).next().unwrap_or_default()
+    }
 }
