@@ -1,4 +1,4 @@
-//! Requests in an access log: the common format of nginx, Traefik and most servers, that of HAProxy, and JSON.
+//! Parses access logs and counts their requests. The formats are the common log format, HAProxy's format and JSON.
 
 use super::{Line, PROXY_FILES, Proxy};
 use crate::Timestamp;
@@ -11,35 +11,35 @@ use std::net::{IpAddr, Ipv4Addr};
 
 /// The age up to which a request counts.
 const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_mins(2);
-/// From how many seconds a request is slow.
-const SLOW: f64 = 2.0;
+/// A request is slow if it takes at least this many seconds.
+const SLOW_SECONDS: f64 = 2.0;
 /// How soon after a success a failure counts as a lapse.
 const MAX_LAPSE_DELAY: SignedDuration = SignedDuration::from_secs(3);
-/// What nginx and Traefik log when the client has stopped waiting.
+/// The status that nginx and Traefik log if the client has stopped waiting.
 const ABANDONED: u16 = 499;
 /// The most routes that are kept.
 const MAX_ROUTES: usize = 12;
 
-/// The recent requests whose paths begin alike.
+/// Statistics of the recent requests whose paths have the same prefix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Requests {
     /// The first two parts of their path, as far as those are plain words.
     pub route: String,
-    /// The task that the proxy sent the last one to, where it logs that.
+    /// The task that got the last request, if the proxy logs it.
     pub upstream: Option<IpAddr>,
-    /// How many there are.
+    /// The number of requests.
     pub total: u32,
     /// How many got 500, 502, 503 or 504.
     pub failed: u32,
     /// How many others took 2 s or more, or were given up by their client.
     pub slow: u32,
-    /// How many in a row were either, up to the last one.
+    /// How many of the latest requests in a row failed or were slow.
     pub streak: u32,
-    /// The status of the last one.
+    /// The status of the last request.
     pub status: u16,
-    /// When that was logged.
+    /// When the last request was logged.
     pub at: Option<Timestamp>,
-    /// When the first one was logged.
+    /// When the first request was logged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Timestamp>,
     /// The private address from which most of them came, with their number. It is kept only while they fail or are slow.
@@ -54,7 +54,7 @@ pub struct Requests {
 }
 
 #[derive(Debug, Default, PartialEq)]
-struct Logged {
+struct AccessEntry {
     route: String,
     /// The host or the router, which tells sites apart and is not kept.
     site: String,
@@ -67,87 +67,113 @@ struct Logged {
     is_error_line: bool,
 }
 
-/// The status, if the line is one of an access log.
+/// The HTTP status, if the line is from an access log.
 pub fn status(line: &str) -> Option<u16> {
-    logged(line)
+    parse_entry(line)
         .filter(|entry| !entry.is_error_line)
         .map(|entry| entry.status)
 }
 
-/// Counts the recent requests by route, without those of the doctor.
-pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
-    let mut routes = BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
-    let mut entries: Vec<(Line<'_>, Logged)> = lines
-        .filter_map(|line| Some((line, logged(line.text)?)))
-        .collect();
-    let has_access_log = entries.iter().any(|(_, entry)| !entry.is_error_line);
-    entries.retain(|(_, entry)| !(has_access_log && entry.is_error_line));
-    let omits_successes = !has_access_log || skips_successes(&entries);
-    for (line, entry) in entries
-        .into_iter()
-        .filter(|(line, _)| line.is_within(MAX_REQUEST_AGE, now))
-    {
-        let Logged {
-            route,
-            site,
-            status,
-            seconds,
-            upstream,
-            number,
-            ..
-        } = entry;
-        let key = (site, route.clone());
-        // Traefik logs no user agent by default, so any request since the start of this run may be ours.
-        if line.text.contains("swarm-doctor/") || number.is_some() && line.at >= Some(now) {
-            // Our own success still shows that an outage is over.
-            if let Some((counts, _)) = routes.get_mut(&key)
-                && (200..300).contains(&status)
-                && seconds < Some(SLOW)
-            {
-                counts.streak = 0;
-            }
-            continue;
-        }
-        // A login says nothing about the page, and this request may be ours too.
-        if line.at >= Some(now) && matches!(status, 300..=403) {
-            continue;
-        }
-        let (counts, last_success) = routes.entry(key).or_insert((
-            Requests {
-                route,
-                omits_successes,
-                ..Requests::default()
-            },
-            None,
-        ));
+/// The running count for one route of one site.
+struct Tally {
+    requests: Requests,
+    last_success: Option<Timestamp>,
+}
+
+impl Tally {
+    fn add(&mut self, line: Line<'_>, entry: &AccessEntry) {
+        let requests = &mut self.requests;
+        let status = entry.status;
         let has_failed = matches!(status, 500 | 502..=504);
-        // A WebSocket is logged with 101 or 0 when it ends.
-        let is_slow =
-            !has_failed && status >= 200 && (status == ABANDONED || seconds >= Some(SLOW));
+        // A WebSocket is logged with 101 or 0 when it ends, so its long duration does not count.
+        let is_slow = !has_failed
+            && status >= 200
+            && (status == ABANDONED || entry.seconds >= Some(SLOW_SECONDS));
+
         if has_failed {
-            counts.lapsed = line.at.filter(|at| {
-                last_success.is_some_and(|before| at.duration_since(before) <= MAX_LAPSE_DELAY)
-            });
+            requests.lapsed = match (self.last_success, line.at) {
+                (Some(success), Some(failure))
+                    if failure.duration_since(success) <= MAX_LAPSE_DELAY =>
+                {
+                    Some(failure)
+                }
+                _ => None,
+            };
         } else if status < 400 {
-            *last_success = line.at;
+            self.last_success = line.at;
         }
-        counts.since = counts.since.or(line.at);
-        if let Some(sender) = private_sender(line.text) {
-            *counts.senders.entry(sender).or_default() += 1;
-        }
-        counts.total += 1;
-        counts.failed += u32::from(has_failed);
-        counts.slow += u32::from(is_slow);
-        counts.streak = if has_failed || is_slow {
-            counts.streak + 1
+
+        requests.total += 1;
+        requests.failed += u32::from(has_failed);
+        requests.slow += u32::from(is_slow);
+        requests.streak = if has_failed || is_slow {
+            requests.streak + 1
         } else {
             0
         };
-        (counts.status, counts.at, counts.upstream) = (status, line.at, upstream);
+        if let Some(sender) = private_sender(line.text) {
+            *requests.senders.entry(sender).or_default() += 1;
+        }
+
+        requests.since = requests.since.or(line.at);
+        requests.status = status;
+        requests.at = line.at;
+        requests.upstream = entry.upstream;
     }
-    let mut routes: Vec<Requests> = routes.into_values().map(|(counts, _)| counts).collect();
+}
+
+/// Counts the recent requests by route, without those of the doctor.
+pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
+    let mut entries: Vec<(Line<'_>, AccessEntry)> = lines
+        .filter_map(|line| Some((line, parse_entry(line.text)?)))
+        .collect();
+    let has_access_log = entries.iter().any(|(_, entry)| !entry.is_error_line);
+    if has_access_log {
+        entries.retain(|(_, entry)| !entry.is_error_line);
+    }
+    let omits_successes = !has_access_log || skips_successes(&entries);
+    entries.retain(|(line, _)| line.is_within(MAX_REQUEST_AGE, now));
+
+    let mut tallies = BTreeMap::<_, Tally>::new();
+    for (line, entry) in entries {
+        let key = (entry.site.clone(), entry.route.clone());
+        let is_during_run = line.at >= Some(now);
+
+        // Traefik logs no user agent by default, so any of its requests during this run may be ours.
+        let is_traefik = entry.number.is_some();
+        if line.text.contains("swarm-doctor/") || (is_traefik && is_during_run) {
+            // Our own success still shows that an outage is over.
+            let is_quick_success =
+                (200..300).contains(&entry.status) && entry.seconds < Some(SLOW_SECONDS);
+            if is_quick_success && let Some(tally) = tallies.get_mut(&key) {
+                tally.requests.streak = 0;
+            }
+            continue;
+        }
+        // A demand to log in says nothing about the page, and this request may be ours too.
+        if is_during_run && matches!(entry.status, 300..=403) {
+            continue;
+        }
+
+        let tally = tallies.entry(key).or_insert_with(|| Tally {
+            requests: Requests {
+                route: entry.route.clone(),
+                omits_successes,
+                ..Requests::default()
+            },
+            last_success: None,
+        });
+        tally.add(line, &entry);
+    }
+
+    keep_worst_routes(tallies.into_values().map(|tally| tally.requests).collect())
+}
+
+fn keep_worst_routes(mut routes: Vec<Requests>) -> Vec<Requests> {
     routes.sort_by_key(|route| std::cmp::Reverse((route.failed, route.slow, route.total)));
     routes.truncate(MAX_ROUTES);
+
+    // Keep a sender only if it sent most requests of a route that is still failing or slow.
     for route in &mut routes {
         route
             .senders
@@ -167,7 +193,7 @@ fn private_sender(line: &str) -> Option<IpAddr> {
 }
 
 /// Whether a log has only failures, although its numbers show many more requests.
-fn skips_successes(entries: &[(Line<'_>, Logged)]) -> bool {
+fn skips_successes(entries: &[(Line<'_>, AccessEntry)]) -> bool {
     let numbers = entries.iter().filter_map(|(_, entry)| entry.number);
     let (Some(first), Some(last)) = (numbers.clone().min(), numbers.max()) else {
         return false;
@@ -180,39 +206,44 @@ pub fn note_log_filter(routes: &mut [Requests], read: impl Fn(&str) -> Option<St
     if routes.is_empty() || routes.iter().any(|route| route.status < 400) {
         return;
     }
+
     for (proxy, path) in PROXY_FILES {
-        let text = read(path).unwrap_or_default();
-        let statements: Vec<_> = super::proxy::statements(proxy, &text)
-            .map(|(_, words)| words)
-            .collect();
-        let is_filter = |words: &Vec<&str>| match (proxy, &words[..]) {
-            (Proxy::Haproxy, ["option", "dontlog-normal"]) => true,
-            (Proxy::Nginx, ["map", "$status", variable, ..]) => statements
-                .iter()
-                .flatten()
-                .any(|word| word.strip_prefix("if=") == Some(variable)),
-            _ => false,
-        };
-        if statements.iter().any(is_filter) {
-            routes
-                .iter_mut()
-                .for_each(|route| route.omits_successes = true);
+        if logs_only_failures(proxy, &read(path).unwrap_or_default()) {
+            for route in routes.iter_mut() {
+                route.omits_successes = true;
+            }
         }
     }
 }
 
-fn logged(line: &str) -> Option<Logged> {
+fn logs_only_failures(proxy: Proxy, config: &str) -> bool {
+    let statements: Vec<_> = super::proxy::statements(proxy, config)
+        .map(|(_, words)| words)
+        .collect();
+    statements.iter().any(|words| match (proxy, &words[..]) {
+        (Proxy::Haproxy, ["option", "dontlog-normal"]) => true,
+        (Proxy::Nginx, ["map", "$status", variable, ..]) => statements
+            .iter()
+            .flatten()
+            .any(|word| word.strip_prefix("if=") == Some(variable)),
+        _ => false,
+    })
+}
+
+fn parse_entry(line: &str) -> Option<AccessEntry> {
     if line.starts_with('{') {
-        return in_json(line, "");
+        return parse_json_entry(line, "");
     }
+
     // Caddy's console format has the time, the level, the logger and the message before its JSON.
     if let Some(logger) = line
         .split('\t')
         .nth(2)
         .filter(|logger| logger.starts_with("http.log."))
     {
-        return in_json(line.rsplit('\t').next()?, logger);
+        return parse_json_entry(line.rsplit('\t').next()?, logger);
     }
+
     // Servers escape the quotes that a client sends, so the first pair holds the request, or the host before it.
     let (before, first, after) = split_at_quotes(line)?;
     let (host, request, after) = match split_at_quotes(after) {
@@ -220,70 +251,78 @@ fn logged(line: &str) -> Option<Logged> {
         _ => ("", first, after),
     };
     let route = route(path_in(request)?);
-    // HAProxy: `backend/server 0/0/1/2/3 200`, where the last timer is the whole time.
-    let Some(status) = after
+
+    // In the common format, the status follows the request. HAProxy puts it before.
+    let status = after
         .split_whitespace()
         .next()
-        .and_then(|word| word.parse().ok())
-        .filter(|status| *status < 600)
-    else {
-        let words: Vec<&str> = before.split(' ').collect();
-        let found = words
-            .windows(3)
-            .find(|three| three[1].matches('/').count() == 4)?;
-        let seconds = found[1]
-            .rsplit('/')
-            .next()?
-            .parse::<f64>()
-            .ok()
-            .map(|millis| millis / 1000.0);
-        let site = found[0].split('/').next()?.to_owned();
-        return Some(Logged {
-            route,
-            site,
-            status: found[2].parse().ok()?,
-            seconds,
-            ..Logged::default()
-        });
+        .and_then(|word| word.parse().ok());
+    let Some(status @ ..600) = status else {
+        return parse_haproxy_fields(before, route);
     };
-    let entry = Logged {
-        route,
+
+    let details = parse_traefik_fields(after).unwrap_or_else(|| AccessEntry {
         site: host.to_owned(),
+        seconds: nginx_request_time(after),
+        ..AccessEntry::default()
+    });
+    Some(AccessEntry {
+        route,
         status,
-        ..Logged::default()
+        ..details
+    })
+}
+
+/// Finds `backend/server 0/0/1/2/3 200`. The last timer is the total time in milliseconds.
+fn parse_haproxy_fields(text: &str, route: String) -> Option<AccessEntry> {
+    let words: Vec<&str> = text.split(' ').collect();
+    let [server, timers, status] = words
+        .windows(3)
+        .find(|fields| fields[1].matches('/').count() == 4)?
+    else {
+        return None;
     };
-    let last: Vec<&str> = after.rsplit(' ').take(4).collect();
-    if let [time, server, router, number] = last[..]
-        && let Some(Ok(millis)) = time.strip_suffix("ms").map(str::parse::<f64>)
-    {
-        let site = if router.contains('@') {
-            router.to_owned()
-        } else {
-            String::new()
-        };
-        let number = if router.starts_with('"') && server.starts_with('"') {
-            number.parse().ok()
-        } else {
-            None
-        };
-        return Some(Logged {
-            site,
-            seconds: Some(millis / 1000.0),
-            upstream: address(server),
-            number,
-            ..entry
-        });
+
+    let millis = timers.rsplit('/').next()?.parse::<f64>().ok();
+    Some(AccessEntry {
+        route,
+        site: server.split('/').next()?.to_owned(),
+        status: status.parse().ok()?,
+        seconds: millis.map(|millis| millis / 1000.0),
+        ..AccessEntry::default()
+    })
+}
+
+/// Parses the fields that Traefik appends to the common format: `4 "router@swarm" "http://10.0.1.5:80" 25ms`.
+fn parse_traefik_fields(text: &str) -> Option<AccessEntry> {
+    let mut fields = text.rsplit(' ');
+    let millis: f64 = fields.next()?.strip_suffix("ms")?.parse().ok()?;
+    let server = fields.next()?;
+    let router = fields.next()?;
+    let number = fields.next()?;
+
+    let mut entry = AccessEntry {
+        seconds: Some(millis / 1000.0),
+        upstream: upstream_address(server),
+        ..AccessEntry::default()
+    };
+    if router.contains('@') {
+        entry.site = router.to_owned();
     }
-    // `$request_time` of nginx has three decimals, and follows what the client sent.
-    let mut words = after.rsplit('"').next()?.split([' ', '=']);
+    if router.starts_with('"') && server.starts_with('"') {
+        entry.number = number.parse().ok();
+    }
+    Some(entry)
+}
+
+/// nginx's `$request_time` has three decimals, and follows the quoted fields that the client sent.
+fn nginx_request_time(text: &str) -> Option<f64> {
+    let mut words = text.rsplit('"').next()?.split([' ', '=']);
     let seconds = words.find(|word| {
         word.split_once('.')
             .is_some_and(|(_, decimals)| decimals.len() == 3)
-    });
-    Some(Logged {
-        seconds: seconds.and_then(|word| word.parse().ok()),
-        ..entry
-    })
+    })?;
+    seconds.parse().ok()
 }
 
 /// The text before, inside and after the first pair of quotes.
@@ -304,18 +343,22 @@ fn path_in(request: &str) -> Option<&str> {
 }
 
 /// The keys are those of Traefik, of Caddy, and the names of the variables of nginx.
-fn in_json(line: &str, logger: &str) -> Option<Logged> {
-    let entry: Value = line
-        .contains("tatus\"")
-        .then(|| serde_json::from_str(line).ok())??;
+fn parse_json_entry(line: &str, logger: &str) -> Option<AccessEntry> {
+    // Parse only lines with a key such as `status` or `DownstreamStatus`.
+    if !line.contains("tatus\"") {
+        return None;
+    }
+
+    let entry: Value = serde_json::from_str(line).ok()?;
     let text = |keys: &[&str]| keys.iter().find_map(|key| entry.pointer(key)?.as_str());
     let number = |key: &str| {
         entry[key]
             .as_f64()
             .or_else(|| entry[key].as_str()?.parse().ok())
     };
+
     let path = text(&["/RequestPath", "/request/uri", "/request_uri", "/uri"]);
-    Some(Logged {
+    Some(AccessEntry {
         route: route(path.or_else(|| path_in(text(&["/request"])?))?),
         site: text(&["/RouterName", "/request/host", "/host"])
             .unwrap_or_default()
@@ -325,7 +368,7 @@ fn in_json(line: &str, logger: &str) -> Option<Logged> {
             .map(|nanos| nanos / 1e9)
             .or(number("duration"))
             .or(number("request_time")),
-        upstream: text(&["/ServiceAddr", "/upstream_addr"]).and_then(address),
+        upstream: text(&["/ServiceAddr", "/upstream_addr"]).and_then(upstream_address),
         number: entry["RequestCount"].as_u64(),
         is_error_line: text(&["/logger"])
             .unwrap_or(logger)
@@ -333,7 +376,7 @@ fn in_json(line: &str, logger: &str) -> Option<Logged> {
     })
 }
 
-fn address(server: &str) -> Option<IpAddr> {
+fn upstream_address(server: &str) -> Option<IpAddr> {
     super::host_and_port(server.trim_matches('"'))?
         .0
         .parse()
@@ -348,15 +391,13 @@ pub fn route(path: &str) -> String {
     let is_word = |part: &&str| {
         (1..=12).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_lowercase())
     };
-    format!(
-        "/{}",
-        path.split('/')
-            .skip(1)
-            .take(2)
-            .take_while(is_word)
-            .collect::<Vec<_>>()
-            .join("/")
-    )
+    let segments: Vec<_> = path
+        .split('/')
+        .skip(1)
+        .take(2)
+        .take_while(is_word)
+        .collect();
+    format!("/{}", segments.join("/"))
 }
 
 #[cfg(test)]
@@ -404,7 +445,7 @@ mod tests {
                 Some(2.5),
             ),
         ] {
-            let read = logged(line).unwrap();
+            let read = parse_entry(line).unwrap();
             assert_eq!(
                 (read.route.as_str(), read.status, read.seconds),
                 ("/cart", 502, seconds),

@@ -1,4 +1,4 @@
-//! A host with a port, as settings and logs write it.
+//! Parses a host and a port from settings, logs and the command line.
 
 use std::net::IpAddr;
 
@@ -18,8 +18,8 @@ const SCHEMES: &[(&[&str], u16)] = &[
     (&["memcached"], 11211),
     (&["sqlserver"], 1433),
 ];
-/// Schemes that name no TCP server.
-const OTHER_SCHEMES: &[&str] = &[
+/// Schemes that do not name a TCP server.
+const NON_TCP_SCHEMES: &[&str] = &[
     "udp",
     "unix",
     "file",
@@ -31,10 +31,9 @@ const OTHER_SCHEMES: &[&str] = &[
     "dns",
 ];
 
-/// One address.
 pub(super) struct Address<'a> {
     pub(super) host: &'a str,
-    /// The port that is written, else that of the scheme.
+    /// The explicit port, or else the scheme's default.
     pub(super) port: Option<u16>,
     /// The host and the port as they are written.
     pub(super) written: &'a str,
@@ -48,34 +47,24 @@ impl<'a> Address<'a> {
         let (scheme, rest) = text
             .split_once("://")
             .map_or((None, text), |(scheme, rest)| (Some(scheme), rest));
-        // `jdbc:postgresql`, `--url=http`.
+        // The scheme may have a prefix, as in `jdbc:postgresql` or `--url=http`.
         let scheme = scheme.and_then(|scheme| scheme.rsplit([':', '=']).next());
-        if scheme.is_some_and(|scheme| OTHER_SCHEMES.contains(&scheme)) {
+        if scheme.is_some_and(|scheme| NON_TCP_SCHEMES.contains(&scheme)) {
             return None;
         }
+
         let authority = rest.split(['/', '?', '#']).next()?;
         let written = authority.rsplit(['@', '=']).next()?;
-        let (host, port) = match written.strip_prefix('[') {
-            Some(rest) => rest
-                .split_once(']')
-                .map(|(host, port)| (host, port.strip_prefix(':')))?,
-            None => written
-                .split_once(':')
-                .map_or((written, None), |(host, port)| (host, Some(port))),
-        };
-        // ZooKeeper writes two ports. Only its leader listens on the first one.
-        let last = |ports: &str| {
-            ports
-                .split(':')
-                .take(2)
-                .map_while(|port| port.parse::<u16>().ok())
-                .last()
-        };
+        let (host, port) = split_host_and_port(written)?;
         let port = match port {
-            Some(ports) => Some(last(ports)?),
+            Some(ports) => Some(parse_port(ports)?),
             None => None,
         };
-        (is_host(host) && port != Some(0)).then(|| Self {
+        if !is_host(host) || port == Some(0) {
+            return None;
+        }
+
+        Some(Self {
             host,
             port: port.or(scheme.and_then(usual_port)),
             written,
@@ -84,8 +73,27 @@ impl<'a> Address<'a> {
     }
 }
 
+fn split_host_and_port(text: &str) -> Option<(&str, Option<&str>)> {
+    if let Some(ipv6) = text.strip_prefix('[') {
+        let (host, rest) = ipv6.split_once(']')?;
+        return Some((host, rest.strip_prefix(':')));
+    }
+    match text.split_once(':') {
+        Some((host, port)) => Some((host, Some(port))),
+        None => Some((text, None)),
+    }
+}
+
+/// ZooKeeper writes two ports, as in `2888:3888`. Only its leader listens on the first, so the second is preferred.
+fn parse_port(text: &str) -> Option<u16> {
+    text.split(':')
+        .take(2)
+        .map_while(|port| port.parse().ok())
+        .last()
+}
+
 fn usual_port(scheme: &str) -> Option<u16> {
-    // `postgresql+psycopg2`.
+    // The scheme may name a driver, as in `postgresql+psycopg2`.
     let name = scheme.split('+').next()?;
     SCHEMES
         .iter()
@@ -100,21 +108,21 @@ pub fn typed_address(text: &str) -> Option<(String, Option<u16>)> {
     } else {
         format!("tcp://{text}")
     };
+
     let Some(url) = url::Url::parse(&with_scheme)
         .ok()
         .filter(|url| url.has_host() && !url.authority().contains('='))
     else {
-        // What is copied from a setting need not be a URL: `jdbc:postgresql://db`, `server.1=zk1:2888:3888`.
+        // Text that was copied from a setting may not be a URL: `jdbc:postgresql://db`, `server.1=zk1:2888:3888`.
         return Address::parse(text).map(|address| (address.host.to_owned(), address.port));
     };
+
     let host = url.host_str()?.trim_matches(['[', ']']);
     let is_name = host.parse::<IpAddr>().is_err()
         && host.contains(|char: char| char.is_ascii_alphabetic())
-        && host
-            .chars()
-            .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+        && host.chars().all(is_hostname_char);
     let port = url.port_or_known_default().or(usual_port(url.scheme()));
-    let is_tcp = !OTHER_SCHEMES.contains(&url.scheme()) && port != Some(0);
+    let is_tcp = !NON_TCP_SCHEMES.contains(&url.scheme()) && port != Some(0);
     (is_tcp && (is_name || is_host(host))).then(|| (host.to_owned(), port))
 }
 
@@ -125,9 +133,11 @@ pub(super) fn is_host(text: &str) -> bool {
         Err(_) => {
             text.len() <= 253
                 && text.starts_with(|char: char| char.is_ascii_alphabetic())
-                && text
-                    .chars()
-                    .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
+                && text.chars().all(is_hostname_char)
         }
     }
+}
+
+fn is_hostname_char(char: char) -> bool {
+    char.is_ascii_alphanumeric() || "-_.".contains(char)
 }

@@ -1,4 +1,4 @@
-//! Where a server says that it listens. Most write it when they start.
+//! Finds the sockets that a server announces in its output, usually at startup.
 
 use super::address::Address;
 use super::output::{Line, WORDS, words};
@@ -12,16 +12,7 @@ const MAX_SOCKETS: usize = 8;
 pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
     let mut found: Vec<Listener> = Vec::new();
     for line in lines.filter(|line| !line.is_failure()) {
-        let lower = line.text.to_ascii_lowercase();
-        let Some(start) = WORDS
-            .before_socket
-            .words()
-            .filter_map(|words| lower.find(words))
-            .min()
-        else {
-            continue;
-        };
-        let Some((addr, port)) = socket(&lower[start..]) else {
+        let Some((addr, port)) = announced_socket(line.text) else {
             continue;
         };
         let listener = Listener {
@@ -39,26 +30,42 @@ pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
     found
 }
 
-fn socket(text: &str) -> Option<(IpAddr, u16)> {
-    let words: Vec<&str> = words(text).collect();
-    let port = words.iter().enumerate().find_map(|(at, word)| {
-        match (&words[..at], word.trim_end_matches('/').rsplit_once(':')) {
-            (_, Some((_, port))) if !word.starts_with("unix") => port.parse().ok(),
-            ([.., "port" | "on"], None) => word.parse().ok(),
+fn announced_socket(line: &str) -> Option<(IpAddr, u16)> {
+    let line = line.to_ascii_lowercase();
+    let start = WORDS
+        .before_socket
+        .words()
+        .filter_map(|phrase| line.find(phrase))
+        .min()?;
+    let words: Vec<&str> = words(&line[start..]).collect();
+
+    let port = find_port(&words)?;
+    let loopback = words.iter().copied().find_map(parse_loopback);
+    Some((loopback.unwrap_or(Ipv4Addr::UNSPECIFIED.into()), port))
+}
+
+/// Finds the port in `host:80`, `port 80` or `on 80`.
+fn find_port(words: &[&str]) -> Option<u16> {
+    let mut previous = "";
+    for word in words {
+        let port = match word.trim_end_matches('/').rsplit_once(':') {
+            Some((_, port)) if !word.starts_with("unix") => port.parse().ok(),
+            None if matches!(previous, "port" | "on") => word.parse().ok(),
             _ => None,
+        };
+        if port.is_some() {
+            return port;
         }
-    })?;
-    let local = |word: &&str| match Address::parse(word)?.host {
+        previous = word;
+    }
+    None
+}
+
+fn parse_loopback(word: &str) -> Option<IpAddr> {
+    match Address::parse(word)?.host {
         "localhost" => Some(Ipv4Addr::LOCALHOST.into()),
-        host => host.parse::<IpAddr>().ok().filter(IpAddr::is_loopback),
-    };
-    Some((
-        words
-            .iter()
-            .find_map(local)
-            .unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
-        port,
-    ))
+        host => host.parse().ok().filter(IpAddr::is_loopback),
+    }
 }
 
 #[cfg(test)]

@@ -9,65 +9,75 @@ use jiff::SignedDuration;
 const MIN_REPETITIONS: usize = 3;
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_secs(300);
 
-/// The age up to which its last line shows the present.
+/// An error counts as ongoing if its last line is at most this old.
 const MAX_LAST_LINE_AGE: SignedDuration = SignedDuration::from_mins(1);
 
 /// The most errors of each kind that are kept.
 const MAX_ERRORS: usize = 8;
 
-/// The last form of each error, the oldest first: those that are repeated up to now, and the others.
+/// The lines of one error, which differ only in their numbers.
+struct ErrorGroup<'a> {
+    shape: String,
+    recent_count: usize,
+    last_line: Line<'a>,
+}
+
+/// Returns the errors that are still being repeated, and the other errors. Both lists have each error's last line, oldest first.
 pub fn errors<'a>(
     lines: impl Iterator<Item = Line<'a>>,
     now: Timestamp,
 ) -> (Vec<String>, Vec<String>) {
-    let mut shapes: Vec<(String, usize, Line<'_>)> = Vec::new();
+    let mut groups: Vec<ErrorGroup<'_>> = Vec::new();
     let mut previous = "";
     for line in lines {
-        // Python prints the source of each frame below its place.
-        let is_source = std::mem::replace(&mut previous, line.text).starts_with("  File \"")
-            && line.text.starts_with("    ");
-        if is_source
-            || line.is_network_error()
-            || !WORDS.error.matches(line.text)
-            || line.is_quotation()
-        {
+        // A Python traceback prints a line of source code below each `File` line.
+        let is_source_code = previous.starts_with("  File \"") && line.text.starts_with("    ");
+        previous = line.text;
+        if is_source_code || !is_program_error(line) {
             continue;
         }
-        let shape = shape(line.text);
-        let before = shapes
-            .iter()
-            .position(|(other, ..)| *other == shape)
-            .map_or(0, |at| shapes.remove(at).1);
-        shapes.push((
+
+        // Move the group to the end, so that the groups stay ordered by their last lines.
+        let shape = error_shape(line.text);
+        let mut recent_count = usize::from(line.is_within(COUNTING_WINDOW, now));
+        if let Some(index) = groups.iter().position(|group| group.shape == shape) {
+            recent_count += groups.remove(index).recent_count;
+        }
+        groups.push(ErrorGroup {
             shape,
-            before + usize::from(line.is_within(COUNTING_WINDOW, now)),
-            line,
-        ));
+            recent_count,
+            last_line: line,
+        });
     }
-    let newest = |all: Vec<(String, usize, Line<'_>)>| {
-        all.iter()
-            .skip(all.len().saturating_sub(MAX_ERRORS))
-            .map(|(.., line)| line.kept())
-            .collect()
-    };
-    let (repeated, others) = shapes.into_iter().partition(|(_, count, last)| {
-        *count >= MIN_REPETITIONS && last.is_within(MAX_LAST_LINE_AGE, now)
+
+    let (repeated, others): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| {
+        group.recent_count >= MIN_REPETITIONS && group.last_line.is_within(MAX_LAST_LINE_AGE, now)
     });
-    (newest(repeated), newest(others))
+    (newest_lines(&repeated), newest_lines(&others))
+}
+
+fn is_program_error(line: Line<'_>) -> bool {
+    !line.is_network_error() && WORDS.error.matches(line.text) && !line.is_quotation()
+}
+
+fn newest_lines(groups: &[ErrorGroup<'_>]) -> Vec<String> {
+    let newest = &groups[groups.len().saturating_sub(MAX_ERRORS)..];
+    newest.iter().map(|group| group.last_line.kept()).collect()
 }
 
 /// What the repetitions of an error have in common: its words without times, counters and request IDs.
-fn shape(text: &str) -> String {
+fn error_shape(text: &str) -> String {
     let words = text.split(|char: char| !char.is_alphanumeric() && char != '-');
     words
         .filter(|word| !word.contains(|char: char| char.is_ascii_digit()))
         .collect()
 }
 
-/// The errors from a time on, each once.
+/// The distinct errors that were written at or after `since`.
 pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp) -> Vec<String> {
-    // From the end of time, none counts as repeated.
-    errors(lines.filter(|line| line.at >= Some(since)), Timestamp::MAX).1
+    // At `Timestamp::MAX` no error is recent, so all of them end up in the second list.
+    let (_, all_errors) = errors(lines.filter(|line| line.at >= Some(since)), Timestamp::MAX);
+    all_errors
 }
 
 /// The lines after an error that belong to its message. A stack trace does not.
@@ -83,20 +93,17 @@ pub fn continuation<'a>(error: &str, following: impl Iterator<Item = &'a str>) -
         "* ",
     ];
     const FRAMES: [&str; 5] = ["at ", "File \"", "from ", "Traceback", "... "];
-    let (mut lines, mut previous) = (Vec::new(), error.trim_end());
+
+    let mut lines = Vec::new();
+    let mut previous = error.trim_end();
     for line in following
         .filter(|line| line.contains(char::is_alphanumeric))
         .take(MAX_LINES)
     {
-        let begins = |starts: &[&str]| {
-            starts
-                .iter()
-                .any(|start| line.trim_start().starts_with(start))
-        };
-        let goes_on = previous.ends_with([':', ',', '{', '['])
+        let is_continuation = previous.ends_with([':', ',', '{', '['])
             || line.starts_with([' ', '\t'])
-            || begins(&LABELS);
-        if !goes_on || begins(&FRAMES) {
+            || starts_with_any(line, &LABELS);
+        if !is_continuation || starts_with_any(line, &FRAMES) {
             break;
         }
         previous = line.trim();
@@ -105,31 +112,41 @@ pub fn continuation<'a>(error: &str, following: impl Iterator<Item = &'a str>) -
     lines
 }
 
-/// Those of the errors that have more than one line in this output.
+fn starts_with_any(line: &str, prefixes: &[&str]) -> bool {
+    prefixes
+        .iter()
+        .any(|prefix| line.trim_start().starts_with(prefix))
+}
+
+/// The full messages of those `errors` that span several lines of `output`.
 pub fn long_messages<'a>(
     errors: impl Iterator<Item = &'a String>,
     output: &str,
 ) -> Vec<LongMessage> {
-    let whole = |error: &String| {
-        let following = Line::all(output)
-            .map(|line| line.text)
-            .skip_while(|text| text.trim() != error)
-            .skip(1);
-        let mut lines = vec![error.clone()];
-        lines.extend(
-            continuation(error, following)
-                .into_iter()
-                .map(|text| Line { at: None, text }.kept()),
-        );
-        (lines.len() > 1).then_some(LongMessage { lines })
-    };
-    errors.filter_map(whole).collect()
+    errors
+        .filter_map(|error| find_long_message(error, output))
+        .collect()
+}
+
+fn find_long_message(error: &str, output: &str) -> Option<LongMessage> {
+    let following = Line::all(output)
+        .map(|line| line.text)
+        .skip_while(|text| text.trim() != error)
+        .skip(1);
+
+    let mut lines = vec![error.to_owned()];
+    lines.extend(
+        continuation(error, following)
+            .into_iter()
+            .map(|text| Line { at: None, text }.kept()),
+    );
+    (lines.len() > 1).then_some(LongMessage { lines })
 }
 
 /// Whether one of the repeated errors is among these early lines too, apart from its numbers.
 pub fn has_any_error<'a>(mut early: impl Iterator<Item = Line<'a>>, repeated: &[String]) -> bool {
-    let shapes: Vec<String> = repeated.iter().map(|error| shape(error)).collect();
-    !shapes.is_empty() && early.any(|line| shapes.contains(&shape(&line.kept())))
+    let shapes: Vec<String> = repeated.iter().map(|error| error_shape(error)).collect();
+    !shapes.is_empty() && early.any(|line| shapes.contains(&error_shape(&line.kept())))
 }
 
 #[cfg(test)]

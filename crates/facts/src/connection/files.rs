@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct FileLine {
     /// The path in the container.
     pub path: String,
-    /// The path on the node, where the file is on a bind mount or a volume.
+    /// The path on the node, if the file is on a bind mount or a volume.
     pub source: Option<String>,
     /// The line, from 1.
     pub line: u32,
@@ -54,8 +54,8 @@ const EXTENSIONS: &[&str] = &[
     "yml",
 ];
 
-/// How many lines from a host its port may stand.
-const NEAR: u32 = 4;
+/// The greatest distance, in lines, between a host and its port.
+const MAX_PORT_DISTANCE: u32 = 4;
 
 /// The most addresses that are kept.
 const MAX_ADDRESSES: usize = 64;
@@ -66,72 +66,62 @@ pub fn is_settings_file(path: &str) -> bool {
         .is_some_and(|(_, end)| EXTENSIONS.contains(&end))
 }
 
-/// The lines that are no comments, each with its number and its words.
-fn code(text: &str) -> impl Iterator<Item = (u32, Vec<&str>)> {
-    let lines = (1..).zip(text.lines().map(str::trim_start));
-    lines
+/// A line of a file that is not a comment.
+struct CodeLine<'a> {
+    number: u32,
+    words: Vec<&'a str>,
+}
+
+impl CodeLine<'_> {
+    fn mentions(&self, keywords: &[&str]) -> bool {
+        let mut words = self.words.iter().map(|word| word.to_ascii_lowercase());
+        words.any(|word| keywords.iter().any(|keyword| word.contains(keyword)))
+    }
+
+    fn port_after(&self, key: &str) -> Option<u16> {
+        let pair = self
+            .words
+            .windows(2)
+            .find(|pair| pair[0].eq_ignore_ascii_case(key))?;
+        pair[1].parse().ok()
+    }
+}
+
+fn code_lines(text: &str) -> impl Iterator<Item = CodeLine<'_>> {
+    (1..)
+        .zip(text.lines().map(str::trim_start))
         .filter(|(_, line)| !line.starts_with(['#', ';', '*']) && !line.starts_with("//"))
-        .map(|(number, line)| {
-            let line = line.split(" #").next().unwrap_or(line);
-            let words =
-                line.split(|char: char| char.is_whitespace() || "\"'`,;(){}[]<>=".contains(char));
-            (
-                number,
-                words
-                    .map(|word| word.trim_matches(':'))
-                    .filter(|word| !word.is_empty())
-                    .collect(),
-            )
+        .map(|(number, line)| CodeLine {
+            number,
+            words: split_words(line),
         })
 }
 
-/// The hosts in these files, each given with its path: URLs, `host:port`, and the values of keys such as `host`.
+fn split_words(line: &str) -> Vec<&str> {
+    let code = line.split(" #").next().unwrap_or(line);
+    code.split(|char: char| char.is_whitespace() || "\"'`,;(){}[]<>=".contains(char))
+        .map(|word| word.trim_matches(':'))
+        .filter(|word| !word.is_empty())
+        .collect()
+}
+
+/// Finds URLs, `host:port` and the values of keys such as `host`. Each file is a path and its text.
 pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
     let mut found = Vec::new();
     for (path, text) in files {
-        let lines: Vec<_> = code(text).collect();
-        // In a program, a word without quotes is a variable or a keyword, as in `for url in urls`.
-        let is_program = [".js", ".mjs", ".php", ".py", ".rb"]
-            .iter()
-            .any(|end| path.ends_with(end));
-        let is_literal = |word: &str| {
-            !is_program
-                || ['"', '\'']
-                    .iter()
-                    .any(|quote| text.contains(&format!("{quote}{word}{quote}")))
+        let file = File {
+            path,
+            text,
+            lines: code_lines(text).collect(),
         };
-        for (number, words) in lines
-            .iter()
-            .filter(|(_, words)| !words.iter().any(|word| is_inbound(word)))
-        {
-            for (at, word) in words.iter().enumerate() {
-                let key = at
-                    .checked_sub(1)
-                    .map(|before| words[before])
-                    .filter(|key| names_host(key));
-                // A capital begins a word of a message, as in "Server Error".
-                let is_value =
-                    key.is_some() && !word.starts_with(char::is_uppercase) && is_literal(word);
-                let Some(address) = Address::parse(word).filter(|it| it.is_evident || is_value)
-                else {
-                    continue;
-                };
-                let apart = if address.port.is_none() {
-                    key.and_then(|key| port_near(&lines, *number, key))
-                } else {
-                    None
-                };
-                let origin = Origin::File {
-                    proxy: None,
-                    at: FileLine::new(path, *number, address.written),
-                    port_line: apart.map(|(line, _)| line),
-                    sites: Vec::new(),
-                };
-                found.push(Dependency::new(
-                    address.host,
-                    address.port.or(apart.map(|(_, port)| port)),
-                    origin,
-                ));
+        for line in &file.lines {
+            // Such a line says where the program listens, or whom it admits.
+            if line.words.iter().any(|word| is_inbound(word)) {
+                continue;
+            }
+
+            for index in 0..line.words.len() {
+                found.extend(file.dependency_at(line, index));
                 if found.len() == MAX_ADDRESSES {
                     return found;
                 }
@@ -141,56 +131,106 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
     found
 }
 
-/// The line and the value of the key `db_port` for `db_host`: the nearest, and rather one that follows.
-fn port_near(lines: &[(u32, Vec<&str>)], host_line: u32, host_key: &str) -> Option<(u32, u16)> {
-    let wanted = format!("{}PORT", stem(host_key)?);
-    let near = lines
-        .iter()
-        .filter(|(number, _)| number.abs_diff(host_line) <= NEAR);
-    let ports = near.filter_map(|(number, words)| {
-        let pair = words
-            .windows(2)
-            .find(|pair| pair[0].eq_ignore_ascii_case(&wanted))?;
-        Some((*number, pair[1].parse().ok()?))
-    });
-    ports.min_by_key(|(number, _)| (*number < host_line, number.abs_diff(host_line)))
+struct File<'a> {
+    path: &'a str,
+    text: &'a str,
+    lines: Vec<CodeLine<'a>>,
 }
 
-/// The line that makes a server listen on a loopback address, where one fits better than all others.
-pub fn loopback_line(files: &[(String, String)], ports: &[u16]) -> Option<FileLine> {
-    let mut found = Vec::new();
-    for (path, text) in files {
-        for (number, words) in code(text) {
-            let addresses = words.iter().filter_map(|word| Address::parse(word));
-            let mut local = addresses.filter(|it| ["127.0.0.1", "localhost"].contains(&it.host));
-            let Some(address) = local.find(|it| it.port.is_none_or(|port| ports.contains(&port)))
-            else {
-                continue;
-            };
-            let has = |parts: &[&str]| {
-                words.iter().any(|word| {
-                    parts
-                        .iter()
-                        .any(|part| word.to_ascii_lowercase().contains(part))
-                })
-            };
-            let has_port = address.port.is_some()
-                || words
-                    .iter()
-                    .any(|it| it.parse().is_ok_and(|it| ports.contains(&it)));
-            let fit = (
-                has(&["bind", "listen"]),
-                has_port,
-                has(&["host", "addr", "interface"]),
-            );
-            if fit != (false, false, false) && !has(&["server_name", "allow", "proxy_pass"]) {
-                found.push((fit, FileLine::new(path, number, address.host)));
-            }
+impl File<'_> {
+    /// The dependency that the word at `index` names, if any.
+    fn dependency_at(&self, line: &CodeLine<'_>, index: usize) -> Option<Dependency> {
+        let word = line.words[index];
+        let address = Address::parse(word)?;
+        let host_key = line.words[..index].last().filter(|key| names_host(key));
+        // A capitalised word is part of a message, as in "Server Error".
+        let is_host_value =
+            host_key.is_some() && !word.starts_with(char::is_uppercase) && self.is_literal(word);
+        if !address.is_evident && !is_host_value {
+            return None;
         }
+
+        let (port_line, port) = match (address.port, host_key) {
+            (None, Some(key)) => self.find_port_near(line.number, key).unzip(),
+            (port, _) => (None, port),
+        };
+        let origin = Origin::File {
+            proxy: None,
+            at: FileLine::new(self.path, line.number, address.written),
+            port_line,
+            sites: Vec::new(),
+        };
+        Some(Dependency::new(address.host, port, origin))
     }
-    let best = found.iter().map(|(fit, _)| *fit).max()?;
-    found.retain(|(fit, _)| *fit == best);
-    only(found).map(|(_, line)| line)
+
+    /// In source code, a word without quotes is a variable or a keyword, as in `for url in urls`.
+    fn is_literal(&self, word: &str) -> bool {
+        let is_source_code = [".js", ".mjs", ".php", ".py", ".rb"]
+            .iter()
+            .any(|extension| self.path.ends_with(extension));
+        !is_source_code
+            || ['"', '\'']
+                .iter()
+                .any(|quote| self.text.contains(&format!("{quote}{word}{quote}")))
+    }
+
+    /// For a key such as `db_host`, finds the line and value of the nearest `db_port`. A port after the host is preferred.
+    fn find_port_near(&self, host_line: u32, host_key: &str) -> Option<(u32, u16)> {
+        let port_key = format!("{}PORT", stem(host_key)?);
+        self.lines
+            .iter()
+            .filter(|line| line.number.abs_diff(host_line) <= MAX_PORT_DISTANCE)
+            .filter_map(|line| Some((line.number, line.port_after(&port_key)?)))
+            .min_by_key(|(number, _)| (*number < host_line, number.abs_diff(host_line)))
+    }
+}
+
+/// The signs that a line sets the listening address, strongest first.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct BindScore {
+    mentions_listening: bool,
+    has_port: bool,
+    mentions_address: bool,
+}
+
+/// The line that makes a server listen on a loopback address, if one line fits better than all others.
+pub fn loopback_line(files: &[(String, String)], ports: &[u16]) -> Option<FileLine> {
+    let mut candidates = Vec::new();
+    for (path, text) in files {
+        candidates
+            .extend(code_lines(text).filter_map(|line| score_loopback_line(path, &line, ports)));
+    }
+
+    let best = candidates.iter().map(|(score, _)| *score).max()?;
+    candidates.retain(|(score, _)| *score == best);
+    only(candidates).map(|(_, line)| line)
+}
+
+fn score_loopback_line(
+    path: &str,
+    line: &CodeLine<'_>,
+    ports: &[u16],
+) -> Option<(BindScore, FileLine)> {
+    let address = line
+        .words
+        .iter()
+        .filter_map(|word| Address::parse(word))
+        .filter(|address| ["127.0.0.1", "localhost"].contains(&address.host))
+        .find(|address| address.port.is_none_or(|port| ports.contains(&port)))?;
+    if line.mentions(&["server_name", "allow", "proxy_pass"]) {
+        return None;
+    }
+
+    let mut numbers = line.words.iter().filter_map(|word| word.parse().ok());
+    let score = BindScore {
+        mentions_listening: line.mentions(&["bind", "listen"]),
+        has_port: address.port.is_some() || numbers.any(|number| ports.contains(&number)),
+        mentions_address: line.mentions(&["host", "addr", "interface"]),
+    };
+    if score == BindScore::default() {
+        return None;
+    }
+    Some((score, FileLine::new(path, line.number, address.host)))
 }
 
 #[cfg(test)]

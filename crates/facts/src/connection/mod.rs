@@ -1,4 +1,6 @@
-//! What the containers of a node connect to, by their settings and their output, and what a probe from inside gets there.
+//! The connections of a node's containers.
+//!
+//! Each container is a [`Client`]. Its settings and its output name [`Dependency`] values, which are probed from inside the container.
 
 pub mod access;
 mod address;
@@ -53,7 +55,7 @@ pub const REDIS_PORT: u16 = 6379;
 /// The address of the engine's DNS server, whose sockets are in each container.
 const EMBEDDED_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 
-/// The age up to which a failed connection in the output of a program that goes on counts.
+/// A failed connection in the output of a running program is ignored if it is older than this.
 pub const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(10);
 
 /// The TCP sockets of the program in a container.
@@ -63,7 +65,7 @@ pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clon
         .filter(|listener| listener.protocol == Protocol::Tcp && listener.addr != EMBEDDED_DNS)
 }
 
-/// A container: that of a task, or a plain one.
+/// A task's container or a plain container, with its connections and recent errors.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Client {
     /// Its id.
@@ -72,7 +74,7 @@ pub struct Client {
     pub name: String,
     /// The name of its service; empty for a plain container.
     pub service: String,
-    /// Its task, where the container does not run on this node: the swarm gave its output and its configs, and it was not entered.
+    /// The task, if the container runs on another node. Only its output and its configs are then known, through the swarm API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub elsewhere: Option<TaskId>,
     /// Its networks.
@@ -85,13 +87,13 @@ pub struct Client {
     /// The image of a plain container that serves the swarm: it is on an overlay, or it is a proxy that publishes a port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
-    /// The address to which the published ports of such a container lead.
+    /// The address to which the published ports of a plain container lead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outer_address: Option<IpAddr>,
     /// When it started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started: Option<Timestamp>,
-    /// The last line from the health check of such a container, while that is unhealthy.
+    /// The last line from the health check of a plain container, if it is unhealthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<String>,
     /// Its routes, if it is a proxy.
@@ -99,37 +101,37 @@ pub struct Client {
     pub routing: Option<routes::RouteTable>,
     /// What it connects to.
     pub dependencies: Vec<Dependency>,
-    /// The errors that the program of a task wrote three times or more in five minutes, and last in the last minute, other than failed connections.
+    /// The errors, other than failed connections, that the program wrote at least three times in five minutes and also in the last minute.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeated: Vec<String>,
-    /// Whether it wrote one of those errors in its first seconds already.
+    /// Whether the program already wrote one of the repeated errors in its first seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_since_start: bool,
     /// The errors that it wrote while the request of `why URL` was under way, or in the minute before if a login stopped it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub meanwhile: Vec<String>,
-    /// The setting in its files whose value those errors or the repeated ones quote; `written` is its name.
+    /// The setting in the container's files whose value a current error quotes. `written` is the setting's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quoted_setting: Option<FileLine>,
-    /// The setting of one of its servers that those errors name.
+    /// A setting of one of the container's servers that a current error names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server_setting: Option<ServerSetting>,
-    /// Those of the errors that go on over several lines.
+    /// The errors that span several lines.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub long_messages: Vec<LongMessage>,
-    /// The newest file of settings that it mounts from its node; only where it wrote errors.
+    /// The newest configuration file that is mounted from the node. Collected only if the program wrote errors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edited_file: Option<EditedFile>,
     /// The requests of the last two minutes in the last lines of its output, by route.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub requests: Vec<access::Requests>,
-    /// Its last other errors.
+    /// The latest errors that are not repeated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,
-    /// When it wrote its last line, where it has listened on no TCP port and written nothing for some time.
+    /// The time of the last output, if the program listens on no TCP port and has been silent for some time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_since: Option<Timestamp>,
-    /// Where its output says that it listens; only for a task elsewhere.
+    /// The sockets that the output announces. Collected only for a task on another node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announced: Vec<Listener>,
     /// The line of its files that makes it listen on a loopback address.
@@ -138,10 +140,10 @@ pub struct Client {
     /// The file with the static configuration of a Traefik, and its options.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traefik: Option<(String, Vec<String>)>,
-    /// The files in `/run/secrets` that are one line with a line break at its end, as `echo` writes it; only where it wrote errors.
+    /// The one-line files in `/run/secrets` that end with a line break, as `echo` writes them. Collected only if the program wrote errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with_line_break: Vec<String>,
-    /// The name of its image, where that name now stands for another image on this node.
+    /// The name of the image, if that name now refers to another image on this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_image: Option<String>,
     /// The paths of its mounts whose file or folder was replaced or deleted on the node.
@@ -173,7 +175,7 @@ pub struct ServerSetting {
 /// An error of several lines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LongMessage {
-    /// All of them.
+    /// The lines of the message.
     pub lines: Vec<String>,
 }
 
@@ -193,12 +195,12 @@ pub struct AnonymousVolume {
     pub path: String,
     /// Its folder on the node.
     pub source: String,
-    /// The path of the mount in which it lies because the image has a `VOLUME` there.
+    /// The mount that contains this volume, because the image has a `VOLUME` inside that mount.
     pub inside: Option<String>,
 }
 
 impl Client {
-    /// The errors that show its present state, the most telling first.
+    /// The current errors, most relevant first.
     pub fn present_errors(&self) -> impl Iterator<Item = &String> {
         self.meanwhile
             .iter()
@@ -230,7 +232,7 @@ impl Client {
 pub struct Dependency {
     /// A name or an address.
     pub host: String,
-    /// The port, where it is known.
+    /// The port, if known.
     pub port: Option<u16>,
     /// Where it is named.
     pub origin: Origin,
@@ -240,13 +242,13 @@ pub struct Dependency {
     /// An attempt of the program that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
-    /// The same attempt, made now. Absent for a host outside the swarm that no failure names.
+    /// The result of probing the dependency now. A host outside the swarm is probed only if a failure names it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub probe: Option<Probe>,
 }
 
 impl Dependency {
-    /// One that was neither seen to fail nor probed.
+    /// A dependency without a failure or a probe.
     pub fn new(host: &str, port: Option<u16>, origin: Origin) -> Self {
         Self {
             host: host.to_owned(),
@@ -258,24 +260,26 @@ impl Dependency {
         }
     }
 
-    /// Whether the program connects to it all the time, inside the swarm, and says nothing where that fails.
+    /// Whether this is a Prometheus target inside the swarm. Prometheus polls its targets, and logs no failure.
     pub fn is_polled(&self) -> bool {
-        matches!(
+        let is_prometheus_target = matches!(
             self.origin,
             Origin::File {
                 proxy: Some(Proxy::Prometheus),
                 ..
             }
-        ) && (self.is_loopback() || !self.host.trim_start_matches("tasks.").contains('.'))
+        );
+        let is_short_name = !self.host.trim_start_matches("tasks.").contains('.');
+        is_prometheus_target && (self.is_loopback() || is_short_name)
     }
 
     /// Whether a variable names the usual port of a database or cache, at a host that looks like one in the swarm.
     pub fn is_inner_database(&self) -> bool {
-        matches!(self.origin, Origin::Variable { .. })
-            && self
-                .port
-                .is_some_and(|port| port == REDIS_PORT || DATABASE_PORTS.contains(&port))
-            && (self.is_loopback() || !self.host.contains(['.', ':']))
+        let has_database_port = self
+            .port
+            .is_some_and(|port| port == REDIS_PORT || DATABASE_PORTS.contains(&port));
+        let is_in_swarm = self.is_loopback() || !self.host.contains(['.', ':']);
+        matches!(self.origin, Origin::Variable { .. }) && has_database_port && is_in_swarm
     }
 
     /// Whether its host is the container itself.
@@ -306,19 +310,19 @@ pub enum Origin {
     Variable {
         /// The variable with the host.
         variable: String,
-        /// The variable with the port, where that is another one.
+        /// The variable with the port, if the port has its own.
         port_variable: Option<String>,
     },
     /// On the command line.
     Argument,
     /// In a file.
     File {
-        /// The proxy, where the file is the configuration of one.
+        /// The proxy that this file configures, if any.
         proxy: Option<Proxy>,
         /// The line with the address.
         #[serde(flatten)]
         at: FileLine,
-        /// The line with the port, where it stands apart from the host.
+        /// The line with the port, if the port is set separately from the host.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         port_line: Option<u32>,
         /// The host names that the proxy serves with it; empty for all.
@@ -339,11 +343,11 @@ pub enum Origin {
 /// An attempt that failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Failure {
-    /// How.
+    /// How the connection failed.
     pub error: Error,
     /// The line of the output.
     pub line: String,
-    /// When it was written, where that is known.
+    /// When it was written, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
     /// How many earlier lines of those that were read report a failure, too.
@@ -352,7 +356,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The first one, at an unknown time.
+    /// A first failure, at an unknown time.
     pub fn new(error: Error, line: String) -> Self {
         Self {
             error,
@@ -416,10 +420,10 @@ impl std::str::FromStr for Connection {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parts = text
-            .split_once('=')
-            .and_then(|(client, to)| Some((client, typed_address(to)?)));
-        let (client, (host, port)) = parts.ok_or("write CLIENT=NAME:PORT, such as web=db:5432")?;
+        const USAGE: &str = "write CLIENT=NAME:PORT, such as web=db:5432";
+
+        let (client, address) = text.split_once('=').ok_or(USAGE)?;
+        let (host, port) = typed_address(address).ok_or(USAGE)?;
         Ok(Self {
             client: client.to_owned(),
             host,

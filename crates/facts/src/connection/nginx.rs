@@ -1,4 +1,6 @@
-//! The block of an nginx configuration that takes a request. It only explains an answer that was seen.
+//! Predicts which block of an nginx configuration handles a request, to explain a response that was observed.
+//!
+//! Blocks and other directives are identified by their index in [`Configuration::directives`].
 
 mod backend;
 mod configuration;
@@ -7,129 +9,187 @@ use super::request::{Routed, Routing, Url};
 pub(super) use backend::{Target, route_line};
 pub(super) use configuration::{Configuration, FORWARDING};
 
+/// A matching `location` that is not a regular expression. The greatest one wins.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct PrefixMatch {
+    /// `usize::MAX` for an exact match.
+    length: usize,
+    beats_regex: bool,
+    location: usize,
+}
+
 impl Configuration<'_> {
-    /// What happens to the request, and the directive that shows it.
+    /// What happens to the request, and the directive that decides it. `None` if the files leave that open.
     fn route(&self, url: &Url) -> Option<(Routed, usize)> {
         if self.is_cut_off {
             return None;
         }
-        let listens = |server: usize, flag: &str| {
-            self.inside(server, "listen")
-                .any(|(_, words)| words.contains(&flag))
-        };
+
+        let servers = self.listening_servers(url);
+        let mut named = servers.clone();
+        named.retain(|&server| {
+            self.name_directives(server)
+                .any(|(_, name)| url.is_for(name))
+        });
+        if named.len() > 1 {
+            named.retain(|&server| self.listens_with(server, "ssl") == url.tls);
+        }
+
+        match (&named[..], &servers[..]) {
+            ([server], _) | ([], [server]) => self.route_in_server(*server, url.path_alone()),
+            ([], _) => self.route_unknown_host(&servers, &url.host),
+            _ => None,
+        }
+    }
+
+    /// The servers for the URL's scheme, narrowed to those on its port if there are any.
+    fn listening_servers(&self, url: &Url) -> Vec<usize> {
         let mut servers: Vec<usize> = (0..self.directives.len())
-            .filter(|at| self.directives[*at].words == ["server"])
+            .filter(|&index| self.directives[index].words == ["server"])
             .collect();
-        servers.retain(|server| listens(*server, "ssl") || !url.tls);
-        let port = url.port.to_string();
-        let has_port = |server: &usize| {
-            let mut addresses = self
-                .inside(*server, "listen")
-                .filter_map(|(_, words)| words.first())
-                .peekable();
-            addresses.peek().is_none() && url.port == 80
-                || addresses.any(|address| address.rsplit(':').next() == Some(&port))
-        };
+        if url.tls {
+            servers.retain(|&server| self.listens_with(server, "ssl"));
+        }
+
+        let has_port = |server: &usize| self.listens_on(*server, url.port);
         if servers.iter().any(has_port) {
             servers.retain(has_port);
         }
-        let names = |server: &usize| {
-            self.inside(*server, "server_name")
-                .flat_map(|(at, names)| names.iter().map(move |name| (at, *name)))
-        };
-        let mut named: Vec<usize> = servers
-            .iter()
-            .copied()
-            .filter(|server| names(server).any(|(_, name)| url.is_for(name)))
-            .collect();
-        if named.len() > 1 {
-            named.retain(|server| listens(*server, "ssl") == url.tls);
-        }
-        let server = match (&named[..], &servers[..]) {
-            ([only], _) | ([], [only]) => *only,
-            ([], [.., last])
-                if !servers
-                    .iter()
-                    .flat_map(names)
-                    .any(|(_, name)| name.starts_with('~')) =>
-            {
-                let default = servers
-                    .iter()
-                    .find(|server| listens(**server, "default_server"))
-                    .unwrap_or(&servers[0]);
-                // A default server with locations is meant to serve.
-                if self.inside(*default, "location").next().is_some() {
-                    return None;
-                }
-                let nearest = servers
-                    .iter()
-                    .flat_map(names)
-                    .min_by_key(|(_, name)| strsim::levenshtein(name, &url.host));
-                return Some((Routed::NoServer, nearest.map_or(*last, |(at, _)| at)));
-            }
-            _ => return None,
-        };
-        self.location(server, url.path_alone())
+        servers
     }
 
-    fn location(&self, server: usize, path: &str) -> Option<(Routed, usize)> {
-        let is_indirect = |block| {
-            ["rewrite", "if", "try_files"]
-                .iter()
-                .any(|name| self.inside(block, name).next().is_some())
-        };
-        let (mut longest, mut by_regex) = (None, None);
-        for (at, words) in self.inside(server, "location") {
-            match *words {
-                ["=", whole] if whole == path => longest = Some((usize::MAX, true, at)),
-                [prefix] | ["^~", prefix] if path.starts_with(prefix) => {
-                    longest = longest.max(Some((prefix.len(), words.len() == 2, at)))
-                }
-                [kind @ ("~" | "~*"), pattern] if by_regex.is_none() => {
-                    let regex = regex::RegexBuilder::new(pattern)
-                        .case_insensitive(kind == "~*")
-                        .build()
-                        .ok()?;
-                    by_regex = regex.is_match(path).then_some(at);
-                }
-                _ => {}
-            }
+    fn listens_with(&self, server: usize, flag: &str) -> bool {
+        self.inside(server, "listen")
+            .any(|(_, words)| words.contains(&flag))
+    }
+
+    fn listens_on(&self, server: usize, port: u16) -> bool {
+        let addresses: Vec<_> = self
+            .inside(server, "listen")
+            .filter_map(|(_, words)| words.first())
+            .collect();
+        if addresses.is_empty() {
+            return port == 80;
         }
+
+        let port = port.to_string();
+        addresses
+            .iter()
+            .any(|address| address.rsplit(':').next() == Some(&port))
+    }
+
+    /// Each name of a server, with its `server_name` directive.
+    fn name_directives(&self, server: usize) -> impl Iterator<Item = (usize, &str)> {
+        self.inside(server, "server_name")
+            .flat_map(|(index, names)| names.iter().map(move |name| (index, *name)))
+    }
+
+    /// No server names the host, so this points to the most similar name.
+    fn route_unknown_host(&self, servers: &[usize], host: &str) -> Option<(Routed, usize)> {
+        let last_server = *servers.last()?;
+        let names: Vec<_> = servers
+            .iter()
+            .flat_map(|&server| self.name_directives(server))
+            .collect();
+        // A name that is a regular expression might match.
+        if names.iter().any(|(_, name)| name.starts_with('~')) {
+            return None;
+        }
+
+        // A default server with locations is meant to serve unknown hosts.
+        let default = servers
+            .iter()
+            .find(|&&server| self.listens_with(server, "default_server"))
+            .unwrap_or(&servers[0]);
+        if self.has(*default, "location") {
+            return None;
+        }
+
+        let nearest = names
+            .into_iter()
+            .min_by_key(|(_, name)| strsim::levenshtein(name, host));
+        Some((
+            Routed::NoServer,
+            nearest.map_or(last_server, |(index, _)| index),
+        ))
+    }
+
+    fn route_in_server(&self, server: usize, path: &str) -> Option<(Routed, usize)> {
         // An included file that was not read may have more locations.
-        if is_indirect(server) || self.inside(server, "include").next().is_some() {
+        if self.may_reroute(server) || self.has(server, "include") {
             return None;
         }
-        let location = match (longest, by_regex) {
-            (Some((_, true, at)), _) | (_, Some(at)) | (Some((.., at)), None) => at,
-            (None, None) => {
-                let nearest = self
-                    .inside(server, "location")
-                    .min_by_key(|(_, words)| strsim::levenshtein(&words.concat(), path));
-                return Some((Routed::NoLocation, nearest?.0));
-            }
+
+        let Some(location) = self.find_location(server, path).ok()? else {
+            let (nearest, _) = self
+                .inside(server, "location")
+                .min_by_key(|(_, words)| strsim::levenshtein(&words.concat(), path))?;
+            return Some((Routed::NoLocation, nearest));
         };
-        if is_indirect(location) || self.inside(location, "location").next().is_some() {
+        if self.may_reroute(location) || self.has(location, "location") {
             return None;
         }
+
         let mut passes = FORWARDING
             .into_iter()
             .chain(["scgi_pass", "memcached_pass"]);
         match passes.find_map(|name| self.inside(location, name).next()) {
             Some((pass, _)) => Some((Routed::Forwarded, pass)),
-            None => self
-                .inside(location, "include")
-                .next()
-                .is_none()
-                .then_some((Routed::Local, location)),
+            None if self.has(location, "include") => None,
+            None => Some((Routed::Local, location)),
         }
+    }
+
+    /// As in nginx, the first matching regular expression wins, unless the best prefix has `=` or `^~`.
+    fn find_location(&self, server: usize, path: &str) -> Result<Option<usize>, regex::Error> {
+        let mut best_prefix = None;
+        let mut first_regex = None;
+        for (location, words) in self.inside(server, "location") {
+            match *words {
+                ["=", exact] if exact == path => {
+                    best_prefix = Some(PrefixMatch {
+                        length: usize::MAX,
+                        beats_regex: true,
+                        location,
+                    });
+                }
+                [prefix] | ["^~", prefix] if path.starts_with(prefix) => {
+                    best_prefix = best_prefix.max(Some(PrefixMatch {
+                        length: prefix.len(),
+                        beats_regex: words.len() == 2,
+                        location,
+                    }));
+                }
+                [kind @ ("~" | "~*"), pattern] if first_regex.is_none() => {
+                    let regex = regex::RegexBuilder::new(pattern)
+                        .case_insensitive(kind == "~*")
+                        .build()?;
+                    first_regex = regex.is_match(path).then_some(location);
+                }
+                _ => {}
+            }
+        }
+
+        match best_prefix {
+            Some(prefix) if prefix.beats_regex || first_regex.is_none() => {
+                Ok(Some(prefix.location))
+            }
+            _ => Ok(first_regex),
+        }
+    }
+
+    fn may_reroute(&self, block: usize) -> bool {
+        ["rewrite", "if", "try_files"]
+            .iter()
+            .any(|name| self.has(block, name))
     }
 }
 
-/// Where nginx sends a request whose port is that inside the container; `None` where its files do not settle that.
+/// Where nginx sends a request, or `None` if its files leave that open. The URL must have the port inside the container.
 pub fn nginx_route(files: &[(String, String)], url: &Url) -> Option<Routing> {
     let configuration = Configuration::read(files);
-    let (routed, at) = configuration.route(url)?;
-    let place = route_line(at, &configuration);
+    let (routed, index) = configuration.route(url)?;
+    let place = route_line(index, &configuration);
     Some(Routing {
         routed,
         file: place.path,
@@ -146,16 +206,22 @@ pub(super) fn directives_on_route<'a>(
     if url.path_alone().contains('%') || url.path_alone().contains("//") {
         return None;
     }
+
     let configuration = Configuration::read(files);
     let (routed, deciding) = configuration.route(url)?;
     let all = &configuration.directives;
-    let enclosing = |at: usize| configuration.enclosing(at);
-    let is_of_other_route = |block: usize| {
+    let own_blocks: Vec<usize> = configuration.enclosing(deciding).collect();
+    let is_other_route = |block: usize| {
         matches!(all[block].words[..], ["server"] | ["location", ..])
-            && enclosing(deciding).all(|own| own != block)
+            && !own_blocks.contains(&block)
     };
-    let applying = (0..all.len()).filter(|at| !enclosing(*at).any(is_of_other_route));
-    Some((routed, applying.map(|at| all[at].words.clone()).collect()))
+
+    let applying =
+        (0..all.len()).filter(|&index| !configuration.enclosing(index).any(is_other_route));
+    Some((
+        routed,
+        applying.map(|index| all[index].words.clone()).collect(),
+    ))
 }
 
 #[cfg(test)]

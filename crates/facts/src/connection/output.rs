@@ -1,6 +1,6 @@
 //! Failed connections in the output of any program. The C library and the runtimes have few words for them.
 
-use super::address::{Address, is_host};
+use super::address::Address;
 use super::{Dependency, Error, Failure, Origin};
 use crate::Timestamp;
 use jiff::SignedDuration;
@@ -27,19 +27,18 @@ const MAX_CHARS: usize = 600;
 /// The most dependencies that only the output names.
 const MAX_NEW: usize = 4;
 /// The first port that the kernel gives to clients.
-const EPHEMERAL: u16 = 32768;
+const FIRST_EPHEMERAL_PORT: u16 = 32768;
 
 /// A line of a program's output.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
-    /// When it was written, where that is known.
+    /// When the line was written, if known.
     pub at: Option<Timestamp>,
-    /// Its text.
     pub text: &'a str,
 }
 
 impl<'a> Line<'a> {
-    /// The lines of an output that the engine gave with timestamps.
+    /// Splits container output in which each line starts with the engine's timestamp.
     pub fn all(output: &'a str) -> impl DoubleEndedIterator<Item = Self> + Clone {
         output
             .lines()
@@ -61,13 +60,13 @@ impl<'a> Line<'a> {
         self.failure().is_some()
     }
 
-    /// How the connection failed that it reports.
+    /// The kind of connection failure that this line reports, if any.
     pub fn failure(self) -> Option<Error> {
         let error = error_in(&self.text.to_ascii_lowercase())?;
         (!self.is_quotation()).then_some(error)
     }
 
-    /// Whether its words are not the program's own: it logs a request, or a line of source code in a Python traceback.
+    /// Whether the line only quotes something: a client's request, or source code in a Python traceback.
     pub(super) fn is_quotation(self) -> bool {
         const CODE: [&str; 8] = [
             "File \"", "for ", "raise ", "return ", "self.", "with ", "await ", "if ",
@@ -76,16 +75,16 @@ impl<'a> Line<'a> {
             .iter()
             .any(|start| self.text.trim_start().starts_with(start))
             && self.text.starts_with("  ");
-        is_code || super::access::status(self.text).is_some() && !self.text.starts_with('{')
+        is_code || (super::access::status(self.text).is_some() && !self.text.starts_with('{'))
     }
 
-    /// Whether it also says how. Otherwise the server may have answered, and refused a login.
+    /// Whether the line names a specific network failure. An unspecific one may also be a refused login.
     pub(super) fn is_network_error(self) -> bool {
         self.failure()
             .is_some_and(|error| error != Error::Unspecified)
     }
 
-    /// The part of it that is kept.
+    /// The text, trimmed and cut to the length that is stored.
     pub fn kept(self) -> String {
         self.text.trim().chars().take(MAX_CHARS).collect()
     }
@@ -115,87 +114,110 @@ pub fn add_failures<'a>(
     newest_first: impl Iterator<Item = Line<'a>>,
     addresses_of: impl Fn(&str) -> Vec<IpAddr>,
 ) {
-    let known = dependencies.len();
+    let max_dependencies = dependencies.len() + MAX_NEW;
     let mut without_host = None;
     for line in newest_first {
-        let lower = line.text.to_ascii_lowercase();
-        let Some(error) = error_in(&lower) else {
+        let Some(error) = line.failure() else {
             continue;
         };
-        if line.is_quotation() {
-            continue;
-        }
         let failure = Failure {
             at: line.at,
             ..Failure::new(error, line.kept())
         };
-        let named = named_in(&lower, error);
-        let is_mentioned = |host: &str| {
-            words(&lower).any(|word| word.split(':').next() == Some(&host.to_ascii_lowercase()))
-        };
-        let is_it = |it: &Dependency, (host, port): &(&str, Option<u16>)| {
-            let same_host = it.host.eq_ignore_ascii_case(host)
-                || host.parse().is_ok_and(|addr: IpAddr| {
-                    addresses_of(&it.host).contains(&addr)
-                        || (addr.is_loopback() && it.is_loopback())
-                });
-            same_host && (port.is_none() || it.port.is_none() || it.port == *port)
-        };
+        let lower = line.text.to_ascii_lowercase();
+        let targets = find_targets(&lower, error);
+
         let mut is_known = false;
         for dependency in dependencies.iter_mut() {
-            let same = named.iter().find(|address| is_it(dependency, address));
-            if same.is_some() || (named.is_empty() && is_mentioned(&dependency.host)) {
-                if let (None, Some((_, Some(port)))) = (dependency.port, same) {
-                    dependency.port = Some(*port);
-                    dependency.port_is_logged = true;
-                }
-                count(&mut dependency.failure, &failure);
+            let target = targets
+                .iter()
+                .find(|target| target.matches(dependency, &addresses_of));
+            if dependency.port.is_none()
+                && let Some(port) = target.and_then(|target| target.port)
+            {
+                dependency.port = Some(port);
+                dependency.port_is_logged = true;
+            }
+            if target.is_some() || (targets.is_empty() && mentions_host(&lower, &dependency.host)) {
+                record_failure(&mut dependency.failure, &failure);
                 is_known = true;
             }
         }
-        match named.first() {
-            _ if is_known => {}
-            None if error == Error::Unspecified => {}
-            None => count(&mut without_host, &failure),
-            Some(_) if dependencies.len() - known >= MAX_NEW => {}
-            Some((host, port)) if port.is_some() || error == Error::Unresolved => {
+        if is_known {
+            continue;
+        }
+
+        if let Some(target) = targets.first() {
+            let can_be_probed = target.port.is_some() || error == Error::Unresolved;
+            if can_be_probed && dependencies.len() < max_dependencies {
                 dependencies.push(Dependency {
                     failure: Some(failure),
-                    ..Dependency::new(host, *port, Origin::Output)
+                    ..Dependency::new(target.host, target.port, Origin::Output)
                 });
             }
-            Some(_) => {}
+        } else if error != Error::Unspecified {
+            record_failure(&mut without_host, &failure);
         }
     }
-    // Hosts outside the swarm are not probed on such weak grounds.
-    let of_swarm = |dependency: &&mut Dependency| {
-        let is_host = matches!(&dependency.origin, Origin::Variable { variable, .. } if super::settings::names_host(variable));
-        dependency
+
+    // A failure without a host is too weak a reason to probe hosts outside the swarm.
+    for dependency in dependencies {
+        let lacks_specific_failure = dependency
             .failure
             .as_ref()
-            .is_none_or(|failure| failure.error == Error::Unspecified)
-            && !dependency.host.contains('.')
-            && (is_host || !addresses_of(&dependency.host).is_empty())
+            .is_none_or(|failure| failure.error == Error::Unspecified);
+        if lacks_specific_failure
+            && is_in_swarm(dependency, &addresses_of)
+            && without_host.is_some()
+        {
+            dependency.failure.clone_from(&without_host);
+        }
+    }
+}
+
+fn mentions_host(lower: &str, host: &str) -> bool {
+    let host = host.to_ascii_lowercase();
+    words(lower).any(|word| word.split(':').next() == Some(&host))
+}
+
+fn is_in_swarm(dependency: &Dependency, addresses_of: impl Fn(&str) -> Vec<IpAddr>) -> bool {
+    let is_host_variable = match &dependency.origin {
+        Origin::Variable { variable, .. } => super::settings::names_host(variable),
+        _ => false,
     };
-    dependencies
-        .iter_mut()
-        .filter(of_swarm)
-        .for_each(|dependency| {
-            dependency.failure = without_host.clone().or(dependency.failure.take())
-        });
+    !dependency.host.contains('.')
+        && (is_host_variable || !addresses_of(&dependency.host).is_empty())
+}
+
+/// A host that a program tried to reach, according to its output.
+struct Target<'a> {
+    host: &'a str,
+    port: Option<u16>,
+}
+
+impl Target<'_> {
+    fn matches(&self, dependency: &Dependency, addresses_of: impl Fn(&str) -> Vec<IpAddr>) -> bool {
+        let is_same_host = dependency.host.eq_ignore_ascii_case(self.host)
+            || self.host.parse().is_ok_and(|addr: IpAddr| {
+                addresses_of(&dependency.host).contains(&addr)
+                    || (addr.is_loopback() && dependency.is_loopback())
+            });
+        is_same_host
+            && (self.port.is_none() || dependency.port.is_none() || self.port == dependency.port)
+    }
 }
 
 impl Failure {
     /// The address at which the program says that it failed.
     pub fn address(&self) -> Option<IpAddr> {
-        named_in(&self.line.to_ascii_lowercase(), self.error)
+        find_targets(&self.line.to_ascii_lowercase(), self.error)
             .iter()
-            .find_map(|(host, _)| host.parse().ok())
+            .find_map(|target| target.host.parse().ok())
     }
 }
 
-/// Keeps the newest failure that says most, and counts the others.
-fn count(newest: &mut Option<Failure>, failure: &Failure) {
+/// Keeps the newest failure, unless an older one is more specific, and counts the others.
+fn record_failure(newest: &mut Option<Failure>, failure: &Failure) {
     match newest {
         Some(newest)
             if newest.error == Error::Unspecified && failure.error != Error::Unspecified =>
@@ -217,68 +239,78 @@ pub(super) fn words(line: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
-/// The hosts that a line says the program tried, each with its port.
-fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
-    let after = |words_before: &str| {
-        Some(
-            words(line.split_once(words_before)?.1)
-                .next()?
-                .trim_end_matches(']'),
-        )
-    };
-    let unresolved = if error == Error::Unresolved {
-        WORDS.before_name.words().filter_map(after).collect()
+/// The names that follow a phrase about a failed lookup.
+fn unresolved_targets(line: &str) -> impl Iterator<Item = Target<'_>> {
+    WORDS.before_name.words().filter_map(move |phrase| {
+        let (_, rest) = line.split_once(phrase)?;
+        let Address { host, port, .. } = Address::parse(words(rest).next()?.trim_end_matches(']'))?;
+        Some(Target { host, port })
+    })
+}
+
+/// The end of an nginx error line describes nginx's own client, not the upstream.
+fn strip_nginx_client_fields(line: &str) -> &str {
+    let end = [", host: ", ", referrer: "]
+        .iter()
+        .filter_map(|field| line.find(field))
+        .min();
+    &line[..end.unwrap_or(line.len())]
+}
+
+/// Finds the hosts that the program tried. `line` must be in lower case.
+fn find_targets(line: &str, error: Error) -> Vec<Target<'_>> {
+    let mut targets = Vec::new();
+    if error == Error::Unresolved {
+        targets.extend(unresolved_targets(line));
+    }
+
+    let is_nginx = line.contains(", request: ");
+    let line = if is_nginx {
+        strip_nginx_client_fields(line)
     } else {
-        Vec::new()
+        line
     };
-    let mut named: Vec<_> = unresolved
-        .into_iter()
-        .filter_map(Address::parse)
-        .map(|it| (it.host, it.port))
-        .collect();
-    // What follows these in a line of nginx is about its own client.
-    let of_nginx = line.contains(", request: ");
-    let end = if of_nginx {
-        [", host: ", ", referrer: "]
-            .iter()
-            .filter_map(|it| line.find(it))
-            .min()
-    } else {
-        None
-    };
-    let all: Vec<&str> = words(&line[..end.unwrap_or(line.len())]).collect();
-    // `server at "db" (10.0.1.2), port 5432`, `connect to db port 80`, `host='db', port=80`.
-    let port_at = all.iter().position(|word| *word == "port");
-    let port = port_at.and_then(|at| all.get(at + 1)?.parse::<u16>().ok());
-    for (at, word) in all.iter().enumerate() {
+    let words: Vec<&str> = words(line).collect();
+
+    // The port may follow separately: `server at "db" (10.0.1.2), port 5432`, `connect to db port 80`, `host='db', port=80`.
+    let port_index = words.iter().position(|word| *word == "port");
+    let separate_port = port_index.and_then(|index| words.get(index + 1)?.parse::<u16>().ok());
+
+    for (index, word) in words.iter().enumerate() {
         // Java writes `db/10.0.1.2:5432`.
         let word = if word.contains("://") {
             word
         } else {
             word.rsplit('/').next().unwrap_or(word)
         };
-        let Some(address) = Address::parse(word) else {
+        let Some(Address { host, port, .. }) = Address::parse(word) else {
             continue;
         };
-        let is_addr = address.host.parse::<IpAddr>().is_ok();
-        let leads_port = port.is_some()
-            && port_at > Some(at)
-            && (is_addr
-                || at > 0
-                    && ["at", "to", "host"].contains(&all[at - 1])
-                    && !["connect", "server", "host"].contains(&word));
-        // `main.go:12` is a place in the source.
-        let is_place = !is_addr && !word.contains("://") && address.host.contains('.');
-        let is_dns = address.port == Some(53);
-        match address.port {
-            _ if is_dns || (error == Error::Unresolved && is_addr) => {}
-            Some(port) if port < EPHEMERAL && !is_place => named.push((address.host, Some(port))),
-            None if leads_port && is_host(address.host) => named.push((address.host, port)),
-            None if is_addr && !of_nginx => named.push((address.host, None)),
+
+        // The address in a failed lookup belongs to the DNS server.
+        let is_ip = host.parse::<IpAddr>().is_ok();
+        if port == Some(53) || (error == Error::Unresolved && is_ip) {
+            continue;
+        }
+
+        let precedes_port = separate_port.is_some() && port_index > Some(index);
+        let is_introduced_as_host = matches!(words[..index], [.., "at" | "to" | "host"])
+            && !matches!(word, "connect" | "server" | "host");
+        // `main.go:12` is a place in the source code.
+        let is_source_location = !is_ip && !word.contains("://") && host.contains('.');
+        match port {
+            Some(..FIRST_EPHEMERAL_PORT) if !is_source_location => {
+                targets.push(Target { host, port })
+            }
+            None if precedes_port && (is_ip || is_introduced_as_host) => targets.push(Target {
+                host,
+                port: separate_port,
+            }),
+            None if is_ip && !is_nginx => targets.push(Target { host, port }),
             _ => {}
         }
     }
-    named
+    targets
 }
 
 #[cfg(test)]

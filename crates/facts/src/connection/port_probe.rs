@@ -8,12 +8,9 @@ use std::net::SocketAddr;
 /// A half-open connection from a manager to a port that a service publishes on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortProbe {
-    /// The service.
     pub service: String,
-    /// The node.
     pub node: NodeName,
-    /// Its address, with the published port.
+    /// The node's address, with the published port.
     pub addr: SocketAddr,
-    /// How the connection ended.
     pub outcome: Outcome,
 }

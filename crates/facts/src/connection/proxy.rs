@@ -49,49 +49,57 @@ impl Proxy {
 
     /// The proxy whose configuration is in the folder of this file.
     pub fn of_path(path: &str) -> Option<Self> {
-        let is_near = |main: &str| {
-            main.rsplit_once('/')
-                .is_some_and(|(folder, _)| path.starts_with(folder))
-        };
-        PROXY_FILES
-            .into_iter()
-            .find(|(_, main)| is_near(main))
-            .map(|(proxy, _)| proxy)
+        PROXY_FILES.into_iter().find_map(|(proxy, main_file)| {
+            let (folder, _) = main_file.rsplit_once('/')?;
+            path.starts_with(folder).then_some(proxy)
+        })
     }
 }
 
 /// The statements of a file as words, each with the number of its line. A statement that opens a block ends with `{`.
 pub(super) fn statements(proxy: Proxy, text: &str) -> impl Iterator<Item = (u32, Vec<&str>)> {
-    let (ends, between): (&[char], &[char]) = match proxy {
-        Proxy::Nginx => (&[';', '{', '}'], &[]),
-        Proxy::Prometheus => (&[], &['[', ']', ',']),
-        Proxy::Traefik => (&['{', ','], &['[', ']', '{', '}', ',', '=']),
-        Proxy::Caddy | Proxy::Haproxy => (&[], &[]),
+    let terminators: &[char] = match proxy {
+        Proxy::Nginx => &[';', '{', '}'],
+        Proxy::Traefik => &['{', ','],
+        Proxy::Prometheus | Proxy::Caddy | Proxy::Haproxy => &[],
     };
     (1..).zip(text.lines()).flat_map(move |(number, line)| {
         let code = line.split('#').next().unwrap_or_default();
-        code.split_inclusive(ends).map(move |statement| {
-            let words = statement
-                .split(|it: char| it.is_whitespace() || between.contains(&it))
-                .map(|word| word.trim_matches([';', '"', '\'']));
-            (number, words.filter(|word| !word.is_empty()).collect())
-        })
+        code.split_inclusive(terminators)
+            .map(move |statement| (number, split_statement(proxy, statement)))
     })
+}
+
+fn split_statement(proxy: Proxy, statement: &str) -> Vec<&str> {
+    let separators: &[char] = match proxy {
+        Proxy::Prometheus => &['[', ']', ','],
+        Proxy::Traefik => &['[', ']', '{', '}', ',', '='],
+        Proxy::Nginx | Proxy::Caddy | Proxy::Haproxy => &[],
+    };
+    statement
+        .split(|char: char| char.is_whitespace() || separators.contains(&char))
+        .map(|word| word.trim_matches([';', '"', '\'']))
+        .filter(|word| !word.is_empty())
+        .collect()
 }
 
 /// The paths and patterns of the files that this one includes.
 pub fn includes(proxy: Proxy, text: &str) -> Vec<&str> {
-    let included = |(_, words): (u32, Vec<_>)| match words[..] {
-        ["include" | "import", path] => Some(path),
-        _ => None,
-    };
-    statements(proxy, text).filter_map(included).collect()
+    statements(proxy, text)
+        .filter_map(|(_, words)| match words[..] {
+            ["include" | "import", path] => Some(path),
+            _ => None,
+        })
+        .collect()
 }
 
-/// The path or pattern in an include, made absolute with the folder of a file.
-pub fn included_path(beside: &str, pattern: &str) -> String {
-    let folder = beside.rsplit_once('/').map_or("", |(folder, _)| folder);
+/// Resolves the path or pattern of an include against the folder of `including_file`.
+pub fn included_path(including_file: &str, pattern: &str) -> String {
+    let folder = including_file
+        .rsplit_once('/')
+        .map_or("", |(folder, _)| folder);
     let start = if pattern.starts_with('/') { "" } else { folder };
+
     let mut names = Vec::new();
     for name in start.split('/').chain(pattern.split('/')) {
         match name {
@@ -110,6 +118,7 @@ pub fn matches_include(pattern: &str) -> impl Fn(&str) -> bool + use<> {
         require_literal_separator: true,
         require_literal_leading_dot: true,
     };
+
     let pattern = glob::Pattern::new(pattern).ok();
     move |path| {
         pattern
@@ -118,29 +127,27 @@ pub fn matches_include(pattern: &str) -> impl Fn(&str) -> bool + use<> {
     }
 }
 
-/// The targets in the files of Prometheus, each given with its path.
+/// The scrape targets in Prometheus's files. Each file is a path and its text.
 pub fn prometheus_targets(files: &[(String, String)]) -> Vec<Dependency> {
     let mut found = Vec::new();
     for (path, text) in files {
         for (line, words) in statements(Proxy::Prometheus, text) {
             let targets: &[&str] = match words.as_slice() {
                 ["-", "targets:", targets @ ..] | ["targets:", targets @ ..] => targets,
-                ["-", target]
-                    if !target.ends_with(':')
-                        && !target.contains("://")
-                        && target.contains(':') =>
-                {
-                    std::slice::from_ref(target)
-                }
+                ["-", target] if looks_like_host_and_port(target) => std::slice::from_ref(target),
                 _ => &[],
             };
             let servers = targets
                 .iter()
-                .filter_map(|target| Upstream::written(target, path, line));
-            found.extend(servers.filter_map(|server| server.in_file(Proxy::Prometheus, &[])));
+                .filter_map(|target| Upstream::parse_in_file(target, path, line));
+            found.extend(servers.filter_map(|server| server.to_dependency(Proxy::Prometheus, &[])));
         }
     }
     found
+}
+
+fn looks_like_host_and_port(word: &str) -> bool {
+    word.contains(':') && !word.ends_with(':') && !word.contains("://")
 }
 
 #[cfg(test)]

@@ -1,11 +1,13 @@
-//! Programs quote the value that they fail on. The setting with that value is a lead, whatever the error means.
+//! Finds the setting that an error message refers to.
+//!
+//! Programs tend to quote the value that they fail on, so that value leads to a setting even if the error itself is unknown.
 
 use super::FileLine;
 
 /// A shorter name may be in an error by chance.
-const MIN_NAME: usize = 5;
+const MIN_NAME_LENGTH: usize = 5;
 
-/// The words in quotes and the absolute paths of a line, the last one first: the reason follows what was tried.
+/// The quoted words and absolute paths in a line. The last comes first, because an error usually ends with its cause.
 pub fn quoted(line: &str) -> Vec<&str> {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
     // What follows this in a line of nginx describes the request, not the error.
@@ -13,8 +15,9 @@ pub fn quoted(line: &str) -> Vec<&str> {
     let words = line
         .rsplit([' ', '(', ')', '[', ']', ',', '=', '@'])
         .map(|word| word.trim_end_matches([':', '.', ';']));
-    let marked = words
-        .filter(|word| word.starts_with('/') || word.starts_with(QUOTES) && word.ends_with(QUOTES));
+    let marked = words.filter(|word| {
+        word.starts_with('/') || (word.starts_with(QUOTES) && word.ends_with(QUOTES))
+    });
     marked
         .map(|word| word.trim_matches(QUOTES))
         .filter(|word| word.len() >= 3)
@@ -27,12 +30,26 @@ struct Setting<'a> {
     value: Option<&'a str>,
 }
 
-fn settings(files: &[(String, String)]) -> Vec<Setting<'_>> {
-    const CODE: [&str; 6] = [".js", ".mjs", ".php", ".py", ".rb", ".sh"];
+impl Setting<'_> {
+    fn name(&self) -> &str {
+        &self.at.written
+    }
+
+    fn is_named_in(&self, error: &str) -> bool {
+        let name = self.name();
+        // A name of several parts is distinctive enough without quotes.
+        let is_compound = name.contains(['-', '_']);
+        name.len() >= MIN_NAME_LENGTH
+            && (quoted(error).contains(&name) || (is_compound && error.contains(name)))
+    }
+}
+
+fn parse_settings(files: &[(String, String)]) -> Vec<Setting<'_>> {
+    const SOURCE_EXTENSIONS: [&str; 6] = [".js", ".mjs", ".php", ".py", ".rb", ".sh"];
     let mut settings = Vec::new();
     for (path, text) in files
         .iter()
-        .filter(|(path, _)| !CODE.iter().any(|end| path.ends_with(end)))
+        .filter(|(path, _)| !SOURCE_EXTENSIONS.iter().any(|end| path.ends_with(end)))
     {
         for (number, line) in (1..).zip(text.lines()) {
             let (name, value) = match Vec::from_iter(super::output::words(line))[..] {
@@ -40,7 +57,7 @@ fn settings(files: &[(String, String)]) -> Vec<Setting<'_>> {
                 [section] if section.starts_with('[') => (section.trim_matches(['[', ']']), None),
                 _ => continue,
             };
-            if is_plain(name) {
+            if is_reportable_name(name) {
                 settings.push(Setting {
                     at: FileLine::new(path, number, name),
                     value,
@@ -56,32 +73,40 @@ pub fn quoted_setting<'a>(
     mut errors: impl Iterator<Item = &'a String>,
     files: &[(String, String)],
 ) -> Option<FileLine> {
-    let settings = settings(files);
-    let with_value = |error: &str| {
-        let word = quoted(error).first().copied();
-        settings.iter().find(|Setting { at, value }| {
-            let Some(value) = *value else { return false };
-            // A database puts the schema before the name of a table.
-            let is_quoted = word.is_some_and(|word| {
-                word == value
-                    || word
-                        .split_once('.')
-                        .is_some_and(|(_, table)| table == value)
-            });
-            is_quoted || error.contains(&format!("{}={value}", at.written))
-        })
-    };
-    let misspelt = |word: &str| {
-        let nearest = settings
-            .iter()
-            .min_by_key(|setting| strsim::osa_distance(&setting.at.written, word))?;
-        (word.len() >= MIN_NAME && strsim::osa_distance(&nearest.at.written, word) == 1)
-            .then_some(nearest)
-    };
+    let settings = parse_settings(files);
     let found = errors.find_map(|error| {
-        with_value(error).or_else(|| quoted(error).into_iter().find_map(misspelt))
+        find_by_value(&settings, error).or_else(|| find_misspelt(&settings, error))
     })?;
     Some(found.at.clone())
+}
+
+fn find_by_value<'a>(settings: &'a [Setting<'a>], error: &str) -> Option<&'a Setting<'a>> {
+    let last_quoted = quoted(error).first().copied();
+    // A database puts the schema before the name of a table.
+    let without_schema = last_quoted
+        .and_then(|word| word.split_once('.'))
+        .map(|(_, table)| table);
+
+    settings.iter().find(|setting| {
+        let Some(value) = setting.value else {
+            return false;
+        };
+        last_quoted == Some(value)
+            || without_schema == Some(value)
+            || error.contains(&format!("{}={value}", setting.name()))
+    })
+}
+
+/// Finds a setting whose name is one typo away from a quoted word that names no setting.
+fn find_misspelt<'a>(settings: &'a [Setting<'a>], error: &str) -> Option<&'a Setting<'a>> {
+    for word in quoted(error) {
+        let distance = |setting: &Setting<'_>| strsim::osa_distance(setting.name(), word);
+        let nearest = settings.iter().min_by_key(|setting| distance(setting))?;
+        if word.len() >= MIN_NAME_LENGTH && distance(nearest) == 1 {
+            return Some(nearest);
+        }
+    }
+    None
 }
 
 /// The setting of a server that an error of its client names.
@@ -89,47 +114,42 @@ pub fn named_setting<'a>(
     mut errors: impl Iterator<Item = &'a String>,
     files: &[(String, String)],
 ) -> Option<FileLine> {
-    let settings = settings(files);
-    let is_named = |name: &str, error: &str| {
-        name.len() >= MIN_NAME
-            && (quoted(error).contains(&name) || name.contains(['-', '_']) && error.contains(name))
-    };
-    let found = errors.find_map(|error| {
-        settings
-            .iter()
-            .find(|setting| is_named(&setting.at.written, error))
-    })?;
+    let settings = parse_settings(files);
+    let found =
+        errors.find_map(|error| settings.iter().find(|setting| setting.is_named_in(error)))?;
     Some(found.at.clone())
 }
 
 /// The setting that a program repeats as a whole line, in quotes, when it refuses its configuration.
 pub fn echoed_setting(output: &str, files: &[(String, String)]) -> Option<FileLine> {
     const LAST_LINES: usize = 5;
-    for echoed in output
+
+    output
         .lines()
         .rev()
         .take(LAST_LINES)
         .filter_map(|line| line.split(['\'', '"']).nth(1))
-    {
-        let Some((name, _)) = echoed
-            .split_once([' ', '=', ':'])
-            .filter(|(name, _)| is_plain(name))
-        else {
-            continue;
-        };
-        for (path, text) in files {
-            if let Some((number, _)) = (1..)
-                .zip(text.lines())
-                .find(|(_, line)| line.trim() == echoed)
-            {
-                return Some(FileLine::new(path, number, name));
-            }
+        .find_map(|echoed| find_identical_line(echoed, files))
+}
+
+fn find_identical_line(echoed: &str, files: &[(String, String)]) -> Option<FileLine> {
+    let (name, _) = echoed.split_once([' ', '=', ':'])?;
+    if !is_reportable_name(name) {
+        return None;
+    }
+
+    for (path, text) in files {
+        if let Some((number, _)) = (1..)
+            .zip(text.lines())
+            .find(|(_, line)| line.trim() == echoed)
+        {
+            return Some(FileLine::new(path, number, name));
         }
     }
     None
 }
 
-fn is_plain(name: &str) -> bool {
+fn is_reportable_name(name: &str) -> bool {
     !swarm_redaction::is_secret(name)
         && name
             .bytes()

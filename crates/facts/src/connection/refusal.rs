@@ -1,6 +1,6 @@
 //! Whether a proxy may have answered a failed request by itself.
 //!
-//! Repeating such a request at a backend would take it around the proxy's access rules, so a doubt counts as a yes.
+//! Repeating such a request at a backend would bypass the proxy's access rules, so when in doubt, the answer is yes.
 
 use super::Proxy;
 use super::nginx::directives_on_route;
@@ -21,7 +21,7 @@ const DELEGATING: [&str; 8] = [
     "plugin",
 ];
 /// The middlewares of Traefik that never answer with an error.
-pub(super) const PASSING: [&str; 9] = [
+pub(super) const PASSING_MIDDLEWARES: [&str; 9] = [
     "addprefix",
     "compress",
     "headers",
@@ -40,18 +40,18 @@ const TRAEFIK_NOT_FOUND: &str = "404 page not found\n";
 pub struct Failed<'a> {
     /// Its URL, with the port inside the container.
     pub url: &'a Url,
-    /// How it ended.
     pub reply: Reply,
     /// The length that the answer gave for its body.
     pub length: Option<u64>,
 }
 
 impl Failed<'_> {
-    /// For a proxy that has its routes in these files.
+    /// Whether a proxy with these configuration files may have produced the reply itself.
     pub fn may_be_refused_by(&self, proxy: Proxy, files: &[(String, String)]) -> bool {
         if files.is_empty() || proxy == Proxy::Prometheus {
             return false;
         }
+
         if proxy == Proxy::Nginx
             && let Some((routed, directives)) = directives_on_route(files, self.url)
         {
@@ -60,14 +60,15 @@ impl Failed<'_> {
                     .iter()
                     .any(|words| self.may_result_from(proxy, words));
         }
+
         let mut directives = files.iter().flat_map(|(_, text)| statements(proxy, text));
         // HAProxy answers 503 to a request that it has no backend for.
         let may_lack_route =
-            self.is_client_error() || proxy == Proxy::Haproxy && self.reply == Reply::Status(503);
+            self.is_client_error() || (proxy == Proxy::Haproxy && self.reply == Reply::Status(503));
         may_lack_route || directives.any(|(_, words)| self.may_result_from(proxy, &words))
     }
 
-    /// For a Traefik with these options, which has its routes in the labels of these services and in these files.
+    /// Whether a Traefik with these options, service labels and route files may have produced the reply itself.
     pub fn may_be_refused_by_traefik(
         &self,
         options: &[String],
@@ -87,27 +88,15 @@ impl Failed<'_> {
         {
             return true;
         }
-        let labels = || services.iter().flat_map(|service| service.labels.keys());
-        let is_passing = |middleware: &str| {
-            let prefix = format!(
-                "traefik.http.middlewares.{}.",
-                middleware.trim().split('@').next().unwrap_or_default()
-            );
-            let kind = labels().find_map(|label| label.strip_prefix(&prefix)?.split('.').next());
-            kind.is_some_and(|kind| PASSING.contains(&kind.to_ascii_lowercase().as_str()))
-        };
-        let is_guarded = |router: Router<'_>| {
-            router
-                .option("middlewares")
-                .is_some_and(|all| !all.split(',').all(is_passing))
-        };
+
         if let Some(router) = Router::taking(self.url, services) {
-            return is_guarded(router);
+            return is_guarded(router, services);
         }
+
         let mut possible =
             Router::all(services).filter(|router| router.matches(self.url) != Some(false));
         self.is_client_error()
-            || possible.any(is_guarded)
+            || possible.any(|router| is_guarded(router, services))
             || self.may_be_refused_by(Proxy::Traefik, files)
     }
 
@@ -122,39 +111,57 @@ impl Failed<'_> {
 
     /// Whether a directive can make the proxy give this answer without asking the backend.
     fn may_result_from(&self, proxy: Proxy, words: &[&str]) -> bool {
-        let has = |parts: &[&str]| {
-            words.iter().any(|word| {
-                parts
-                    .iter()
-                    .any(|part| word.to_ascii_lowercase().contains(part))
-            })
-        };
-        let is_status = |word: &str| {
+        let is_reply_status = |word: &str| {
             word.parse()
                 .is_ok_and(|status| self.reply == Reply::Status(status))
         };
         match words {
             [] | [_, "off"] => false,
-            // Caddy treats the server that decides like a backend.
-            _ if has(&DELEGATING) => proxy == Proxy::Caddy || !self.is_forwarded(),
+            // Caddy treats the authentication server like a backend, so even a 502 may stem from that server.
+            _ if mentions(words, &DELEGATING) => proxy == Proxy::Caddy || !self.is_forwarded(),
             ["error_page" | "try_files", ..] => words
                 .iter()
                 .filter_map(|word| word.strip_prefix('='))
-                .any(is_status),
+                .any(is_reply_status),
             ["errorfile" | "maxconn" | "proxy_cache_valid", ..] => false,
             ["internal"] | ["deny" | "secure_link" | "ssl_verify_client", ..] => {
                 self.is_client_error()
             }
             ["listen", ..] => {
-                self.reply == Reply::Status(400)
-                    && (has(&["proxy_protocol"]) || has(&["ssl"]) && !self.url.tls)
+                let expects_other_protocol = mentions(words, &["proxy_protocol"])
+                    || (mentions(words, &["ssl"]) && !self.url.tls);
+                expects_other_protocol && self.reply == Reply::Status(400)
             }
             ["limit_req" | "limit_conn", ..] => {
                 matches!(self.reply, Reply::Status(503) | Reply::Silent)
             }
             ["error", ..] if self.reply == Reply::Status(500) => true,
-            _ if has(&["tarpit", "silent-drop"]) && !self.is_forwarded() => true,
-            _ => words.iter().copied().any(is_status),
+            _ if mentions(words, &["tarpit", "silent-drop"]) && !self.is_forwarded() => true,
+            _ => words.iter().copied().any(is_reply_status),
         }
     }
+}
+
+fn mentions(words: &[&str], keywords: &[&str]) -> bool {
+    let mut words = words.iter().map(|word| word.to_ascii_lowercase());
+    words.any(|word| keywords.iter().any(|keyword| word.contains(keyword)))
+}
+
+/// Whether one of the router's middlewares may refuse a request.
+fn is_guarded(router: Router<'_>, services: &[Service]) -> bool {
+    let Some(middlewares) = router.option("middlewares") else {
+        return false;
+    };
+    middlewares
+        .split(',')
+        .any(|middleware| !always_passes(middleware, services))
+}
+
+fn always_passes(middleware: &str, services: &[Service]) -> bool {
+    let name = middleware.trim().split('@').next().unwrap_or_default();
+    let prefix = format!("traefik.http.middlewares.{name}.");
+
+    let mut labels = services.iter().flat_map(|service| service.labels.keys());
+    let kind = labels.find_map(|label| label.strip_prefix(&prefix)?.split('.').next());
+    kind.is_some_and(|kind| PASSING_MIDDLEWARES.contains(&kind.to_ascii_lowercase().as_str()))
 }

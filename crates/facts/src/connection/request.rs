@@ -1,4 +1,6 @@
-//! The requests that the user asks for, and what came back. No body is kept, and of a path only what a route names.
+//! The HTTP requests that the user asks for, and their results.
+//!
+//! Bodies are never stored, and a path is stored only as far as a route names it.
 
 use crate::{GapReason, NodeName, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -6,7 +8,7 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
-/// From how many milliseconds an answer counts as slow.
+/// A response is slow if it takes at least this many milliseconds.
 const SLOW_MS: u64 = 2_000;
 
 /// A URL that the user asks about, without a user name, a password or a fragment.
@@ -29,12 +31,14 @@ impl Url {
         self.path.split('?').next().unwrap_or_default()
     }
 
-    /// Whether its host is that of a site, which may begin with a wildcard.
+    /// Whether the host matches `site`, which may start with `*.` or `.` to include subdomains.
     pub fn is_for(&self, site: &str) -> bool {
         let domain = site.trim_start_matches('*');
-        site.trim_start_matches('.')
-            .eq_ignore_ascii_case(&self.host)
-            || domain.starts_with('.') && self.host.ends_with(domain)
+        let is_subdomain = domain.starts_with('.') && self.host.ends_with(domain);
+        is_subdomain
+            || site
+                .trim_start_matches('.')
+                .eq_ignore_ascii_case(&self.host)
     }
 
     /// The parts of its path and query that may be secrets: each parameter, and each word that looks like an ID or a token.
@@ -45,12 +49,15 @@ impl Url {
             .path
             .split(['/', '?', '&', '=', ';'])
             .filter(|word| may_be_token(word));
+
         let mut secrets = swarm_redaction::Secrets::default();
-        parameters.chain(tokens).for_each(|part| secrets.add(part));
+        for part in parameters.chain(tokens) {
+            secrets.add(part);
+        }
         secrets
     }
 
-    /// The URL with asterisks in place of those parts.
+    /// The URL with asterisks in place of its possible secrets.
     pub fn masked(&self) -> Self {
         Self {
             path: self.secrets().mask(&self.path),
@@ -60,15 +67,12 @@ impl Url {
 
     /// Where a redirect leads, if that is within the same site.
     pub fn redirected(&self, location: &str) -> Option<Self> {
-        let next: Self = url::Url::parse(&self.to_string())
-            .ok()?
-            .join(location)
-            .ok()?
-            .as_str()
-            .parse()
-            .ok()?;
-        (next.host.trim_start_matches("www.") == self.host.trim_start_matches("www."))
-            .then_some(next)
+        let base = url::Url::parse(&self.to_string()).ok()?;
+        let next: Self = base.join(location).ok()?.as_str().parse().ok()?;
+
+        let is_same_site =
+            next.host.trim_start_matches("www.") == self.host.trim_start_matches("www.");
+        is_same_site.then_some(next)
     }
 
     /// Its scheme, host and port.
@@ -96,7 +100,7 @@ impl Url {
     }
 }
 
-/// Words such as `oauth2` and `shop-api` are also the names of hosts, which a log has to keep.
+/// Ordinary words such as `oauth2` and `shop-api` do not count, because they may also be hostnames that must stay readable in logs.
 fn may_be_token(word: &str) -> bool {
     let digits = word.chars().filter(char::is_ascii_digit).count();
     let has_inner_capital = word
@@ -112,15 +116,16 @@ impl FromStr for Url {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = |reason: &str| {
+        let invalid = |reason: &str| {
             format!("the URL is not valid ({reason}); write it like https://shop.example/cart")
         };
-        let url = url::Url::parse(text).map_err(|error| wrong(&error.to_string()))?;
+        let url = url::Url::parse(text).map_err(|error| invalid(&error.to_string()))?;
         let tls = match url.scheme() {
             "http" => false,
             "https" => true,
-            _ => return Err(wrong("it begins with neither http:// nor https://")),
+            _ => return Err(invalid("it begins with neither http:// nor https://")),
         };
+
         let host = url
             .host_str()
             .unwrap_or_default()
@@ -129,7 +134,7 @@ impl FromStr for Url {
         let port = url
             .port_or_known_default()
             .filter(|port| *port != 0)
-            .ok_or_else(|| wrong("its port is 0"))?;
+            .ok_or_else(|| invalid("its port is 0"))?;
         let path = url[url::Position::BeforePath..url::Position::AfterQuery].to_owned();
         Ok(Self {
             tls,
@@ -152,14 +157,14 @@ impl fmt::Display for Url {
     }
 }
 
-/// A GET to a published port, followed through the redirects within its site, and the same to the backends behind it.
+/// A GET to a published port, with its redirects within the site, and the same GET to the backends behind that port.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
     /// The SHA-256 digest of the URL, whose path may be a secret.
     pub digest: String,
-    /// The node that it went to; `None` for the node that sent it, whose firewall it then did not pass.
+    /// The target node. `None` if the node sent the request to itself, which bypasses its firewall.
     pub other_node: Option<NodeName>,
-    /// The service or plain container that publishes the port, where one is known to.
+    /// The service or plain container that publishes the port, if known.
     pub service: Option<String>,
     /// What the published port answered last.
     pub front: Exchange,
@@ -171,7 +176,7 @@ pub struct Request {
     /// Whether no backend was asked because the proxy may have refused the request itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_held_back: bool,
-    /// The URL of the last request. Of its path it has only the part that a route names. Absent in bundles of older versions.
+    /// The URL of the last request, with the path cut to the part that a route names. Absent in older bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<Url>,
     /// The redirects before the last answer.
@@ -189,16 +194,16 @@ pub struct Request {
     /// Whether it went to port 80 without TLS, because TLS seems to end in front of the swarm.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_tls: bool,
-    /// The answers at the other one of the ports 80 and 443, where both were tried to find the one that a load balancer uses.
+    /// If both 80 and 443 were tried to find the port that a load balancer uses, the responses from the unused one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub discarded: Vec<Exchange>,
-    /// The other answers, where the request was repeated to reach each replica.
+    /// The other responses, if the request was repeated to reach each replica.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeats: Vec<Exchange>,
     /// Whether `--sites` found the URL in a route.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_discovered: bool,
-    /// The addresses of the host, as this node resolves it; `None` where that was not tried.
+    /// The addresses of the host, as this node resolves it. `None` if no lookup was made.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolved: Option<Vec<IpAddr>>,
     /// The same request to those addresses, unless the published port was asked at that very address.
@@ -220,9 +225,8 @@ impl Request {
 /// The redirects that a request got.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Redirects {
-    /// Those that were followed.
     pub followed: Vec<Exchange>,
-    /// Whether they led back to an earlier URL, without setting a cookie that might end the circle.
+    /// Whether the redirects led back to an earlier URL, without setting a cookie that might end the loop.
     pub is_loop: bool,
 }
 
@@ -241,9 +245,7 @@ pub struct PublicExchange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SiteRequests {
-    /// Those that were sent.
     pub sent: Vec<Request>,
-    /// The others.
     pub unsent: Vec<Unsent>,
 }
 
@@ -261,11 +263,10 @@ pub struct Unsent {
 /// The line of a proxy's files that decides about a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Routing {
-    /// What it decides.
     pub routed: Routed,
     /// The path in the container.
     pub file: String,
-    /// The line, from 1. Where nothing matches, it is the one that comes closest.
+    /// The line, from 1. If nothing matches, this is the closest match.
     pub line: u32,
 }
 
@@ -288,7 +289,6 @@ pub enum Routed {
 pub struct Backend {
     /// Its name in the settings of the proxy.
     pub host: String,
-    /// Its port.
     pub port: u16,
     /// One for each task that was asked.
     pub tasks: Vec<Exchange>,
@@ -297,11 +297,9 @@ pub struct Backend {
 /// One request with its answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exchange {
-    /// Where it went.
     pub addr: SocketAddr,
-    /// The certificate of the server, where it showed one.
+    /// The server's certificate, if it presented one.
     pub certificate: Option<Served>,
-    /// How it ended.
     pub reply: Reply,
     /// How long it took, up to the end of the body.
     pub took_ms: u64,
@@ -328,7 +326,7 @@ impl Exchange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reply {
-    /// With this status.
+    /// A complete response with this status.
     Status(u16),
     /// With this status, and a body that broke off or stalled.
     Cut(u16),
@@ -336,7 +334,7 @@ pub enum Reply {
     Unfinished(u16),
     /// Nothing listens.
     Refused,
-    /// No connection came about, or its TLS handshake got no answer.
+    /// The connection attempt or the TLS handshake got no answer.
     Unreachable,
     /// The TLS handshake failed.
     NoHandshake,
@@ -361,9 +359,7 @@ impl Reply {
 /// The certificate of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Served {
-    /// The start of its validity.
     pub not_before: Timestamp,
-    /// The end of its validity.
     pub not_after: Timestamp,
     /// Whether it is for the host of the URL.
     pub has_name: bool,

@@ -1,4 +1,4 @@
-//! The routers that services ask Traefik for, and which of them takes a request.
+//! The Traefik routers in service labels, and which of them handles a request.
 
 use super::request::Url;
 use super::traefik_rule;
@@ -7,11 +7,9 @@ use crate::service::Service;
 /// A router in the labels of a service.
 #[derive(Clone, Copy)]
 pub struct Router<'a> {
-    /// The service.
     pub service: &'a Service,
     /// The label with its rule.
     pub label: &'a str,
-    /// The rule.
     pub rule: &'a str,
 }
 
@@ -31,17 +29,16 @@ impl<'a> Router<'a> {
         })
     }
 
-    /// The router with the highest priority among those whose rule matches. `None` also where a rule before it cannot be decided.
+    /// The matching router with the highest priority. Returns `None` if a rule that cannot be evaluated might win instead.
     pub fn taking(url: &Url, services: &'a [Service]) -> Option<Self> {
         let possible = Self::all(services).filter(|router| router.matches(url) != Some(false));
         let priority =
             |router: &Self| traefik_rule::priority(router.rule, router.option("priority"));
-        let first =
-            possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
-        first.matches(url).map(|_| first)
+        let best = possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
+        best.matches(url).is_some().then_some(best)
     }
 
-    /// The label for one of its options.
+    /// The name of the label for one of this router's options.
     pub fn label_of(&self, option: &str) -> String {
         format!("{}{option}", self.label.trim_end_matches("rule"))
     }
@@ -55,17 +52,15 @@ impl<'a> Router<'a> {
 
     /// Whether its own labels turn TLS on.
     pub fn has_tls(&self) -> bool {
-        let below = self.label_of("tls.");
-        self.option("tls")
-            .is_some_and(|set| set.eq_ignore_ascii_case("true"))
-            || self
-                .service
-                .labels
-                .keys()
-                .any(|label| label.starts_with(&below))
+        let is_enabled = self
+            .option("tls")
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let tls_prefix = self.label_of("tls.");
+        let mut labels = self.service.labels.keys();
+        is_enabled || labels.any(|label| label.starts_with(&tls_prefix))
     }
 
-    /// Whether its rule matches a GET; `None` where it is invalid or asks for more than the URL.
+    /// Whether the rule matches a GET. Returns `None` if the rule is invalid or depends on more than the URL.
     pub fn matches(&self, url: &Url) -> Option<bool> {
         traefik_rule::matches(self.rule, url)
     }

@@ -46,16 +46,17 @@ pub fn of_settings<'a>(
     env: impl Iterator<Item = (&'a str, &'a str)> + Clone,
     arguments: impl Iterator<Item = &'a String>,
 ) -> Vec<Dependency> {
-    let mut dependencies = in_variables(&env.collect::<Vec<_>>());
+    let mut dependencies = find_in_variables(&env.collect::<Vec<_>>());
     for word in arguments.flat_map(|argument| argument.split_whitespace()) {
         let option = word.split('=').next().unwrap_or_default();
         if is_inbound(option) {
             continue;
         }
-        for (host, port) in addresses(word, false) {
+        for (host, port) in find_addresses(word, Expected::Anything) {
             dependencies.push(Dependency::new(host, port, Origin::Argument));
         }
     }
+
     dependencies.retain(|dependency| {
         dependency
             .port
@@ -66,13 +67,18 @@ pub fn of_settings<'a>(
     dependencies
 }
 
-fn in_variables(env: &[(&str, &str)]) -> Vec<Dependency> {
+fn find_in_variables(env: &[(&str, &str)]) -> Vec<Dependency> {
     let mut dependencies = Vec::new();
     for &(variable, value) in env {
         if variable == "HOSTNAME" || is_inbound(variable) {
             continue;
         }
-        for (host, mut port) in addresses(value, names_host(variable)) {
+        let expected = if names_host(variable) {
+            Expected::Host
+        } else {
+            Expected::Anything
+        };
+        for (host, mut port) in find_addresses(value, expected) {
             let mut port_variable = None;
             if port.is_none()
                 && let Some((name, number)) = matching_port(variable, env)
@@ -123,18 +129,26 @@ pub(super) fn is_inbound(name: &str) -> bool {
     INBOUND_WORDS.iter().any(|part| name.contains(part))
 }
 
+/// What the name of a setting suggests about its value.
+#[derive(Clone, Copy, PartialEq)]
+enum Expected {
+    Host,
+    Anything,
+}
+
 /// Finds the hosts and ports in a value. A plain word counts only if a host is expected and the value has no clearer address.
-fn addresses(value: &str, expects_host: bool) -> Vec<(&str, Option<u16>)> {
-    if let Some(host) = parameter(value, &["host", "server"])
+fn find_addresses(value: &str, expected: Expected) -> Vec<(&str, Option<u16>)> {
+    if let Some(host) = find_parameter(value, &["host", "server"])
         && is_host(host)
     {
         return vec![(
             host,
-            parameter(value, &["port"]).and_then(|port| port.parse().ok()),
+            find_parameter(value, &["port"]).and_then(|port| port.parse().ok()),
         )];
     }
+
     let mut candidates: Vec<Address<'_>> = words(value).filter_map(Address::parse).collect();
-    if !expects_host || candidates.iter().any(|address| address.is_evident) {
+    if expected == Expected::Anything || candidates.iter().any(|address| address.is_evident) {
         candidates.retain(|address| address.is_evident);
     }
     candidates
@@ -144,7 +158,7 @@ fn addresses(value: &str, expects_host: bool) -> Vec<(&str, Option<u16>)> {
 }
 
 /// Reads a parameter of a connection string: `host=db port=5432` of libpq, or `Server=db;Port=3306` of ADO.NET.
-fn parameter<'a>(text: &'a str, names: &[&str]) -> Option<&'a str> {
+fn find_parameter<'a>(text: &'a str, names: &[&str]) -> Option<&'a str> {
     for word in words(text) {
         if let Some((key, value)) = word.split_once('=')
             && names.iter().any(|name| key.eq_ignore_ascii_case(name))

@@ -7,9 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StoppedContainer {
-    /// Its name.
     pub name: String,
-    /// Its image.
     pub image: String,
     /// The names of its networks.
     pub networks: Vec<String>,
@@ -19,7 +17,6 @@ pub struct StoppedContainer {
     pub hosts: Vec<String>,
     /// When it exited.
     pub ended: Option<Timestamp>,
-    /// Its exit code.
     pub exit_code: i64,
     /// Whether the kernel killed it for lack of memory.
     pub is_out_of_memory: bool,
@@ -35,7 +32,7 @@ pub struct StoppedContainer {
 }
 
 impl StoppedContainer {
-    /// Whether it ended in another way than `docker stop` ends a container.
+    /// Whether the container failed, as opposed to being stopped with `docker stop`.
     pub fn has_failed(&self) -> bool {
         let is_orderly = matches!(self.exit_code, 0 | 130 | 137 | 143);
         !is_orderly || self.is_out_of_memory || !self.start_error.is_empty()

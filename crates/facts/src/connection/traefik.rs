@@ -1,4 +1,6 @@
-//! Traefik's static configuration in a file, as the options of its command line. With such a file it ignores those.
+//! Traefik's static configuration, in the form of command-line options.
+//!
+//! Traefik uses only one source: a configuration file, or else its flags, or else its variables.
 
 use crate::parse::yaml_paths;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,12 +14,12 @@ const WITH_VALUE: [&str; 5] = [
     "swarmmode",
 ];
 
-/// A command line with `--name=value` for each `--name value`. Traefik takes both, but a switch takes only the first.
+/// Rewrites each `--name value` as `--name=value`. `true` and `false` are not joined, because a switch takes no separate value.
 pub fn with_joined_values<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec<String> {
     let mut words = words.into_iter().peekable();
     let mut joined = Vec::new();
     while let Some(word) = words.next() {
-        let lacks_value = flag(word).is_some_and(|flag| !flag.contains('='));
+        let lacks_value = strip_dashes(word).is_some_and(|flag| !flag.contains('='));
         match words.next_if(|next| lacks_value && !next.starts_with('-') && !is_truth_value(next)) {
             Some(value) => joined.push(format!("{word}={value}")),
             None => joined.push(word.clone()),
@@ -35,7 +37,7 @@ pub fn traefik_arguments<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec
         if is_truth_value(&word) && !options.is_empty() {
             break;
         }
-        if let Some(flag) = flag(&word) {
+        if let Some(flag) = strip_dashes(&word) {
             let (name, value) = flag.split_once('=').unwrap_or((flag, "true"));
             options.push((name.to_ascii_lowercase(), value.to_owned()));
         }
@@ -43,8 +45,8 @@ pub fn traefik_arguments<'a>(words: impl IntoIterator<Item = &'a String>) -> Vec
     options
 }
 
-/// A flag without its one or two dashes. Shorter ones than `api` belong to a wrapper, as in `sh -c`.
-fn flag(word: &str) -> Option<&str> {
+/// Strips the dashes from a flag. Flags shorter than `api` are ignored, because they belong to a wrapper such as `sh -c`.
+fn strip_dashes(word: &str) -> Option<&str> {
     let flag = word.strip_prefix("--").or(word.strip_prefix('-'))?;
     (flag.len() >= "api".len()).then_some(flag)
 }
@@ -53,54 +55,52 @@ fn is_truth_value(word: &str) -> bool {
     word.eq_ignore_ascii_case("true") || word.eq_ignore_ascii_case("false")
 }
 
-/// The paths at which a Traefik with these arguments and variables looks for its file, the first that exists counting.
+/// The paths at which Traefik looks for its configuration file. It uses the first that exists.
 pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let named = traefik_arguments(args)
         .into_iter()
         .rfind(|(name, _)| name == "configfile");
-    // The runtime sets HOME where the container does not, and the image runs as root in `/`.
+    let mut paths = Vec::new();
+    paths.extend(named.map(|(_, path)| path));
+
+    // The runtime sets HOME if the container does not, and the image runs as root in `/`.
     let home = variable("HOME").unwrap_or_else(|| "/root".to_owned());
     let xdg = variable("XDG_CONFIG_HOME").unwrap_or_default();
-    let folders = ["/etc/traefik", &xdg, &format!("{home}/.config"), ""]
-        .map(|path| path.trim_end_matches('/').to_owned());
-    let usual = folders
-        .iter()
-        .flat_map(|folder| ["toml", "yaml", "yml"].map(|end| format!("{folder}/traefik.{end}")));
-    named
-        .map(|(_, path)| path)
-        .into_iter()
-        .chain(usual)
-        .collect()
+    for folder in ["/etc/traefik", &xdg, &format!("{home}/.config"), ""] {
+        let folder = folder.trim_end_matches('/');
+        for extension in ["toml", "yaml", "yml"] {
+            paths.push(format!("{folder}/traefik.{extension}"));
+        }
+    }
+    paths
 }
 
 /// The providers and entry points of a file. All other settings, which may be secrets, are left out.
 pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
-    let mut settings = Vec::new();
-    if path.ends_with(".toml") {
-        toml_paths(
-            "",
-            &toml::Value::Table(text.parse().unwrap_or_default()),
-            &mut settings,
-        )
+    let settings = if path.ends_with(".toml") {
+        toml_paths(text)
     } else {
-        settings = yaml_paths(text)
-    }
+        yaml_paths(text)
+    };
     settings
         .iter()
         .filter_map(|(name, value)| harmless_option(name, value))
         .collect()
 }
 
-/// The same options of a Traefik without such a file. It reads its variables only if it has no flags.
+/// Like [`traefik_options`], for a Traefik without a configuration file.
 pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
-    // Of an option that is given twice, the last counts.
+    // If an option is given twice, the last one wins.
     let mut settings = BTreeMap::from_iter(traefik_arguments(args));
     if settings.is_empty() {
-        let own = variables
+        let traefik_variables = variables
             .iter()
             .filter_map(|variable| variable.strip_prefix("TRAEFIK_")?.split_once('='));
-        settings.extend(own.map(|(name, value)| (name.replace('_', "."), value.to_owned())));
+        settings.extend(
+            traefik_variables.map(|(name, value)| (name.replace('_', "."), value.to_owned())),
+        );
     }
+
     let mut options = BTreeSet::new();
     for (name, value) in settings {
         // An option turns on each section above it.
@@ -113,6 +113,7 @@ pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
     options.into_iter().collect()
 }
 
+/// Formats a setting as an option, if it is one of those that are needed and hold no secret.
 fn harmless_option(name: &str, value: &str) -> Option<String> {
     let name = name.to_ascii_lowercase();
     match name.split('.').collect::<Vec<_>>()[..] {
@@ -146,19 +147,31 @@ pub fn traefik_routes(options: &[String]) -> Option<String> {
         })
 }
 
-fn toml_paths(path: &str, value: &toml::Value, all: &mut Vec<(String, String)>) {
+/// The dotted path of each key, with its value if that is a string or a boolean.
+fn toml_paths(text: &str) -> Vec<(String, String)> {
+    let mut settings = Vec::new();
+    collect_toml_paths(
+        "",
+        &toml::Value::Table(text.parse().unwrap_or_default()),
+        &mut settings,
+    );
+    settings
+}
+
+fn collect_toml_paths(path: &str, value: &toml::Value, settings: &mut Vec<(String, String)>) {
     for (key, value) in value.as_table().into_iter().flatten() {
         let path = if path.is_empty() {
             key.clone()
         } else {
             format!("{path}.{key}")
         };
-        let text = value
-            .as_bool()
-            .map(|it| it.to_string())
-            .or(value.as_str().map(str::to_owned));
-        all.push((path.clone(), text.unwrap_or_default()));
-        toml_paths(&path, value, all);
+        let text = match value {
+            toml::Value::Boolean(is_on) => is_on.to_string(),
+            toml::Value::String(text) => text.clone(),
+            _ => String::new(),
+        };
+        settings.push((path.clone(), text));
+        collect_toml_paths(&path, value, settings);
     }
 }
 

@@ -27,7 +27,7 @@ enum Token<'a> {
 struct Matcher<'a> {
     name: &'a str,
     values: Vec<&'a str>,
-    /// Where it stands in the rule.
+    /// The byte range in the rule.
     span: Range<usize>,
 }
 
@@ -37,15 +37,16 @@ pub(super) fn matches(rule: &str, url: &Url) -> Option<bool> {
     if rule.len() > MAX_RULE_BYTES || !unread.is_empty() {
         return None;
     }
+
     let mut evaluator = Evaluator {
         tokens: &tokens,
         url,
     };
-    let truth = evaluator.alternatives()?;
+    let truth = evaluator.evaluate_expression()?;
     (evaluator.tokens.is_empty() && truth != Truth::Unknown).then_some(truth == Truth::Yes)
 }
 
-/// The priority of a router whose option `priority` has this value. Without one, or with 0, it is the length of the rule.
+/// A router's priority, given its `priority` option. If that is missing or 0, Traefik uses the length of the rule.
 pub(super) fn priority(rule: &str, option: Option<&str>) -> i64 {
     match option.and_then(|value| value.trim().parse().ok()) {
         None | Some(0) => i64::try_from(rule.len()).unwrap_or(i64::MAX),
@@ -60,7 +61,8 @@ pub(super) fn is_wildcard(host: &str) -> bool {
 
 /// Whether a value of `Host` matches the URL. A wildcard stands for one label of the name.
 pub fn is_host_of(host: &str, url: &Url) -> bool {
-    let (host, asked) = (host.trim_end_matches('.'), url.host.trim_end_matches('.'));
+    let host = host.trim_end_matches('.');
+    let asked = url.host.trim_end_matches('.');
     match host.strip_prefix("*.") {
         Some(domain) => asked
             .split_once('.')
@@ -84,10 +86,12 @@ pub fn values<'a>(rule: &'a str, name: &str) -> Vec<&'a str> {
 /// Rewrites each matcher with several values as version 3 wants it. Returns `None` if there is none.
 pub fn for_version_3(rule: &str) -> Option<String> {
     let mut corrected = rule.to_owned();
+    // Go backwards, so that a replacement does not shift the remaining spans.
     for Matcher { name, values, span } in matchers(rule).rev() {
         if values.len() < 2 || !SINGLE_VALUED.contains(&name) {
             continue;
         }
+
         let singles: Vec<String> = values
             .iter()
             .map(|value| format!("{name}(`{value}`)"))
@@ -142,6 +146,7 @@ impl<'a> Matcher<'a> {
                     span: start..rule.len() - after.len(),
                 });
             }
+
             let quote = rest
                 .chars()
                 .next()
@@ -157,6 +162,7 @@ impl<'a> Matcher<'a> {
         if value.contains('{') || value.contains("***") {
             return Truth::Unknown;
         }
+
         let is_match = match self.name {
             "Host" => is_host_of(value, url),
             "Path" => url.path_alone() == value,
@@ -168,7 +174,7 @@ impl<'a> Matcher<'a> {
     }
 }
 
-/// In this order `&&` is the minimum and `||` the maximum.
+/// Three-valued logic. With this order, `&&` is the minimum and `||` is the maximum.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Truth {
     No,
@@ -183,7 +189,7 @@ struct Evaluator<'a> {
 }
 
 impl Evaluator<'_> {
-    fn take(&mut self, operator: &str) -> bool {
+    fn consume(&mut self, operator: &str) -> bool {
         let is_next = self.tokens.first() == Some(&Token::Operator(operator));
         if is_next {
             self.tokens = &self.tokens[1..];
@@ -191,27 +197,27 @@ impl Evaluator<'_> {
         is_next
     }
 
-    fn alternatives(&mut self) -> Option<Truth> {
-        let mut truth = self.operand()?;
-        while self.take("&&") {
-            truth = truth.min(self.operand()?);
+    fn evaluate_expression(&mut self) -> Option<Truth> {
+        let mut truth = self.evaluate_operand()?;
+        while self.consume("&&") {
+            truth = truth.min(self.evaluate_operand()?);
         }
-        if self.take("||") {
-            truth = truth.max(self.alternatives()?);
+        if self.consume("||") {
+            truth = truth.max(self.evaluate_expression()?);
         }
         Some(truth)
     }
 
-    fn operand(&mut self) -> Option<Truth> {
+    fn evaluate_operand(&mut self) -> Option<Truth> {
         match self.tokens.split_off_first()? {
-            Token::Operator("!") => Some(match self.operand()? {
+            Token::Operator("!") => Some(match self.evaluate_operand()? {
                 Truth::No => Truth::Yes,
                 Truth::Unknown => Truth::Unknown,
                 Truth::Yes => Truth::No,
             }),
             Token::Operator("(") => {
-                let truth = self.alternatives()?;
-                self.take(")").then_some(truth)
+                let truth = self.evaluate_expression()?;
+                self.consume(")").then_some(truth)
             }
             Token::Operator(_) => None,
             Token::Matcher(matcher) => Some(

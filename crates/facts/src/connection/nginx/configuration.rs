@@ -1,4 +1,4 @@
-//! The directives of nginx as it reads them: each included file stands in the place of its `include`.
+//! An nginx configuration, with each `include` replaced by the directives of the included files.
 
 use crate::connection::FileLine;
 use crate::connection::proxy::{Proxy, included_path, matches_include, statements};
@@ -16,7 +16,7 @@ const PATHS_PER_STATEMENT: usize = 16;
 pub(in crate::connection) const FORWARDING: [&str; 4] =
     ["proxy_pass", "fastcgi_pass", "uwsgi_pass", "grpc_pass"];
 
-/// A directive. One in a file that is included twice is there twice.
+/// A directive. If a file is included twice, its directives appear twice.
 pub(in crate::connection) struct Directive<'a> {
     pub(in crate::connection) file: &'a str,
     pub(in crate::connection) line: u32,
@@ -30,12 +30,12 @@ impl Directive<'_> {
     }
 }
 
-/// A directive is known by its position in `directives`.
+/// All directives of a configuration. Methods identify a directive by its index in `directives`.
 #[derive(Default)]
 pub(in crate::connection) struct Configuration<'a> {
-    /// An `include` is among them only if no file took its place.
+    /// An `include` remains only if it matched no file.
     pub(in crate::connection) directives: Vec<Directive<'a>>,
-    /// Whether a limit left some out.
+    /// Whether some directives are missing because a limit was reached.
     pub(in crate::connection) is_cut_off: bool,
     /// The directives of each block, by name.
     by_name: BTreeMap<(usize, &'a str), Vec<usize>>,
@@ -74,12 +74,17 @@ impl<'a> Configuration<'a> {
         name: &'a str,
     ) -> impl Iterator<Item = (usize, &[&'a str])> {
         let positions = self.by_name.get(&(block, name)).into_iter().flatten();
-        positions.map(|at| (*at, &self.directives[*at].words[1..]))
+        positions.map(|index| (*index, &self.directives[*index].words[1..]))
+    }
+
+    /// Whether a block directly contains a directive with this name.
+    pub(in crate::connection) fn has(&self, block: usize, name: &'a str) -> bool {
+        self.inside(block, name).next().is_some()
     }
 
     /// A directive and the blocks around it, the innermost first.
-    pub(in crate::connection) fn enclosing(&self, at: usize) -> impl Iterator<Item = usize> {
-        std::iter::successors(Some(at), |at| self.directives[*at].parent)
+    pub(in crate::connection) fn enclosing(&self, index: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(index), |index| self.directives[*index].parent)
     }
 
     /// The host names of a `server` block.
@@ -94,8 +99,8 @@ impl<'a> Configuration<'a> {
     }
 
     /// The `set` that gives a variable its value for a directive.
-    pub(super) fn assignment(&self, at: usize, variable: &'a str) -> Option<usize> {
-        self.enclosing(at)
+    pub(super) fn assignment(&self, index: usize, variable: &'a str) -> Option<usize> {
+        self.enclosing(index)
             .find_map(|block| self.assignments.get(&(block, variable)).copied())
     }
 
@@ -105,29 +110,30 @@ impl<'a> Configuration<'a> {
     }
 
     fn push(&mut self, directive: Directive<'a>) -> usize {
-        let at = self.directives.len();
+        let index = self.directives.len();
         if let ["upstream", name] = directive.words[..] {
-            self.groups.insert(name, at);
+            self.groups.insert(name, index);
         }
         if let (Some(block), Some(name)) = (directive.parent, directive.words.first()) {
-            self.by_name.entry((block, *name)).or_default().push(at);
+            self.by_name.entry((block, *name)).or_default().push(index);
             if let ["set", variable, _] = directive.words[..] {
                 self.assignments
-                    .insert((block, variable.trim_start_matches('$')), at);
+                    .insert((block, variable.trim_start_matches('$')), index);
             }
         }
         self.directives.push(directive);
-        at
+        index
     }
 }
 
 /// The statements of a file, each with its line.
 type Statements<'a> = Rc<[(u32, Vec<&'a str>)]>;
 
+/// The state while includes are being expanded.
 struct Expansion<'a> {
     main: &'a str,
     files: BTreeMap<&'a str, Statements<'a>>,
-    /// The files for each pattern so far.
+    /// A cache of the files that match each pattern.
     matches: BTreeMap<&'a str, Rc<[&'a str]>>,
     /// The file that is being read, and those that include it.
     open_files: Vec<&'a str>,
@@ -141,8 +147,10 @@ impl<'a> Expansion<'a> {
         let Some(statements) = self.files.get(file).cloned() else {
             return;
         };
+
         self.open_files.push(file);
-        let (mut open_blocks, mut previous) = (Vec::new(), None);
+        let mut open_blocks = Vec::new();
+        let mut previous = None;
         for (line, words) in statements.iter() {
             if !self.take_statement() {
                 break;
@@ -152,12 +160,14 @@ impl<'a> Expansion<'a> {
                 open_blocks.pop();
                 continue;
             }
+
             let parent = open_blocks.last().copied().or(outer_block);
             if let ["include", pattern] = words[..]
                 && self.include(pattern, parent)
             {
                 continue;
             }
+
             // A brace on a line of its own opens the directive before it.
             if words[..] != ["{"] {
                 let bare = words.iter().map(|word| word.trim_end_matches('{'));
@@ -187,7 +197,7 @@ impl<'a> Expansion<'a> {
 
     /// Adds the files that match a pattern, and returns whether there are any.
     fn include(&mut self, pattern: &'a str, block: Option<usize>) -> bool {
-        let files = self.matching(pattern);
+        let files = self.matching_files(pattern);
         for file in files.iter().copied() {
             if !self.take_statement() {
                 break;
@@ -202,10 +212,11 @@ impl<'a> Expansion<'a> {
     }
 
     /// The files for a pattern, in the order of their names.
-    fn matching(&mut self, pattern: &'a str) -> Rc<[&'a str]> {
+    fn matching_files(&mut self, pattern: &'a str) -> Rc<[&'a str]> {
         if let Some(known) = self.matches.get(pattern) {
             return Rc::clone(known);
         }
+
         self.statements += self.files.len() / PATHS_PER_STATEMENT;
         let is_included = matches_include(&included_path(self.main, pattern));
         let files: Rc<[&'a str]> = self

@@ -1,4 +1,4 @@
-//! The backends of routes, and the dependencies that they are for the proxy.
+//! The backends of routes, and their conversion into the proxy's dependencies.
 
 use super::{Route, RouteTable};
 use crate::connection::address::Address;
@@ -20,7 +20,7 @@ pub struct Upstream {
     /// The line with the address, if a file has it. A bundle stores it in the dependency.
     #[serde(skip)]
     pub file: Option<FileLine>,
-    /// The line with the port, where it stands apart from the host.
+    /// The line with the port, if the port is set separately from the host.
     #[serde(skip)]
     pub port_line: Option<u32>,
 }
@@ -40,7 +40,7 @@ impl Upstream {
     }
 
     /// The server that a word in a line of a file names. A variable may follow it, as in `http://api:80$PATH`.
-    pub(in crate::connection) fn written(word: &str, path: &str, line: u32) -> Option<Self> {
+    pub(in crate::connection) fn parse_in_file(word: &str, path: &str, line: u32) -> Option<Self> {
         let address = Address::parse(word.split('$').next()?)?;
         let file = Some(FileLine::new(path, line, address.written));
         Some(Self {
@@ -49,29 +49,28 @@ impl Upstream {
         })
     }
 
-    /// Whether it is the same host and port.
+    /// Whether the dependency has the same host and port.
     pub fn is(&self, dependency: &Dependency) -> bool {
         self.host == dependency.host && Some(self.port) == dependency.port
     }
 
-    /// The dependency that it is for a proxy with these sites; `None` unless a file names it.
-    pub(in crate::connection) fn in_file(
+    /// Converts the server into a dependency of the proxy. Returns `None` unless a file names the server.
+    pub(in crate::connection) fn to_dependency(
         &self,
         proxy: Proxy,
         sites: &[String],
     ) -> Option<Dependency> {
-        let (at, port_line) = (self.file.clone()?, self.port_line);
         let origin = Origin::File {
             proxy: Some(proxy),
-            at,
-            port_line,
+            at: self.file.clone()?,
+            port_line: self.port_line,
             sites: sites.to_vec(),
         };
         Some(Dependency::new(&self.host, Some(self.port), origin))
     }
 }
 
-/// A server is the same wherever it is named.
+/// Servers are compared by host and port, regardless of where they are written.
 impl Ord for Upstream {
     fn cmp(&self, other: &Self) -> Ordering {
         (&self.host, self.port).cmp(&(&other.host, other.port))
@@ -101,12 +100,10 @@ impl fmt::Display for Upstream {
 impl Route {
     /// Gives its backends the lines at which they were declared.
     pub(super) fn take_lines_from(&mut self, declared: &[Upstream]) {
-        for backend in self
-            .backends
-            .iter_mut()
-            .filter(|backend| backend.file.is_none())
-        {
-            if let Some(same) = declared.iter().find(|same| *same == backend) {
+        for backend in &mut self.backends {
+            if backend.file.is_none()
+                && let Some(same) = declared.iter().find(|same| *same == backend)
+            {
                 backend.clone_from(same);
             }
         }
@@ -114,16 +111,17 @@ impl Route {
 }
 
 impl RouteTable {
-    /// The servers that its files name, in the order of their lines. A line that many routes use has the sites of them all.
+    /// The servers in the proxy's files, in line order. If several routes use one line, their sites are merged.
     pub fn servers_in_files(&self) -> Vec<Dependency> {
-        let of_routes = self.routes.iter().flat_map(|route| {
+        let route_servers = self.routes.iter().flat_map(|route| {
             route
                 .backends
                 .iter()
-                .filter_map(|backend| backend.in_file(self.proxy, &route.hosts))
+                .filter_map(|backend| backend.to_dependency(self.proxy, &route.hosts))
         });
+
         let mut by_line: BTreeMap<_, (Dependency, BTreeSet<String>)> = BTreeMap::new();
-        for server in of_routes.chain(self.other_servers.iter().cloned()) {
+        for server in route_servers.chain(self.other_servers.iter().cloned()) {
             let Origin::File {
                 at,
                 port_line,
@@ -135,23 +133,21 @@ impl RouteTable {
             };
             let key = (at.path.clone(), at.line, *port_line, server.to_string());
             let sites = sites.clone();
-            by_line
-                .entry(key)
-                .or_insert((server, BTreeSet::new()))
-                .1
-                .extend(sites);
+            let (_, merged_sites) = by_line.entry(key).or_insert((server, BTreeSet::new()));
+            merged_sites.extend(sites);
         }
-        let with_sites = |(mut server, all): (Dependency, BTreeSet<String>)| {
+
+        let mut servers = Vec::new();
+        for (mut server, merged_sites) in by_line.into_values() {
             if let Origin::File { sites, .. } = &mut server.origin {
-                sites.clear();
-                sites.extend(all);
+                *sites = merged_sites.into_iter().collect();
             }
-            server
-        };
-        by_line.into_values().map(with_sites).collect()
+            servers.push(server);
+        }
+        servers
     }
 
-    /// Keeps the servers in its files, before routes are removed or replaced.
+    /// Copies the servers of all routes to `other_servers`, so that they survive when routes are removed or replaced.
     pub fn keep_servers(&mut self) {
         self.other_servers = self.servers_in_files();
     }
@@ -160,6 +156,7 @@ impl RouteTable {
     pub fn add_dependencies(&self, dependencies: &mut Vec<Dependency>) {
         dependencies.retain(|known| known.origin != Origin::Label || !self.bypasses(known));
         dependencies.extend(self.servers_in_files());
+
         let named = dependencies
             .iter()
             .filter(|known| known.origin != Origin::Asked);
@@ -181,13 +178,14 @@ impl RouteTable {
         }
     }
 
-    /// Whether the routes in the labels of a workload lead only to other backends than this one, which has its name.
+    /// Whether the workload's own labels route requests somewhere, but no route leads to the workload itself.
     fn bypasses(&self, named: &Dependency) -> bool {
-        let mut own = self
+        let mut own_routes = self
             .routes
             .iter()
             .filter(|route| route.owner.as_ref() == Some(&named.host));
-        own.any(|route| !route.backends.is_empty()) && self.leading_to(named).next().is_none()
+        own_routes.any(|route| !route.backends.is_empty())
+            && self.leading_to(named).next().is_none()
     }
 
     /// The servers that may be meant for a URL that no route takes: those declared for its host, or else those for any host.
@@ -196,7 +194,7 @@ impl RouteTable {
             .routes
             .iter()
             .filter(|route| route.file.is_some() || route.owner.is_some());
-        let of_routes = declared.flat_map(|route| {
+        let route_servers = declared.flat_map(|route| {
             route
                 .backends
                 .iter()
@@ -209,16 +207,12 @@ impl RouteTable {
                 Origin::File { sites, .. } => Some((sites, (server.host.as_str(), server.port?))),
                 _ => None,
             });
-        let all = of_routes.chain(others);
+
+        let servers = route_servers.chain(others);
         let names_host = |sites: &[String]| sites.iter().any(|site| url.is_for(site));
-        let is_named = all.clone().any(|(sites, _)| names_host(sites));
-        let meant = all.filter(|(sites, _)| {
-            if is_named {
-                names_host(sites)
-            } else {
-                sites.is_empty()
-            }
-        });
+        let is_named = servers.clone().any(|(sites, _)| names_host(sites));
+        let meant =
+            servers.filter(|(sites, _)| names_host(sites) || (!is_named && sites.is_empty()));
         meant.map(|(_, server)| server).collect()
     }
 }

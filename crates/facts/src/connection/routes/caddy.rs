@@ -7,12 +7,10 @@ use serde_json::Value;
 
 /// One route for each line with servers in a Caddyfile. Paths and ports are known only from what Caddy has loaded.
 pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
-    let mentions = |words: &[&str]| {
-        files
-            .iter()
-            .any(|(_, text)| words.iter().any(|word| text.contains(word)))
-    };
-    let is_on_demand = mentions(&["on_demand", "sablier"]);
+    let is_on_demand = files
+        .iter()
+        .any(|(_, text)| text.contains("on_demand") || text.contains("sablier"));
+
     let mut routes: Vec<Route> = Vec::new();
     for (path, text) in files {
         let mut hosts: Vec<String> = Vec::new();
@@ -21,21 +19,21 @@ pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
                 ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..] => {
                     let servers = servers.iter().filter(|word| !word.starts_with('@'));
                     let backends: Vec<_> = servers
-                        .filter_map(|word| Upstream::written(word, path, line))
+                        .filter_map(|word| Upstream::parse_in_file(word, path, line))
                         .collect();
                     let Some(file) = backends.first().map(|first| first.file.clone()) else {
                         continue;
                     };
-                    let (hosts, path) = (hosts.clone(), "/".to_owned());
                     routes.push(Route {
-                        hosts,
-                        path,
+                        hosts: hosts.clone(),
+                        path: "/".to_owned(),
                         backends,
                         file,
                         is_on_demand,
                         ..Route::default()
                     });
                 }
+                // A site block, such as `a.example, b.example {`.
                 [names @ .., "{"]
                     if names.first().is_some_and(|name| name.contains(['.', ':'])) =>
                 {
@@ -55,10 +53,12 @@ pub(super) fn declared(files: &[(String, String)]) -> Vec<Route> {
 pub fn add_labels(table: &mut RouteTable, labelled: &[Labelled<'_>]) {
     for workload in labelled {
         for (label, sites) in workload.labels {
-            if label.trim_end_matches(|char: char| char == '_' || char.is_ascii_digit()) != "caddy"
-            {
+            let unnumbered =
+                label.trim_end_matches(|char: char| char == '_' || char.is_ascii_digit());
+            if unnumbered != "caddy" {
                 continue;
             }
+
             let hosts = sites
                 .split([' ', ','])
                 .filter_map(host_and_port)
@@ -79,15 +79,58 @@ pub fn add_labels(table: &mut RouteTable, labelled: &[Labelled<'_>]) {
 
 /// Replaces the declared routes by the loaded ones, and keeps those whose site Caddy does not have.
 pub fn compare(table: &mut RouteTable, loaded: &Value) {
-    let policies = list(&loaded["apps"]["tls"]["automation"]["policies"]);
+    let mut routes = loaded_routes(loaded);
+    table.keep_servers();
+
+    let mut missing = Vec::new();
+    for declared in std::mem::take(&mut table.routes) {
+        let mut is_loaded = declared.hosts.is_empty();
+        for route in routes
+            .iter_mut()
+            .filter(|route| is_same_site(route, &declared))
+        {
+            is_loaded = true;
+            copy_declaration(route, &declared);
+        }
+        if !is_loaded {
+            missing.push(Route {
+                is_loaded: Some(false),
+                ..declared
+            });
+        }
+    }
+    table.routes = [routes, missing].concat();
+}
+
+fn is_same_site(loaded: &Route, declared: &Route) -> bool {
+    let is_declared = |host: &String| {
+        declared
+            .hosts
+            .iter()
+            .any(|other| other.eq_ignore_ascii_case(host))
+    };
+    loaded.hosts == declared.hosts || loaded.hosts.iter().any(is_declared)
+}
+
+/// Records where a loaded route was declared. A declaration with the same backends is preferred.
+fn copy_declaration(loaded: &mut Route, declared: &Route) {
+    loaded.take_lines_from(&declared.backends);
+    if loaded.file.is_none() || loaded.backends == declared.backends {
+        loaded.file.clone_from(&declared.file);
+        loaded.owner.clone_from(&declared.owner);
+    }
+}
+
+fn loaded_routes(loaded: &Value) -> Vec<Route> {
+    let policies = array_items(&loaded["apps"]["tls"]["automation"]["policies"]);
     let is_on_demand = policies.iter().any(|policy| policy["on_demand"] == true);
+    let Some(servers) = loaded["apps"]["http"]["servers"].as_object() else {
+        return Vec::new();
+    };
+
     let mut routes = Vec::new();
-    for server in loaded["apps"]["http"]["servers"]
-        .as_object()
-        .into_iter()
-        .flat_map(|all| all.values())
-    {
-        let ports: Vec<u16> = strings(&server["listen"])
+    for server in servers.values() {
+        let ports: Vec<u16> = string_items(&server["listen"])
             .filter_map(listening_port)
             .collect();
         let tls = ports.contains(&443) || server.get("tls_connection_policies").is_some();
@@ -101,87 +144,68 @@ pub fn compare(table: &mut RouteTable, loaded: &Value) {
         };
         add_loaded(&server["routes"], outer, &mut routes);
     }
-
-    table.keep_servers();
-    let mut missing = Vec::new();
-    for declared in std::mem::take(&mut table.routes) {
-        let mut is_loaded = declared.hosts.is_empty();
-        for route in &mut routes {
-            let is_shared = |host: &String| {
-                declared
-                    .hosts
-                    .iter()
-                    .any(|own| own.eq_ignore_ascii_case(host))
-            };
-            if route.hosts == declared.hosts || route.hosts.iter().any(is_shared) {
-                is_loaded = true;
-                route.take_lines_from(&declared.backends);
-                if route.file.is_none() || route.backends == declared.backends {
-                    route.file.clone_from(&declared.file);
-                    route.owner.clone_from(&declared.owner);
-                }
-            }
-        }
-        if !is_loaded {
-            missing.push(Route {
-                is_loaded: Some(false),
-                ..declared
-            });
-        }
-    }
-    table.routes = [routes, missing].concat();
+    routes
 }
 
-/// The parser of JSON limits the depth of this recursion.
+/// Adds a list of Caddy's routes, which inherit from `outer`. The JSON parser limits the depth of this recursion.
 fn add_loaded(entries: &Value, mut outer: Route, routes: &mut Vec<Route>) {
-    for entry in list(entries) {
+    for entry in array_items(entries) {
         let mut route = outer.clone();
-        for (matcher, values) in entry["match"][0].as_object().into_iter().flatten() {
-            match (matcher.as_str(), &strings(values).collect::<Vec<_>>()[..]) {
-                ("host", hosts) => {
-                    route.hosts = hosts.iter().map(|host| (*host).to_owned()).collect()
-                }
-                ("path", [path]) if path.starts_with('/') => {
-                    route.path = masked_path(path.trim_end_matches('*'))
-                }
-                _ => route.path.clear(),
-            }
-        }
-        let before = routes.len();
-        for handler in list(&entry["handle"]) {
+        apply_matchers(&mut route, &entry["match"][0]);
+
+        let count_before = routes.len();
+        for handler in array_items(&entry["handle"]) {
             match handler["handler"].as_str().unwrap_or_default() {
                 "subroute" => add_loaded(&handler["routes"], route.clone(), routes),
                 "authentication" | "rate_limit" | "crowdsec" => route.is_guarded = true,
                 "sablier" => route.is_on_demand = true,
                 "reverse_proxy" | "file_server" | "static_response" => {
-                    let dialled = list(&handler["upstreams"])
-                        .iter()
-                        .filter_map(|upstream| upstream["dial"].as_str());
-                    let backends = dialled
-                        .filter(|dial| !dial.contains('/'))
-                        .filter_map(Upstream::parse)
-                        .collect();
                     routes.push(Route {
-                        backends,
+                        backends: tcp_upstreams(handler),
                         ..route.clone()
                     });
                 }
                 _ => {}
             }
         }
+
         if entry.get("match").is_none() {
+            // An entry without matchers, such as a login, also applies to the entries after it.
             outer = route;
-        } else if routes.len() == before && route.hosts != outer.hosts {
+        } else if routes.len() == count_before && route.hosts != outer.hosts {
             // A module that we do not know serves this site.
             routes.push(route);
         }
     }
 }
 
-fn list(value: &Value) -> &[Value] {
+fn apply_matchers(route: &mut Route, matchers: &Value) {
+    for (matcher, values) in matchers.as_object().into_iter().flatten() {
+        let values: Vec<String> = string_items(values).map(str::to_owned).collect();
+        match (matcher.as_str(), &values[..]) {
+            ("host", _) => route.hosts = values,
+            ("path", [path]) if path.starts_with('/') => {
+                route.path = masked_path(path.trim_end_matches('*'));
+            }
+            // No path prefix describes any other matcher.
+            _ => route.path.clear(),
+        }
+    }
+}
+
+fn tcp_upstreams(handler: &Value) -> Vec<Upstream> {
+    array_items(&handler["upstreams"])
+        .iter()
+        .filter_map(|upstream| upstream["dial"].as_str())
+        .filter(|dial| !dial.contains('/'))
+        .filter_map(Upstream::parse)
+        .collect()
+}
+
+fn array_items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-fn strings(value: &Value) -> impl Iterator<Item = &str> {
-    list(value).iter().filter_map(Value::as_str)
+fn string_items(value: &Value) -> impl Iterator<Item = &str> {
+    array_items(value).iter().filter_map(Value::as_str)
 }

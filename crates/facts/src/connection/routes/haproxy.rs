@@ -2,18 +2,21 @@
 
 use super::{Route, RouteTable, Upstream};
 use crate::connection::proxy::statements;
-use crate::connection::{Dependency, FileLine, Proxy};
+use crate::connection::{FileLine, Proxy};
 
 /// One route for each backend that a frontend uses.
-pub(super) fn table(files: &[(String, String)]) -> RouteTable {
+pub(super) fn parse_routes(files: &[(String, String)]) -> RouteTable {
     let mut routes: Vec<Route> = Vec::new();
-    let (mut used, mut other_servers) = (Vec::new(), Vec::new());
+    let mut used_backends = Vec::new();
+    let mut other_servers = Vec::new();
+
     for (path, text) in files {
         for (line, words) in statements(Proxy::Haproxy, text) {
             match words[..] {
                 [kind @ ("backend" | "listen"), name, ..] => {
+                    // A `listen` section is its own frontend.
                     if kind == "listen" {
-                        used.push(name);
+                        used_backends.push(name);
                     }
                     let file = Some(FileLine::new(path, line, ""));
                     routes.push(Route {
@@ -22,34 +25,35 @@ pub(super) fn table(files: &[(String, String)]) -> RouteTable {
                         ..Route::default()
                     });
                 }
-                ["use_backend" | "default_backend", name, ..] => used.push(name),
+                ["use_backend" | "default_backend", name, ..] => used_backends.push(name),
                 ["server", _, server, ..] | ["server-template", _, _, server, ..] => {
-                    let Some(backend) = Upstream::written(server, path, line) else {
+                    let Some(backend) = Upstream::parse_in_file(server, path, line) else {
                         continue;
                     };
-                    match routes.last_mut() {
-                        Some(route) if server.contains(':') => route.backends.push(backend),
+                    if server.contains(':')
+                        && let Some(route) = routes.last_mut()
+                    {
+                        route.backends.push(backend);
+                    } else if let Some(mut dependency) = backend.to_dependency(Proxy::Haproxy, &[])
+                    {
                         // A server without a port gets the one that the client used.
-                        _ => other_servers.extend(backend.in_file(Proxy::Haproxy, &[]).map(
-                            |named| Dependency {
-                                port: None,
-                                ..named
-                            },
-                        )),
+                        dependency.port = None;
+                        other_servers.push(dependency);
                     }
                 }
                 _ => {}
             }
         }
     }
+
     let mut table = RouteTable {
         other_servers,
         ..RouteTable::new(Proxy::Haproxy, routes)
     };
-    // A map or a variable may choose a backend that no rule names.
+    // A map or a variable may choose a backend that no rule names, so the servers of unused backends are kept.
     table.keep_servers();
     table
         .routes
-        .retain(|route| used.contains(&route.name.as_str()));
+        .retain(|route| used_backends.contains(&route.name.as_str()));
     table
 }

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// All that one proxy is meant to serve.
+/// The routes that one proxy is meant to serve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RouteTable {
     /// The program.
@@ -42,7 +42,7 @@ pub struct RouteTable {
     pub unread: Option<GapReason>,
 }
 
-/// Requests of one kind, and where they go.
+/// A rule that sends matching requests to backends.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "ProxyRoute")]
@@ -51,16 +51,16 @@ pub struct Route {
     pub name: String,
     /// The host names; empty for all.
     pub hosts: Vec<String>,
-    /// How the path begins; empty where no prefix describes it.
+    /// The path prefix. Empty if no prefix describes the route.
     #[serde(rename = "route")]
     pub path: String,
-    /// The ports inside the container at which it is served; empty where they are not known.
+    /// The ports inside the container that serve the route. Empty if unknown.
     pub ports: Vec<u16>,
     /// Whether it is served over TLS.
     pub tls: bool,
-    /// The line of its file in which a server of nginx that has a certificate listens on port 443 without `ssl`.
+    /// The line in which an nginx server listens on port 443 without `ssl`, although it has a certificate.
     pub plain_listen_line: Option<u32>,
-    /// Where requests go; empty where the proxy answers by itself.
+    /// Where requests go. Empty if the proxy answers by itself.
     pub backends: Vec<Upstream>,
     /// The line that declares it, if a file does.
     pub file: Option<FileLine>,
@@ -68,11 +68,11 @@ pub struct Route {
     pub owner: Option<String>,
     /// When the declaration last changed, or the proxy started if that was later.
     pub changed: Option<Timestamp>,
-    /// Whether the proxy serves it; `None` where the proxy does not say.
+    /// Whether the proxy serves the route. `None` if the proxy does not say.
     pub is_loaded: Option<bool>,
     /// The proxy's reasons for not serving it.
     pub errors: Vec<String>,
-    /// Why the proxy does not serve it, where it gives no reason itself.
+    /// Why the proxy does not serve the route, if it gives no reason itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<Obstacle>,
     /// Whether a login, a list of addresses or a rate limit may answer in place of the backend.
@@ -87,7 +87,7 @@ pub struct Route {
     /// The rule of a router of Traefik. It may ask for a token in a header, so it is not stored.
     #[serde(skip)]
     pub rule: Option<String>,
-    /// The priority that was set for that rule, unless it is negative. `rank` has the one that counts.
+    /// The configured priority, unless it is negative. `rank` has the effective priority.
     #[serde(skip)]
     pub priority: Option<usize>,
     /// Of the rules that match a request, Traefik takes the one with the highest rank.
@@ -116,11 +116,10 @@ pub enum Obstacle {
 pub struct Labelled<'a> {
     /// The name by which the proxy reaches it.
     pub name: &'a str,
-    /// Its labels.
     pub labels: &'a BTreeMap<String, String>,
-    /// Whether they are those of a container.
+    /// Whether the labels belong to a container instead of a service.
     pub is_container: bool,
-    /// When they were set.
+    /// When the labels were set.
     pub changed: Option<Timestamp>,
 }
 
@@ -140,26 +139,22 @@ impl RouteTable {
     /// The routes in the files of nginx, Caddy or HAProxy, each given with its path. The main file comes first.
     pub fn from_files(proxy: Proxy, files: &[(String, String)]) -> Option<Self> {
         match proxy {
-            Proxy::Nginx => Some(nginx::table(files)),
+            Proxy::Nginx => Some(nginx::parse_routes(files)),
             Proxy::Caddy => Some(Self::new(proxy, caddy::declared(files))),
-            Proxy::Haproxy => Some(haproxy::table(files)),
+            Proxy::Haproxy => Some(haproxy::parse_routes(files)),
             Proxy::Traefik | Proxy::Prometheus => None,
         }
     }
 
     /// The most specific routes that match a URL whose port is the one inside the container.
     pub fn taking(&self, url: &Url) -> Vec<&Route> {
-        let rank = |route: &Route| match &route.rule {
-            Some(_) => (route.is_loaded != Some(false), route.rank, 0),
-            None => (!route.hosts.is_empty(), 0, route.path.len()),
-        };
         let mut matching: Vec<&Route> = self
             .routes
             .iter()
             .filter(|route| route.matches(url))
             .collect();
-        let best = matching.iter().map(|route| rank(route)).max();
-        matching.retain(|route| Some(rank(route)) == best);
+        let best = matching.iter().map(|route| route.precedence()).max();
+        matching.retain(|route| Some(route.precedence()) == best);
         matching
     }
 
@@ -187,6 +182,15 @@ impl Route {
     /// Whether it is served at this port of the container.
     pub fn has_port(&self, port: u16) -> bool {
         self.ports.is_empty() || self.ports.contains(&port)
+    }
+
+    /// A sort key for matching routes. Traefik prefers a loaded router and then the highest rank. Other proxies prefer a named host
+    /// and then the longest path.
+    fn precedence(&self) -> (bool, i64, usize) {
+        match &self.rule {
+            Some(_) => (self.is_loaded != Some(false), self.rank, 0),
+            None => (!self.hosts.is_empty(), 0, self.path.len()),
+        }
     }
 
     fn matches(&self, url: &Url) -> bool {
@@ -225,12 +229,11 @@ fn listening_port(address: &str) -> Option<u16> {
 
 /// A path without the parts that look like tokens.
 fn masked_path(path: &str) -> String {
-    Url {
+    let url = Url {
         tls: false,
         host: String::new(),
         port: 0,
         path: path.to_owned(),
-    }
-    .masked()
-    .path
+    };
+    url.masked().path
 }

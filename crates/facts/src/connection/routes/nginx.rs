@@ -6,6 +6,7 @@ use crate::connection::nginx::{Configuration, FORWARDING, Target, route_line};
 use crate::connection::{Dependency, Proxy};
 use std::collections::BTreeSet;
 
+/// The directives with which nginx may refuse a request by itself.
 const GUARDS: [&str; 5] = [
     "auth_basic",
     "auth_request",
@@ -14,101 +15,115 @@ const GUARDS: [&str; 5] = [
     "limit_req",
 ];
 
-pub(super) fn table(files: &[(String, String)]) -> RouteTable {
+pub(super) fn parse_routes(files: &[(String, String)]) -> RouteTable {
     let configuration = Configuration::read(files);
+
     let mut routes = Vec::new();
     let mut forwarding_blocks = BTreeSet::new();
-    for (at, directive) in configuration.directives.iter().enumerate() {
+    for (index, directive) in configuration.directives.iter().enumerate() {
         if matches!(directive.words[..], [name, _] if FORWARDING.contains(&name)) {
-            forwarding_blocks.extend(configuration.enclosing(at));
-            routes.extend(forwarding_route(at, &configuration));
+            forwarding_blocks.extend(configuration.enclosing(index));
+            routes.extend(forwarding_route(index, &configuration));
         }
     }
-    for (at, directive) in configuration.directives.iter().enumerate() {
-        if directive.words == ["server"] && !forwarding_blocks.contains(&at) {
-            let mut locations = configuration.inside(at, "location");
-            let is_root_guarded = locations.any(|(block, words)| {
-                words.last() == Some(&"/") && has_guard(block, &configuration)
-            });
-            routes.extend(route_around(at, &configuration).map(|route| Route {
-                path: "/".into(),
-                is_guarded: route.is_guarded || is_root_guarded,
-                ..route
-            }));
+
+    for (index, directive) in configuration.directives.iter().enumerate() {
+        if directive.words == ["server"] && !forwarding_blocks.contains(&index) {
+            routes.extend(local_route(index, &configuration));
         }
     }
-    let cut_off = configuration.is_cut_off.then(|| GapReason::Undecidable {
-        what:
-            "the files of nginx include each other, or have more directives than swarm-doctor reads"
-                .into(),
-    });
-    let read: BTreeSet<&str> = configuration
-        .directives
-        .iter()
-        .map(|directive| directive.file)
-        .collect();
-    let unread = files
-        .iter()
-        .filter(|(path, _)| read.contains(path.as_str()))
-        .find_map(unbalanced)
-        .or(cut_off);
-    let other_servers = unused_members(&routes, &configuration);
+
     RouteTable {
-        unread,
-        other_servers,
+        unread: find_gap(files, &configuration),
+        other_servers: unused_members(&routes, &configuration),
         ..RouteTable::new(Proxy::Nginx, routes)
     }
 }
 
+/// The route of a server that forwards nothing.
+fn local_route(server: usize, configuration: &Configuration<'_>) -> Option<Route> {
+    let mut route = route_around(server, configuration)?;
+    route.path = "/".into();
+    route.is_guarded |= configuration
+        .inside(server, "location")
+        .any(|(location, words)| words.last() == Some(&"/") && has_guard(location, configuration));
+    Some(route)
+}
+
+/// The reason why some routes may be missing, if there is one.
+fn find_gap(files: &[(String, String)], configuration: &Configuration<'_>) -> Option<GapReason> {
+    let used_files: BTreeSet<&str> = configuration
+        .directives
+        .iter()
+        .map(|directive| directive.file)
+        .collect();
+    for (path, text) in files {
+        if used_files.contains(path.as_str()) && has_unbalanced_braces(text) {
+            let what = format!("the braces in {path} do not match, so its routes are not known");
+            return Some(GapReason::Undecidable { what });
+        }
+    }
+
+    configuration.is_cut_off.then(|| GapReason::Undecidable {
+        what:
+            "the files of nginx include each other, or have more directives than swarm-doctor reads"
+                .into(),
+    })
+}
+
 /// The backend in a `server` directive of an `upstream` block.
-fn member(at: usize, configuration: &Configuration<'_>) -> Option<Upstream> {
-    let directive = &configuration.directives[at];
-    Upstream::written(directive.words.get(1)?, directive.file, directive.line)
+fn upstream_member(index: usize, configuration: &Configuration<'_>) -> Option<Upstream> {
+    let directive = &configuration.directives[index];
+    Upstream::parse_in_file(directive.words.get(1)?, directive.file, directive.line)
 }
 
 /// The servers of the `upstream` blocks that no route names. nginx resolves them too, and a `map` may choose them.
 fn unused_members(routes: &[Route], configuration: &Configuration<'_>) -> Vec<Dependency> {
     let used: BTreeSet<&Upstream> = routes.iter().flat_map(|route| &route.backends).collect();
-    let is_group = |at: &usize| configuration.directives[*at].words.first() == Some(&"upstream");
+    let is_group =
+        |index: &usize| configuration.directives[*index].words.first() == Some(&"upstream");
     let groups = (0..configuration.directives.len()).filter(is_group);
-    let members = groups.flat_map(|group| configuration.inside(group, "server"));
-    let active =
-        members.filter(|(_, words)| !words.iter().any(|word| ["down", "backup"].contains(word)));
-    let unused = active
-        .filter_map(|(at, _)| member(at, configuration))
-        .filter(|server| !used.contains(server));
-    unused
-        .filter_map(|server| server.in_file(Proxy::Nginx, &[]))
+
+    groups
+        .flat_map(|group| configuration.inside(group, "server"))
+        .filter(|(_, words)| !words.contains(&"down") && !words.contains(&"backup"))
+        .filter_map(|(index, _)| upstream_member(index, configuration))
+        .filter(|server| !used.contains(server))
+        .filter_map(|server| server.to_dependency(Proxy::Nginx, &[]))
         .collect()
 }
 
-fn forwarding_route(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
-    let mut route = route_around(at, configuration)?;
-    let Some(target) = Target::of(at, configuration) else {
+fn forwarding_route(index: usize, configuration: &Configuration<'_>) -> Option<Route> {
+    let mut route = route_around(index, configuration)?;
+    let Some(target) = Target::of(index, configuration) else {
         return Some(route);
     };
-    target
-        .directives()
-        .for_each(|part| note_file(&mut route, part, configuration));
+    for part in target.directives() {
+        note_file(&mut route, part, configuration);
+    }
+
     let Some(group) = target.group(configuration) else {
         route.backends.extend(target.backend(configuration));
-        route.resolves_once = !configuration.directives[at].words[1].contains('$');
+        route.resolves_once = !configuration.directives[index].words[1].contains('$');
         return Some(route);
     };
+
     for (server, words) in configuration
         .inside(group, "server")
         .filter(|(_, words)| !words.contains(&"down"))
     {
-        route.backends.extend(member(server, configuration));
+        route
+            .backends
+            .extend(upstream_member(server, configuration));
         route.resolves_once = !words.contains(&"resolve");
         note_file(&mut route, server, configuration);
     }
     Some(route)
 }
 
-/// Notes that the route also rests on the file of this directive.
-fn note_file(route: &mut Route, at: usize, configuration: &Configuration<'_>) {
-    let directive = &configuration.directives[at];
+/// Records that the route also depends on the file of this directive.
+fn note_file(route: &mut Route, index: usize, configuration: &Configuration<'_>) {
+    let directive = &configuration.directives[index];
     if route
         .file
         .iter()
@@ -119,15 +134,16 @@ fn note_file(route: &mut Route, at: usize, configuration: &Configuration<'_>) {
     }
 }
 
-/// What the blocks around a directive say. Returns `None` for a server of UDP.
-fn route_around(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
-    let place = route_line(at, configuration);
+/// Builds a route from the `location` and `server` blocks around a directive. Returns `None` for a UDP server.
+fn route_around(index: usize, configuration: &Configuration<'_>) -> Option<Route> {
+    let place = route_line(index, configuration);
     let mut route = Route {
         file: Some(place.clone()),
         ..Route::default()
     };
-    note_file(&mut route, at, configuration);
-    for block in configuration.enclosing(at) {
+    note_file(&mut route, index, configuration);
+
+    for block in configuration.enclosing(index) {
         let arguments = |name| configuration.inside(block, name).map(|(_, words)| words);
         route.is_guarded |= has_guard(block, configuration);
         match configuration.directives[block].words[..] {
@@ -137,36 +153,45 @@ fn route_around(at: usize, configuration: &Configuration<'_>) -> Option<Route> {
                 route.path = masked_path(prefix);
             }
             ["server"] => {
-                route.hosts = configuration.server_names(block);
-                for words in arguments("listen") {
-                    if words.contains(&"udp") {
-                        return None;
-                    }
-                    route
-                        .ports
-                        .extend(words.first().copied().and_then(listening_port));
-                    route.tls |= words.contains(&"ssl");
+                if arguments("listen").any(|words| words.contains(&"udp")) {
+                    return None;
                 }
-                route.ports.dedup();
-                route.tls |= arguments("ssl").any(|words| words == ["on"]);
-                if !route.tls && arguments("ssl_certificate").next().is_some() {
-                    let mut listens = configuration
-                        .inside(block, "listen")
-                        .map(|(at, _)| &configuration.directives[at]);
-                    let plain = listens.find(|listen| {
-                        listen.file == place.path && listen.words.get(1) == Some(&"443")
-                    });
-                    route.plain_listen_line = plain.map(|listen| listen.line);
+                apply_server(&mut route, block, configuration);
+                if !route.tls && configuration.has(block, "ssl_certificate") {
+                    route.plain_listen_line = line_of_listen_443(block, &place.path, configuration);
                 }
             }
             _ => continue,
         }
+
         note_file(&mut route, block, configuration);
         route.is_on_demand |= arguments("set")
             .flatten()
             .any(|word| word.starts_with("$sablier"));
     }
     Some(route)
+}
+
+fn apply_server(route: &mut Route, server: usize, configuration: &Configuration<'_>) {
+    route.hosts = configuration.server_names(server);
+    for (_, words) in configuration.inside(server, "listen") {
+        route
+            .ports
+            .extend(words.first().copied().and_then(listening_port));
+        route.tls |= words.contains(&"ssl");
+    }
+    route.ports.dedup();
+    route.tls |= configuration
+        .inside(server, "ssl")
+        .any(|(_, words)| words == ["on"]);
+}
+
+fn line_of_listen_443(server: usize, file: &str, configuration: &Configuration<'_>) -> Option<u32> {
+    configuration
+        .inside(server, "listen")
+        .map(|(index, _)| &configuration.directives[index])
+        .find(|listen| listen.file == file && listen.words.get(1) == Some(&"443"))
+        .map(|listen| listen.line)
 }
 
 fn has_guard(block: usize, configuration: &Configuration<'_>) -> bool {
@@ -177,9 +202,15 @@ fn has_guard(block: usize, configuration: &Configuration<'_>) -> bool {
     })
 }
 
-/// A file that was cut off leaves a block open. Lines with quotes or scripts may have braces of their own.
-fn unbalanced((path, text): &(String, String)) -> Option<GapReason> {
-    let (mut depth, mut quote) = (0_i64, None);
+/// A file that was cut off leaves a block open.
+fn has_unbalanced_braces(text: &str) -> bool {
+    // Lua scripts may have braces of their own.
+    if text.contains("_by_lua") {
+        return false;
+    }
+
+    let mut depth = 0_i64;
+    let mut quote = None;
     for line in text.lines() {
         let mut previous = ' ';
         for char in line.chars() {
@@ -195,6 +226,5 @@ fn unbalanced((path, text): &(String, String)) -> Option<GapReason> {
             previous = char;
         }
     }
-    let what = format!("the braces in {path} do not match, so its routes are not known");
-    (depth != 0 && !text.contains("_by_lua")).then_some(GapReason::Undecidable { what })
+    depth != 0
 }

@@ -1,11 +1,11 @@
 //! The routes of Traefik. Its labels, its files and the answer of its API all describe routers, services and middlewares.
 
-use super::traefik_file::{settings, without_actions};
+use super::traefik_file::{parse_route_file, without_actions};
 use super::{Labelled, Route, RouteTable, Upstream, listening_port, masked_path};
-use crate::GapReason;
-use crate::connection::refusal::PASSING;
+use crate::connection::refusal::PASSING_MIDDLEWARES;
 use crate::connection::{FileLine, Proxy, traefik_rule};
 use crate::parse::YamlLeaf;
+use crate::{GapReason, only};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -40,6 +40,12 @@ impl Object<'_> {
             .map(str::trim)
             .filter(|name| !name.is_empty())
     }
+
+    fn has_section(&self, section: &str) -> bool {
+        self.options
+            .iter()
+            .any(|(name, _)| is_in_section(name, section))
+    }
 }
 
 /// The objects of each kind, by `NAME@PROVIDER`.
@@ -48,7 +54,7 @@ struct Objects<'a> {
     routers: BTreeMap<String, Object<'a>>,
     services: BTreeMap<String, Object<'a>>,
     middlewares: BTreeMap<String, Object<'a>>,
-    /// Whether all that the files define is among them.
+    /// Whether all route files were read, so that a missing `@file` object really does not exist.
     has_all_files: bool,
 }
 
@@ -70,7 +76,8 @@ impl<'a> Objects<'a> {
             "middlewares" => &mut self.middlewares,
             _ => return None,
         };
-        let object = of_kind.entry(qualified(name, provider)).or_default();
+
+        let object = of_kind.entry(qualified_name(name, provider)).or_default();
         let setting = (option.join(".").to_ascii_lowercase(), value.to_owned());
         // The replicas of a container repeat its labels.
         if object.owner.is_none() || !object.options.contains(&setting) {
@@ -79,10 +86,14 @@ impl<'a> Objects<'a> {
         Some(object)
     }
 
-    /// Notes the answer of the API.
+    /// Adds the objects in a response of the API.
     fn add_json(&mut self, key: &mut Vec<String>, value: &Value) {
         match value {
-            Value::Array(items) => items.iter().for_each(|item| self.add_json(key, item)),
+            Value::Array(items) => {
+                for item in items {
+                    self.add_json(key, item);
+                }
+            }
             Value::Object(entries) if !entries.is_empty() => {
                 for (name, value) in entries {
                     key.push(name.clone());
@@ -90,14 +101,11 @@ impl<'a> Objects<'a> {
                     key.pop();
                 }
             }
+            Value::String(text) => {
+                self.set(key, text, "file");
+            }
             _ => {
-                self.set(
-                    key,
-                    &value
-                        .as_str()
-                        .map_or_else(|| value.to_string(), str::to_owned),
-                    "file",
-                );
+                self.set(key, &value.to_string(), "file");
             }
         }
     }
@@ -120,6 +128,18 @@ impl<'a> Objects<'a> {
         }
     }
 
+    fn add_labels(&mut self, workload: &'a Labelled<'a>, provider: &str) {
+        for (label, value) in workload.labels {
+            let Some(key) = label.strip_prefix("traefik.") else {
+                continue;
+            };
+            let key: Vec<_> = key.split('.').collect();
+            if let Some(object) = self.set(&key, value, provider) {
+                object.owner = Some(workload);
+            }
+        }
+    }
+
     fn routes(&self, options: &[String]) -> Vec<Route> {
         let mut routes = Vec::new();
         for (name, router) in self
@@ -128,99 +148,100 @@ impl<'a> Objects<'a> {
             .filter(|(name, _)| !name.ends_with("@internal"))
         {
             let provider = name.rsplit('@').next().unwrap_or_default();
-            let Some(rule) = router.values("rule").next() else {
+            let Some(mut route) = self.base_route(name, router, provider, options) else {
                 continue;
             };
-            let syntax = router
-                .values("rulesyntax")
-                .next()
-                .or(option(options, "core.defaultrulesyntax"));
-            let mut route = Route {
-                name: name.clone(),
-                hosts: traefik_rule::values(rule, "Host")
-                    .into_iter()
-                    .map(str::to_owned)
-                    .collect(),
-                path: path_in(rule),
-                backends: self.backends(router, provider),
-                file: router.file.clone(),
-                owner: router.owner.map(|owner| owner.name.to_owned()),
-                changed: router.owner.and_then(|owner| owner.changed),
-                is_loaded: router
-                    .values("status")
-                    .next()
-                    .map(|status| status != "disabled"),
-                errors: router.values("error").map(str::to_owned).collect(),
-                is_on_demand: router
-                    .owner
-                    .is_some_and(|owner| owner.labels.contains_key("sablier.enable")),
-                rule: Some(rule.to_owned()),
-                priority: router
-                    .values("priority")
-                    .find_map(|priority| priority.parse().ok()),
-                rank: traefik_rule::priority(rule, router.values("priority").next()),
-                has_old_syntax: syntax == Some("v2"),
-                ..Route::default()
-            };
+
             let mut redirects_to_https = false;
             for name in router.names("middlewares") {
-                let name = qualified(name, provider);
-                let middleware = self.middlewares.get(&name);
-                route.lacks_middleware |=
-                    self.has_all_files && middleware.is_none() && name.ends_with("@file");
-                let mut settings = middleware
-                    .iter()
-                    .flat_map(|known| &known.options)
-                    .map(|(name, _)| name);
-                route.is_on_demand |= settings
-                    .clone()
-                    .any(|name| name.starts_with("plugin.sablier"));
-                redirects_to_https |= settings
-                    .clone()
-                    .any(|name| is_below(name, "redirectscheme"));
-                route.is_guarded |=
-                    !settings.any(|name| PASSING.iter().any(|kind| is_below(name, kind)));
-            }
-            for (tls, ports) in entrances(router, options) {
-                // A router that only redirects has to name a service too, so that is often a dummy.
-                let backends = if redirects_to_https && !tls {
-                    Vec::new()
+                let name = qualified_name(name, provider);
+                if let Some(middleware) = self.middlewares.get(&name) {
+                    redirects_to_https |= middleware.has_section("redirectscheme");
+                    route.is_on_demand |= middleware
+                        .options
+                        .iter()
+                        .any(|(name, _)| name.starts_with("plugin.sablier"));
+                    route.is_guarded |= !PASSING_MIDDLEWARES
+                        .iter()
+                        .any(|kind| middleware.has_section(kind));
                 } else {
-                    route.backends.clone()
-                };
-                routes.push(Route {
+                    // An unknown middleware may refuse requests.
+                    route.is_guarded = true;
+                    route.lacks_middleware |= self.has_all_files && name.ends_with("@file");
+                }
+            }
+
+            for (tls, ports) in ports_by_tls(router, options) {
+                let mut route = Route {
                     tls,
                     ports,
-                    backends,
                     ..route.clone()
-                });
+                };
+                // A router that only redirects has to name a service too, so that service is often a dummy.
+                if redirects_to_https && !tls {
+                    route.backends.clear();
+                }
+                routes.push(route);
             }
         }
         routes
     }
 
+    /// A router's route, before middlewares and entry points are applied. Returns `None` if the router has no rule.
+    fn base_route(
+        &self,
+        name: &str,
+        router: &Object<'_>,
+        provider: &str,
+        options: &[String],
+    ) -> Option<Route> {
+        let rule = router.values("rule").next()?;
+        let syntax = router
+            .values("rulesyntax")
+            .next()
+            .or(option_value(options, "core.defaultrulesyntax"));
+
+        Some(Route {
+            name: name.to_owned(),
+            hosts: traefik_rule::values(rule, "Host")
+                .into_iter()
+                .map(str::to_owned)
+                .collect(),
+            path: path_in(rule),
+            backends: self.backends(router, provider),
+            file: router.file.clone(),
+            owner: router.owner.map(|owner| owner.name.to_owned()),
+            changed: router.owner.and_then(|owner| owner.changed),
+            is_loaded: router
+                .values("status")
+                .next()
+                .map(|status| status != "disabled"),
+            errors: router.values("error").map(str::to_owned).collect(),
+            is_on_demand: router
+                .owner
+                .is_some_and(|owner| owner.labels.contains_key("sablier.enable")),
+            rule: Some(rule.to_owned()),
+            priority: router
+                .values("priority")
+                .find_map(|priority| priority.parse().ok()),
+            rank: traefik_rule::priority(rule, router.values("priority").next()),
+            has_old_syntax: syntax == Some("v2"),
+            ..Route::default()
+        })
+    }
+
     fn backends(&self, router: &Object<'_>, provider: &str) -> Vec<Upstream> {
-        // A router in labels needs to name no service if they define only one.
-        let only_service = || {
-            let labels = router.owner?.labels.keys();
-            let names = labels.filter_map(|label| {
-                label
-                    .strip_prefix("traefik.http.services.")?
-                    .split('.')
-                    .next()
-            });
-            let names: BTreeSet<&str> = names.collect();
-            if names.len() == 1 {
-                names.first().copied()
-            } else {
-                None
-            }
-        };
-        let name = router.values("service").next().or_else(only_service);
-        let Some(service) = name.and_then(|name| self.services.get(&qualified(name, provider)))
+        // A router in labels may omit its service if the labels define only one.
+        let name = router
+            .values("service")
+            .next()
+            .or_else(|| only_service(router.owner?));
+        let Some(service) =
+            name.and_then(|name| self.services.get(&qualified_name(name, provider)))
         else {
             return Vec::new();
         };
+
         let port = service
             .values("loadbalancer.server.port")
             .find_map(|port| port.parse().ok());
@@ -235,58 +256,72 @@ impl<'a> Objects<'a> {
     }
 }
 
+fn only_service<'a>(workload: &Labelled<'a>) -> Option<&'a str> {
+    let names: BTreeSet<&str> = workload
+        .labels
+        .keys()
+        .filter_map(|label| {
+            label
+                .strip_prefix("traefik.http.services.")?
+                .split('.')
+                .next()
+        })
+        .collect();
+    only(names)
+}
+
+fn is_template(text: &str) -> bool {
+    text.contains("{{")
+}
+
 /// The routes that files and labels declare for a Traefik with these options.
 pub fn declared(
     options: Vec<String>,
     files: &[(String, String)],
     labelled: &[Labelled<'_>],
 ) -> RouteTable {
-    let (mut objects, mut unread) = (Objects::default(), None);
+    let mut objects = Objects::default();
+    let mut unread = None;
     let mut servers = Vec::new();
     for (path, text) in files {
-        // Only Traefik knows which routes a template has.
-        let is_template = text.contains("{{");
-        match if is_template {
-            settings(path, &without_actions(text))
-        } else {
-            settings(path, text)
-        } {
+        if is_template(text) {
+            // Only Traefik knows which routes a template produces, so take only its literal servers.
+            let settings = parse_route_file(path, &without_actions(text)).unwrap_or_default();
+            servers.extend(
+                settings
+                    .iter()
+                    .filter_map(|setting| server_in(setting, path)),
+            );
+            continue;
+        }
+        match parse_route_file(path, text) {
             Ok(settings) => {
                 servers.extend(
                     settings
                         .iter()
                         .filter_map(|setting| server_in(setting, path)),
                 );
-                if !is_template {
-                    objects.add_file(path, &settings);
-                }
+                objects.add_file(path, &settings);
             }
-            Err(_) if is_template => {}
             Err(line) => {
                 let what = format!("the route file {path} is malformed in line {line}");
                 unread = Some(GapReason::Undecidable { what });
             }
         }
     }
+
     for workload in labelled {
-        let Some(provider) = provider_of(workload, &options) else {
-            continue;
-        };
-        for (label, value) in workload.labels {
-            let Some(key) = label.strip_prefix("traefik.") else {
-                continue;
-            };
-            if let Some(object) = objects.set(&key.split('.').collect::<Vec<_>>(), value, provider)
-            {
-                object.owner = Some(workload);
-            }
+        if let Some(provider) = provider_of(workload, &options) {
+            objects.add_labels(workload, provider);
         }
     }
-    let has_provider = options
+
+    let has_file_provider = options
         .iter()
         .any(|option| option.starts_with("--providers.file"));
-    objects.has_all_files =
-        !has_provider || !files.is_empty() && files.iter().all(|(_, text)| !text.contains("{{"));
+    let are_files_known = !files.is_empty() && !files.iter().any(|(_, text)| is_template(text));
+    objects.has_all_files = !has_file_provider || are_files_known;
+
     let routes = objects.routes(&options);
     let used: BTreeSet<_> = routes
         .iter()
@@ -296,7 +331,7 @@ pub fn declared(
     servers.retain(|server| line_of(server).is_none_or(|line| !used.contains(&line)));
     let other_servers = servers
         .iter()
-        .filter_map(|server| server.in_file(Proxy::Traefik, &[]))
+        .filter_map(|server| server.to_dependency(Proxy::Traefik, &[]))
         .collect();
     RouteTable {
         options,
@@ -311,7 +346,7 @@ fn server_in(setting: &YamlLeaf, path: &str) -> Option<Upstream> {
     let is_address =
         ["url", "address"].contains(&setting.key.last()?.as_str()) && setting.key[0] != "udp";
     if is_address {
-        Upstream::written(&setting.value, path, setting.line)
+        Upstream::parse_in_file(&setting.value, path, setting.line)
     } else {
         None
     }
@@ -335,6 +370,7 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
     for route in objects.routes(&table.options) {
         loaded.entry(route.rule.clone()).or_default().push(route);
     }
+
     // Labels that a constraint rules out are meant for another Traefik.
     let has_constraints = table
         .options
@@ -342,28 +378,19 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
         .any(|option| option.ends_with(".constraints"));
     table.keep_servers();
     table.routes.retain_mut(|route| {
-        // Traefik puts the name of an entry point before that of a router which it splits.
-        let same_rule = loaded.get(&route.rule).into_iter().flatten();
-        let twins = same_rule.filter(|other| other.name.ends_with(&route.name));
-        let Some(twin) =
-            twins.max_by_key(|other| (other.tls == route.tls, other.name == route.name))
-        else {
-            let is_redacted = route.rule.as_ref().is_some_and(|rule| rule.contains("***"));
-            route.is_loaded = if is_redacted { None } else { Some(false) };
-            return route.file.is_some() || !has_constraints;
-        };
-        (route.is_loaded, route.tls, route.is_guarded) =
-            (twin.is_loaded, twin.tls, twin.is_guarded);
-        route.is_on_demand |= twin.is_on_demand;
-        route.errors.clone_from(&twin.errors);
-        if route.file.is_some() || route.backends.is_empty() {
-            let declared = std::mem::replace(&mut route.backends, twin.backends.clone());
-            route.take_lines_from(&declared);
-        } else if !twin.backends.is_empty() {
-            route.backends = as_loaded(&route.backends, &twin.backends, &reached_at);
+        if let Some(same_rule) = loaded.get(&route.rule)
+            && let Some(twin) = find_loaded_twin(route, same_rule)
+        {
+            update_from_loaded(route, twin, &reached_at);
+            return true;
         }
-        true
+        // A redacted rule cannot be compared with the loaded ones.
+        let is_redacted = route.rule.as_ref().is_some_and(|rule| rule.contains("***"));
+        route.is_loaded = if is_redacted { None } else { Some(false) };
+        route.file.is_some() || !has_constraints
     });
+
+    // Add the loaded routes that match no declaration.
     for route in &table.routes {
         if let Some(same_rule) = loaded.get_mut(&route.rule) {
             same_rule.retain(|other| !other.name.ends_with(&route.name));
@@ -372,8 +399,31 @@ pub fn compare(table: &mut RouteTable, answer: &Value, reached_at: impl Fn(&str)
     table.routes.extend(loaded.into_values().flatten());
 }
 
+fn find_loaded_twin<'a>(declared: &Route, same_rule: &'a [Route]) -> Option<&'a Route> {
+    // If Traefik splits a router, it puts the entry point's name before the router's.
+    same_rule
+        .iter()
+        .filter(|loaded| loaded.name.ends_with(&declared.name))
+        .max_by_key(|loaded| (loaded.tls == declared.tls, loaded.name == declared.name))
+}
+
+fn update_from_loaded(route: &mut Route, loaded: &Route, reached_at: impl Fn(&str) -> Vec<IpAddr>) {
+    route.is_loaded = loaded.is_loaded;
+    route.tls = loaded.tls;
+    route.is_guarded = loaded.is_guarded;
+    route.is_on_demand |= loaded.is_on_demand;
+    route.errors.clone_from(&loaded.errors);
+
+    if route.file.is_some() || route.backends.is_empty() {
+        let declared = std::mem::replace(&mut route.backends, loaded.backends.clone());
+        route.take_lines_from(&declared);
+    } else if !loaded.backends.is_empty() {
+        route.backends = merge_backends(&route.backends, &loaded.backends, reached_at);
+    }
+}
+
 /// The loaded backends, with the declared one in place of each address that leads to it.
-fn as_loaded(
+fn merge_backends(
     declared: &[Upstream],
     loaded: &[Upstream],
     reached_at: impl Fn(&str) -> Vec<IpAddr>,
@@ -394,54 +444,64 @@ fn as_loaded(
 
 /// The port at which a Traefik with these options serves its API without a login.
 pub fn api_port(options: &[String]) -> Option<u16> {
-    let port = option(options, "entrypoints.traefik.address").and_then(listening_port);
-    (option(options, "api.insecure")? == "true").then_some(port.unwrap_or(API_PORT))
+    let port = option_value(options, "entrypoints.traefik.address").and_then(listening_port);
+    (option_value(options, "api.insecure")? == "true").then_some(port.unwrap_or(API_PORT))
 }
 
 /// The provider that reads these labels, if they are enabled.
 fn provider_of(workload: &Labelled<'_>, options: &[String]) -> Option<&'static str> {
-    let is_swarm_mode = option(options, "providers.docker.swarmmode") == Some("true");
+    let is_swarm_mode = option_value(options, "providers.docker.swarmmode") == Some("true");
+    // In swarm mode, the `docker` provider reads the labels of services instead of containers.
     let provider = match (workload.is_container, is_swarm_mode) {
         (true, true) => return None,
         (false, false) => "swarm",
         _ => "docker",
     };
-    option(options, &format!("providers.{provider}"))?;
+
+    option_value(options, &format!("providers.{provider}"))?;
     let is_enabled = match workload.labels.get("traefik.enable") {
         Some(value) => value.eq_ignore_ascii_case("true"),
-        None => option(options, &format!("providers.{provider}.exposedbydefault")) != Some("false"),
+        None => {
+            option_value(options, &format!("providers.{provider}.exposedbydefault"))
+                != Some("false")
+        }
     };
     is_enabled.then_some(provider)
 }
 
-/// The ports of a router, with and without TLS.
-fn entrances(router: &Object<'_>, options: &[String]) -> BTreeMap<bool, Vec<u16>> {
+/// The ports of a router's entry points, keyed by whether they use TLS.
+fn ports_by_tls(router: &Object<'_>, options: &[String]) -> BTreeMap<bool, Vec<u16>> {
     let has_tls = router
         .options
         .iter()
-        .any(|(name, value)| is_below(name, "tls") && value != "false");
+        .any(|(name, value)| is_in_section(name, "tls") && value != "false");
     let mut names: BTreeSet<String> = router
         .names("entrypoints")
         .map(str::to_ascii_lowercase)
         .collect();
+
     if names.is_empty() {
         let all = options
             .iter()
             .filter_map(|option| option.strip_prefix("--entrypoints.")?.split('.').next());
         names = all.map(str::to_owned).collect();
     }
-    let mut entrances: BTreeMap<bool, Vec<u16>> = BTreeMap::new();
+
+    let mut ports_by_tls: BTreeMap<bool, Vec<u16>> = BTreeMap::new();
     for name in names {
-        let tls = has_tls || option(options, &format!("entrypoints.{name}.http.tls")).is_some();
-        let port = option(options, &format!("entrypoints.{name}.address")).and_then(listening_port);
-        entrances.entry(tls).or_default().extend(port);
+        let tls =
+            has_tls || option_value(options, &format!("entrypoints.{name}.http.tls")).is_some();
+        let port =
+            option_value(options, &format!("entrypoints.{name}.address")).and_then(listening_port);
+        ports_by_tls.entry(tls).or_default().extend(port);
     }
-    if entrances.is_empty() {
-        entrances.insert(has_tls, Vec::new());
+    if ports_by_tls.is_empty() {
+        ports_by_tls.insert(has_tls, Vec::new());
     }
-    entrances
+    ports_by_tls
 }
 
+/// The path prefix that describes a rule. Empty if no prefix does.
 fn path_in(rule: &str) -> String {
     match traefik_rule::values(rule, "PathPrefix")[..] {
         [] if !rule.contains("Path") && !rule.contains("&&") => "/".to_owned(),
@@ -450,7 +510,8 @@ fn path_in(rule: &str) -> String {
     }
 }
 
-pub(super) fn option<'a>(options: &'a [String], name: &str) -> Option<&'a str> {
+/// The value of `--name=value`. A bare `--name` counts as `true`.
+pub(super) fn option_value<'a>(options: &'a [String], name: &str) -> Option<&'a str> {
     options.iter().find_map(
         |option| match option.strip_prefix("--")?.strip_prefix(name)? {
             "" => Some("true"),
@@ -459,7 +520,7 @@ pub(super) fn option<'a>(options: &'a [String], name: &str) -> Option<&'a str> {
     )
 }
 
-fn qualified(name: &str, provider: &str) -> String {
+fn qualified_name(name: &str, provider: &str) -> String {
     if name.contains('@') {
         name.to_owned()
     } else {
@@ -467,6 +528,6 @@ fn qualified(name: &str, provider: &str) -> String {
     }
 }
 
-fn is_below(name: &str, parent: &str) -> bool {
+fn is_in_section(name: &str, parent: &str) -> bool {
     name.split('.').next() == Some(parent)
 }

@@ -4,27 +4,34 @@ use crate::parse::{YamlLeaf, yaml_leaves};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// The error names the line. It has none of the text, which may hold passwords.
-pub(super) fn settings(path: &str, text: &str) -> Result<Vec<YamlLeaf>, u32> {
+/// Parses a TOML or YAML file. The error is only a line number, because the text may hold passwords.
+pub(super) fn parse_route_file(path: &str, text: &str) -> Result<Vec<YamlLeaf>, u32> {
     if path.ends_with(".toml") {
-        let ends: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
-        let line_at =
-            |offset| u32::try_from(1 + ends.partition_point(|end| *end < offset)).unwrap_or(0);
-        let document = DeTable::parse(text)
-            .map_err(|error| line_at(error.span().unwrap_or_default().start))?;
-        let document = Spanned::new(document.span(), DeValue::Table(document.into_inner()));
-        let mut leaves = Vec::new();
-        add_toml(&mut Vec::new(), &document, &line_at, &mut leaves);
-        return Ok(leaves);
+        return toml_leaves(text);
     }
-    if text
+
+    let is_blank = text
         .lines()
         .map(str::trim)
-        .all(|line| line.is_empty() || line.starts_with('#'))
-    {
+        .all(|line| line.is_empty() || line.starts_with('#'));
+    if is_blank {
         return Ok(Vec::new());
     }
     yaml_leaves(text).map_err(|error| error.line)
+}
+
+fn toml_leaves(text: &str) -> Result<Vec<YamlLeaf>, u32> {
+    let line_ends: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
+    let line_at =
+        |offset| u32::try_from(1 + line_ends.partition_point(|end| *end < offset)).unwrap_or(0);
+
+    let document =
+        DeTable::parse(text).map_err(|error| line_at(error.span().unwrap_or_default().start))?;
+    let document = Spanned::new(document.span(), DeValue::Table(document.into_inner()));
+
+    let mut leaves = Vec::new();
+    add_toml(&mut Vec::new(), &document, &line_at, &mut leaves);
+    Ok(leaves)
 }
 
 /// The parser of TOML limits the depth of this recursion.
@@ -36,9 +43,10 @@ fn add_toml(
 ) {
     let text = match value.get_ref() {
         DeValue::Array(items) => {
-            return items
-                .iter()
-                .for_each(|item| add_toml(key, item, line_at, leaves));
+            for item in items {
+                add_toml(key, item, line_at, leaves);
+            }
+            return;
         }
         DeValue::Table(entries) if !entries.is_empty() => {
             for (name, value) in entries {
@@ -60,14 +68,23 @@ fn add_toml(
     });
 }
 
-/// The fixed part of a template, with the same lines. What an action fills in becomes a character that no address has.
+/// Removes the `{{ }}` actions from a template, and keeps its line numbers.
 pub(super) fn without_actions(template: &str) -> String {
-    let fixed = |line: &str| match line.split_once("{{").zip(line.rsplit_once("}}")) {
-        Some(((before, _), _)) if before.trim().is_empty() && line.trim_end().ends_with("}}") => {
-            String::new()
-        }
-        Some(((before, _), (_, after))) => format!("{before}_~{after}"),
-        None => line.to_owned(),
+    template
+        .lines()
+        .map(|line| line_without_actions(line) + "\n")
+        .collect()
+}
+
+fn line_without_actions(line: &str) -> String {
+    let (Some((before, _)), Some((_, after))) = (line.split_once("{{"), line.rsplit_once("}}"))
+    else {
+        return line.to_owned();
     };
-    template.lines().map(|line| fixed(line) + "\n").collect()
+    if before.trim().is_empty() && after.trim().is_empty() {
+        return String::new();
+    }
+
+    // No address contains `~`, so a templated address is not mistaken for a literal one.
+    format!("{before}_~{after}")
 }

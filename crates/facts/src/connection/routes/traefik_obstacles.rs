@@ -1,6 +1,6 @@
 //! The routes that Traefik accepts without an error, and still does not serve.
 
-use super::traefik::option;
+use super::traefik::option_value;
 use super::{Obstacle, Route, RouteTable};
 use crate::GapReason;
 use crate::connection::traefik_rule::is_wildcard;
@@ -10,9 +10,9 @@ const WILDCARDS_SINCE: (u32, u32) = (3, 7);
 
 /// Marks the routes of these containers, to which Traefik sends no request while they are unhealthy.
 pub fn note_unhealthy(table: &mut RouteTable, containers: &[&str]) {
-    // Traefik then lists the router, and answers 503.
+    // With this option, Traefik still lists the router, and answers 503.
     let keeps_routers =
-        option(&table.options, "providers.docker.allowemptyservices") == Some("true");
+        option_value(&table.options, "providers.docker.allowemptyservices") == Some("true");
     for route in &mut table.routes {
         let is_unhealthy = route
             .owner
@@ -32,6 +32,7 @@ pub fn note_wildcards(table: &mut RouteTable, version: impl FnOnce() -> Option<(
     if !table.routes.iter().any(relies_on_wildcard) {
         return;
     }
+
     let version = version();
     let mut working_parts = Vec::new();
     for route in table
@@ -39,36 +40,37 @@ pub fn note_wildcards(table: &mut RouteTable, version: impl FnOnce() -> Option<(
         .iter_mut()
         .filter(|route| relies_on_wildcard(route))
     {
-        match version {
-            _ if route.has_old_syntax => {}
-            Some(version) if version < WILDCARDS_SINCE => {}
-            Some(_) => continue,
-            None => {
-                let what = format!(
-                    "a wildcard in the route {route} needs Traefik 3.7, and its version is not known"
-                );
-                table.unread.get_or_insert(GapReason::Undecidable { what });
-                continue;
-            }
+        if route.has_old_syntax || version.is_some_and(|version| version < WILDCARDS_SINCE) {
+            working_parts.extend(disable_wildcards(route));
+        } else if version.is_none() {
+            let what = format!(
+                "a wildcard in the route {route} needs Traefik 3.7, and its version is not known"
+            );
+            table.unread.get_or_insert(GapReason::Undecidable { what });
         }
-        let (wildcards, names): (Vec<String>, Vec<String>) = route
-            .hosts
-            .iter()
-            .cloned()
-            .partition(|host| is_wildcard(host));
-        let rule = route.rule.as_deref().unwrap_or_default();
-        let has_other_alternative = rule.matches("||").count() >= rule.matches("Host(").count();
-        if !names.is_empty() || has_other_alternative {
-            working_parts.push(Route {
-                hosts: names,
-                ..route.clone()
-            });
-        }
-        route.hosts = wildcards;
-        route.is_loaded = Some(false);
-        route.obstacle = Some(Obstacle::WildcardHost);
     }
     table.routes.extend(working_parts);
+}
+
+/// Reduces a route to its wildcards and marks it as not served. Returns the part that still works, if any.
+fn disable_wildcards(route: &mut Route) -> Option<Route> {
+    let (wildcards, names): (Vec<String>, Vec<String>) = route
+        .hosts
+        .iter()
+        .cloned()
+        .partition(|host| is_wildcard(host));
+    let rule = route.rule.as_deref().unwrap_or_default();
+    let has_other_alternative = rule.matches("||").count() >= rule.matches("Host(").count();
+    let partly_works = !names.is_empty() || has_other_alternative;
+    let working_part = partly_works.then(|| Route {
+        hosts: names,
+        ..route.clone()
+    });
+
+    route.hosts = wildcards;
+    route.is_loaded = Some(false);
+    route.obstacle = Some(Obstacle::WildcardHost);
+    working_part
 }
 
 /// A wildcard beside a regular expression, or in a router without a backend, is there to order a certificate.
@@ -84,16 +86,19 @@ fn relies_on_wildcard(route: &Route) -> bool {
         && route.hosts.iter().any(|host| is_wildcard(host))
 }
 
-/// The major and minor version in a text such as `v3.6.1`. Of the tag `v3`, the minor version is not known.
+/// The major and minor version in a text such as `v3.6.1`. Returns `None` for `v3`, whose minor version is unknown.
 pub fn version_in(text: &str) -> Option<(u32, u32)> {
     let mut numbers = text
         .trim_start_matches('v')
         .split(['.', '-'])
         .map(|number| number.parse().ok());
-    match (numbers.next()??, numbers.next().flatten()) {
+    let major = numbers.next()??;
+    let minor = numbers.next().flatten();
+
+    match major {
         // Traefik 1 has no such rules, so this is the version of something else.
-        (0 | 1, _) => None,
-        (2, minor) => Some((2, minor.unwrap_or(0))),
-        (major, minor) => Some((major, minor?)),
+        0 | 1 => None,
+        2 => Some((2, minor.unwrap_or(0))),
+        _ => Some((major, minor?)),
     }
 }
