@@ -1,7 +1,7 @@
 //! The load balancers of a node: the network namespaces that hold its VIPs and its routing mesh.
 
 use crate::container::Connect;
-use crate::firewall::{Expr, Field, Ruleset, conditions};
+use crate::firewall::{Expr, Field, Rule, Ruleset, Table, conditions};
 use crate::host::{ConntrackStats, Interface, Protocol};
 use crate::network::{Network, VirtualServer};
 use schemars::JsonSchema;
@@ -60,7 +60,7 @@ pub struct Rules {
     pub marked_addrs: BTreeSet<IpAddr>,
     /// The TCP and UDP ports whose packets get a firewall mark.
     pub marked_ports: BTreeSet<(u16, Protocol)>,
-    /// The same for SCTP.
+    /// The SCTP ports whose packets get a firewall mark.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub marked_sctp_ports: BTreeSet<u16>,
     /// Whether a rule changes the source address, so that answers return through the load balancer.
@@ -70,7 +70,7 @@ pub struct Rules {
 }
 
 impl Rules {
-    /// From the firewall of the namespace.
+    /// Summarises the firewall of the namespace. `conntrack` is the value of `net.ipv4.vs.conntrack`.
     pub fn of(ruleset: &Ruleset, conntrack: bool) -> Self {
         let mut rules = Self {
             conntrack,
@@ -78,44 +78,48 @@ impl Rules {
         };
         for table in &ruleset.tables {
             for rule in table.chains.iter().flat_map(|chain| &chain.rules) {
-                rules.snat |= rule
+                if rule
                     .exprs
                     .iter()
-                    .any(|it| matches!(it, Expr::Masquerade { .. }));
-                if !rule
-                    .exprs
-                    .iter()
-                    .any(|it| matches!(it, Expr::SetMark { .. }))
+                    .any(|expr| matches!(expr, Expr::Masquerade { .. }))
                 {
-                    continue;
+                    rules.snat = true;
                 }
-                let (asked, _) = conditions(table, rule);
-                let values = |field: Field| {
-                    asked
-                        .iter()
-                        .filter(move |it| it.field == field)
-                        .flat_map(|it| &it.values)
-                };
-                let addrs = values(Field::Destination)
-                    .map(|it| it.trim_end_matches("/32").parse::<IpAddr>());
-                rules.marked_addrs.extend(addrs.flatten());
-                let is_for = |protocol: &str| values(Field::Protocol).any(|it| it == protocol);
-                let ports = values(Field::DestinationPort).filter_map(|it| it.parse::<u16>().ok());
-                if is_for("sctp") {
-                    rules.marked_sctp_ports.extend(ports);
-                } else {
-                    let protocol = if is_for("udp") {
-                        Protocol::Udp
-                    } else {
-                        Protocol::Tcp
-                    };
-                    rules
-                        .marked_ports
-                        .extend(ports.map(|port| (port, protocol)));
+                if rule
+                    .exprs
+                    .iter()
+                    .any(|expr| matches!(expr, Expr::SetMark { .. }))
+                {
+                    rules.add_marking_rule(table, rule);
                 }
             }
         }
         rules
+    }
+
+    fn add_marking_rule(&mut self, table: &Table, rule: &Rule) {
+        let (conditions, _) = conditions(table, rule);
+        let values_of = |field: Field| {
+            conditions
+                .iter()
+                .filter(move |condition| condition.field == field)
+                .flat_map(|condition| &condition.values)
+        };
+
+        let addrs = values_of(Field::Destination)
+            .filter_map(|addr| addr.trim_end_matches("/32").parse::<IpAddr>().ok());
+        self.marked_addrs.extend(addrs);
+
+        let ports = values_of(Field::DestinationPort).filter_map(|port| port.parse::<u16>().ok());
+        if values_of(Field::Protocol).any(|name| name == "sctp") {
+            self.marked_sctp_ports.extend(ports);
+        } else if values_of(Field::Protocol).any(|name| name == "udp") {
+            self.marked_ports
+                .extend(ports.map(|port| (port, Protocol::Udp)));
+        } else {
+            self.marked_ports
+                .extend(ports.map(|port| (port, Protocol::Tcp)));
+        }
     }
 }
 
@@ -124,14 +128,14 @@ impl Rules {
 pub struct Difference<'a> {
     /// The service.
     pub server: &'a VirtualServer,
-    /// Backends that get connections and are no task of it.
+    /// Backends that get connections although they are not tasks of the service.
     pub stale: Vec<IpAddr>,
-    /// Tasks that are no backend.
+    /// Tasks that are missing from the backends.
     pub missing: Vec<IpAddr>,
 }
 
 impl Sandbox {
-    /// Whether it balances for the network. The engine removes that of an overlay after the last container there.
+    /// Whether this is the network's load balancer. The engine removes an overlay's load balancer when the last container leaves.
     pub fn serves(&self, network: &Network) -> bool {
         match self.name.strip_prefix("lb_") {
             Some(id) => network.id.as_str().starts_with(id) && network.endpoints.len() > 1,
@@ -144,7 +148,7 @@ impl Sandbox {
         self.backends
             .iter()
             .flatten()
-            .filter(|it| it.mark == server.mark)
+            .filter(|backend| backend.mark == server.mark)
     }
 
     /// The services of its network whose backends are wrong; none without IPVS.
@@ -152,31 +156,30 @@ impl Sandbox {
         let Some(backends) = &self.backends else {
             return Vec::new();
         };
-        // While its ports change, a service has tasks under two marks.
+        // While a service's ports change, its tasks are under two marks, so a backend under any mark counts.
         let known: BTreeSet<IpAddr> = backends.iter().map(|backend| backend.addr).collect();
-        let compare = |server: &'a VirtualServer| {
+
+        let mut differences = Vec::new();
+        for server in &network.servers {
             let active = self
                 .backends_of(server)
-                .filter(|it| it.weight > 0)
-                .map(|it| it.addr);
-            let stale = active.filter(|addr| !server.tasks.contains(addr)).collect();
-            let missing = server
+                .filter(|backend| backend.weight > 0)
+                .map(|backend| backend.addr);
+            let stale: Vec<_> = active.filter(|addr| !server.tasks.contains(addr)).collect();
+            let missing: Vec<_> = server
                 .tasks
                 .iter()
                 .copied()
                 .filter(|addr| !known.contains(addr))
                 .collect();
-            Difference {
-                server,
-                stale,
-                missing,
+            if !stale.is_empty() || !missing.is_empty() {
+                differences.push(Difference {
+                    server,
+                    stale,
+                    missing,
+                });
             }
-        };
-        network
-            .servers
-            .iter()
-            .map(compare)
-            .filter(|it| !it.stale.is_empty() || !it.missing.is_empty())
-            .collect()
+        }
+        differences
     }
 }

@@ -1,23 +1,22 @@
-//! What was collected, before it is read.
+//! The raw artifacts that one run collected on a host, and their manifest.
 
 use crate::{ContainerId, Fact, FactGroup, GapReason, NodeName};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The layout of a bundle; a reader refuses one it does not know.
+/// The version of the bundle format. Readers refuse a version that they do not know.
 pub const SCHEMA: &str = "swarm-doctor.bundle/v2";
 
 /// Everything one run collected on one host.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Bundle {
-    /// What was looked for, where, when and with what result.
     pub manifest: Manifest,
     /// The artifacts by path.
     pub artifacts: BTreeMap<String, Vec<u8>>,
 }
 
-/// What was looked for, where, when and with what result.
+/// Records where and when a bundle was collected, and the result for each artifact.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
@@ -33,28 +32,26 @@ pub struct Manifest {
     pub took_ms: u64,
     /// The machine's offset from UTC in seconds; log lines without a zone are read with it.
     pub utc_offset_seconds: i32,
-    /// The user collecting was not root.
+    /// Whether the bundle was collected without root.
     pub unprivileged: bool,
-    /// The directory that stood for `/`, where it was another: files of a machine that did not run there.
+    /// The directory that was read in place of `/`, if the files came from another machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub root: Option<String>,
-    /// One for each thing that was looked for.
+    /// One entry for each artifact that the collector tried to get.
     pub entries: Vec<Entry>,
 }
 
-/// One thing that was looked for.
+/// The record of one attempt to collect an artifact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entry {
-    /// Its kind.
     pub need: FactGroup,
     /// Its path in the bundle.
     pub artifact: String,
     /// Its source, such as `GET /info` or `/etc/docker/daemon.json`.
     pub origin: String,
-    /// Collected, or failed with the reason.
     pub status: ArtifactStatus,
-    /// When it was last written, where that is known: year-less log stamps need it.
+    /// When the source was last modified, if known. Log timestamps without a year are dated by this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written: Option<Timestamp>,
     /// How long it took, in microseconds.
@@ -65,15 +62,12 @@ pub struct Entry {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum ArtifactStatus {
-    /// It is in the bundle.
+    /// The artifact is in the bundle.
     Collected,
-    /// It is not there, and that is a fact.
+    /// The source is known not to exist.
     Absent,
-    /// It could not be seen.
-    Failed {
-        /// Why.
-        why: GapReason,
-    },
+    /// The source could not be read.
+    Failed { why: GapReason },
 }
 
 impl Bundle {
@@ -95,15 +89,14 @@ impl Bundle {
         }
     }
 
-    /// Puts in the content of an artifact.
+    /// Adds the artifact `A` as collected from `origin`.
     pub fn put_answer<A: Artifact>(&mut self, origin: &str, content: Vec<u8>) {
-        let (artifact, origin, status) = (A::PATH.into(), origin.into(), ArtifactStatus::Collected);
         self.put(
             Entry {
                 need: A::NEED,
-                artifact,
-                origin,
-                status,
+                artifact: A::PATH.into(),
+                origin: origin.into(),
+                status: ArtifactStatus::Collected,
                 written: None,
                 took_us: 0,
             },
@@ -119,14 +112,15 @@ impl Bundle {
             .filter(move |entry| entry.need == need)
     }
 
-    /// Puts one thing in, replacing what stood under the same path.
+    /// Adds an artifact, replacing any with the same path.
     pub fn put(&mut self, entry: Entry, content: Option<Vec<u8>>) {
         self.manifest
             .entries
             .retain(|old| old.artifact != entry.artifact);
-        match content {
-            Some(content) => drop(self.artifacts.insert(entry.artifact.clone(), content)),
-            None => drop(self.artifacts.remove(&entry.artifact)),
+        if let Some(content) = content {
+            self.artifacts.insert(entry.artifact.clone(), content);
+        } else {
+            self.artifacts.remove(&entry.artifact);
         }
         self.manifest.entries.push(entry);
     }
@@ -134,16 +128,14 @@ impl Bundle {
 
 /// An artifact that holds a fact. Collectors and the parser take its kind and its path from here.
 pub trait Artifact {
-    /// What is read from it.
+    /// The parsed form of the artifact.
     type Value: Send + Sync + 'static;
-    /// Which of the artifacts it is.
     const ID: crate::artifact::Id;
-    /// The kind that it belongs to.
     const NEED: FactGroup;
     /// Its path in a bundle.
     const PATH: &'static str;
 
-    /// The fact in a bundle.
+    /// Parses the artifact in `bundle`.
     fn read(bundle: &Bundle) -> Fact<Self::Value>;
 }
 
@@ -152,7 +144,7 @@ pub fn member(list: &str, id: &str) -> String {
     format!("{}/{id}.json", list.trim_end_matches(".json"))
 }
 
-/// The path of what was seen inside the container of a task.
+/// The path of an artifact that was collected inside a task's container.
 pub fn in_task(container: &ContainerId, file: &str) -> String {
     let short: String = container.as_str().chars().take(12).collect();
     format!("tasks/{short}/{file}")

@@ -37,13 +37,13 @@ pub struct Container {
     pub paused: bool,
     /// When it was created.
     pub created: Option<Timestamp>,
-    /// Its health check, where it has one.
+    /// Its health check, if it has one.
     pub health: Option<Health>,
     /// The TCP ports of its node that lead to it without the routing mesh.
     pub ports: Vec<PublishedPort>,
     /// Its networks.
     pub attachments: Vec<Attachment>,
-    /// `HostConfig.Dns`: the upstream servers of the embedded DNS server, where the service configures some.
+    /// `HostConfig.Dns`: the upstream servers of the embedded DNS server, if the service configures some.
     pub dns: Vec<IpAddr>,
     /// Its network namespace.
     pub netns: Fact<Netns>,
@@ -60,7 +60,7 @@ pub struct Health {
     pub test: Vec<String>,
     /// How many times in a row it failed, without those in the start period.
     pub streak: u32,
-    /// The output of the last run, where that failed and the container is not healthy.
+    /// The output of the last run, if that failed and the container is not healthy.
     pub failure: Option<String>,
 }
 
@@ -95,7 +95,7 @@ pub struct Netns {
     /// Whether the DNS servers in [`Container::dns`] answer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<NameServer>,
-    /// Whether the DNS servers of the node answer, where the service configures none. Older bundles lack them.
+    /// Whether the DNS servers of the node answer, if the service configures none. Older bundles lack them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub upstream: Vec<NameServer>,
     /// Whether it has a default route. Older bundles lack it.
@@ -104,7 +104,7 @@ pub struct Netns {
     /// Its IPv4 routes. Older bundles lack them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routes: Option<Vec<Route>>,
-    /// Its firewall tables, where one of them may drop packets.
+    /// Its firewall tables, if one of them may drop packets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<serde_json::Value>")]
     pub firewall: Option<Ruleset>,
@@ -166,16 +166,17 @@ impl Netns {
     }
 }
 
-/// A question to the embedded DNS server, as the firewall of a container sees it.
+/// A query to the embedded DNS server, as the firewall of a container sees it.
 pub fn dns_query() -> Packet {
-    let [own, server] = [1, 11].map(|last| IpAddr::from([127, 0, 0, last]));
+    let client = IpAddr::from([127, 0, 0, 1]);
+    let server = IpAddr::from([127, 0, 0, 11]);
     let link = Some(Link {
         name: "lo".into(),
         index: 1,
     });
     Packet {
         link,
-        ..Packet::first(Direction::Out, Protocol::Udp, own, server, Some(53))
+        ..Packet::first(Direction::Out, Protocol::Udp, client, server, Some(53))
     }
 }
 
@@ -192,18 +193,18 @@ pub struct DnsAnswer {
 }
 
 impl DnsAnswer {
-    /// How the stored reason begins where the server is silent.
+    /// The prefix of the stored reason if the server did not answer.
     pub const SILENT: &str = "no answer";
-    /// The stored reason where the name exists and has no address.
+    /// The stored reason if the name exists and has no address.
     pub const NO_ADDRESS: &str = "no address";
 
     /// Whether the server answered at all: a timeout says nothing about a name.
     pub fn is_answered(&self) -> bool {
         let codes = ["NXDOMAIN", "SERVFAIL", "REFUSED", Self::NO_ADDRESS];
-        self.result
-            .as_ref()
-            .err()
-            .is_none_or(|error| codes.contains(&error.as_str()))
+        match &self.result {
+            Ok(_) => true,
+            Err(error) => codes.contains(&error.as_str()),
+        }
     }
 
     /// Whether the question got no answer at all, not even NXDOMAIN.
@@ -234,9 +235,11 @@ pub struct HostsLine {
 impl HostsFile {
     /// The entries with the name, in any letter case.
     pub fn lines_for<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a HostsLine> {
-        self.0
-            .iter()
-            .filter(move |line| line.names.iter().any(|n| n.eq_ignore_ascii_case(name)))
+        self.0.iter().filter(move |line| {
+            line.names
+                .iter()
+                .any(|other| other.eq_ignore_ascii_case(name))
+        })
     }
 }
 

@@ -8,30 +8,28 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Detail {
-    /// Its name.
     pub service: String,
-    /// The end of its log, the oldest line first; `None` where it was not read.
+    /// The end of its log, the oldest line first; `None` if it was not read.
     pub output: Option<Vec<Folded>>,
     /// Its configs and its mounted files of settings.
     pub files: Vec<File>,
     /// The folders outside any mount in which its tasks on this node have created files.
     pub unmounted: Vec<Unmounted>,
-    /// The files of its image that are newer than the different ones in the volume above them.
+    /// The files of the image that a volume hides with older, different versions.
     pub covered: Vec<String>,
 }
 
 /// Lines of a log that differ only in their numbers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folded {
-    /// When the last one was written.
+    /// When the last line was written.
     pub at: Option<Timestamp>,
-    /// How many there are.
     pub count: usize,
-    /// The last one.
+    /// The last line.
     pub line: String,
 }
 
-/// Folds lines that are in the order of their time. Requests with different statuses stay apart.
+/// Folds chronologically ordered lines. Requests with different statuses stay apart.
 pub fn folded<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Folded> {
     let mut shapes = Vec::<(_, Folded)>::new();
     for line in lines.filter(|line| line.text.contains(char::is_alphanumeric)) {
@@ -40,15 +38,18 @@ pub fn folded<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Folded> {
             kept.replace(|char: char| char.is_ascii_digit(), ""),
             crate::connection::access::status(line.text),
         );
-        let before = shapes
-            .iter()
-            .position(|(other, _)| *other == shape)
-            .map_or(0, |at| shapes.remove(at).1.count);
+
+        // Move a repeated line to the end, so that the result stays in chronological order.
+        let mut count = 1;
+        if let Some(index) = shapes.iter().position(|(other, _)| *other == shape) {
+            let (_, earlier) = shapes.remove(index);
+            count += earlier.count;
+        }
         shapes.push((
             shape,
             Folded {
                 at: line.at,
-                count: before + 1,
+                count,
                 line: kept,
             },
         ));
@@ -63,18 +64,16 @@ pub struct File {
     pub path: String,
     /// Its text; empty unless the user asks about the service.
     pub text: String,
-    /// The lines that the last update took out.
+    /// The lines that the last update removed.
     pub removed: Vec<String>,
-    /// The lines that it put in.
+    /// The lines that the last update added.
     pub added: Vec<String>,
 }
 
 /// Files in the writable layer of a container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unmounted {
-    /// Their folder.
     pub folder: String,
-    /// How many there are.
     pub files: usize,
     /// The container that has them.
     pub container: String,

@@ -1,4 +1,6 @@
-//! The `.env` file beside a stack. Compose reads it, `docker stack deploy` does not, and a shell reads only some. No value is kept.
+//! The `.env` file beside a stack file. Only its names are kept, never its values.
+//!
+//! Compose reads this file, but `docker stack deploy` does not, and a shell can load it only if it is valid shell syntax.
 
 use crate::encoding::{decode, unix_lines};
 use schemars::JsonSchema;
@@ -15,24 +17,17 @@ pub enum DotenvFlaw {
     Command(u32),
 }
 
-/// The names of its variables.
+/// The names of the variables in a `.env` file.
 pub fn names(content: &[u8]) -> BTreeSet<String> {
-    let name = |line: &str| {
-        Some(
-            line.split_once('=')?
-                .0
-                .trim_start_matches("export ")
-                .trim()
-                .to_owned(),
-        )
-    };
-    unix_lines(&decode(content).0)
+    let (text, _) = decode(content);
+    unix_lines(&text)
         .lines()
-        .filter_map(name)
+        .filter_map(|line| line.split_once('='))
+        .map(|(name, _)| name.trim_start_matches("export ").trim().to_owned())
         .collect()
 }
 
-/// The first reason why a shell cannot load it.
+/// The first reason why a shell cannot load the file.
 pub fn flaw(content: &[u8]) -> Option<DotenvFlaw> {
     if content.starts_with("\u{feff}".as_bytes())
         || content.contains(&0)
@@ -40,15 +35,17 @@ pub fn flaw(content: &[u8]) -> Option<DotenvFlaw> {
     {
         return Some(DotenvFlaw::FromWindows);
     }
-    for (number, line) in (1..).zip(decode(content).0.lines()) {
+
+    let (text, _) = decode(content);
+    for (number, line) in (1..).zip(text.lines()) {
         // A quote that stays open begins a value of several lines, after which lines cannot be judged alone.
         let words = shlex::split(line.trim_start_matches("export "))?;
         let is_assignment = match words.as_slice() {
             [] => true,
             [word] => {
-                word.contains('=')
-                    && (line.contains(['"', '\''])
-                        || !word.contains([';', '&', '|', '<', '>', '(', '`']))
+                let is_quoted = line.contains(['"', '\'']);
+                let has_operator = word.contains([';', '&', '|', '<', '>', '(', '`']);
+                word.contains('=') && (is_quoted || !has_operator)
             }
             _ => false,
         };

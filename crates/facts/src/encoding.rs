@@ -1,6 +1,6 @@
-//! The one reader for the encodings of text files.
+//! Decodes text files from UTF-8 and UTF-16.
 
-/// How a text was stored. Callers that speak for docker or dockerd refuse what those refuse.
+/// How a text was stored. Callers use this to reject the files that docker or dockerd would reject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
     /// UTF-8, or UTF-16 with a byte order mark.
@@ -13,23 +13,31 @@ pub enum Encoding {
 
 /// The text of a file, without its byte order mark.
 pub fn decode(bytes: &[u8]) -> (String, Encoding) {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes
-            .chunks_exact(2)
-            .map(|pair| unit([pair[0], pair[1]]))
-            .collect();
-        String::from_utf16_lossy(&units)
-    };
     match bytes {
-        [0xff, 0xfe, rest @ ..] => (utf16(rest, u16::from_le_bytes), Encoding::Unicode),
-        [0xfe, 0xff, rest @ ..] => (utf16(rest, u16::from_be_bytes), Encoding::Unicode),
-        [1..=255, 0, 1..=255, 0, ..] => (utf16(bytes, u16::from_le_bytes), Encoding::UnmarkedUtf16),
-        [0, 1..=255, 0, 1..=255, ..] => (utf16(bytes, u16::from_be_bytes), Encoding::UnmarkedUtf16),
+        [0xff, 0xfe, rest @ ..] => (decode_utf16(rest, u16::from_le_bytes), Encoding::Unicode),
+        [0xfe, 0xff, rest @ ..] => (decode_utf16(rest, u16::from_be_bytes), Encoding::Unicode),
+        // Without a byte order mark, ASCII text in UTF-16 is recognised by its zero bytes.
+        [1..=255, 0, 1..=255, 0, ..] => (
+            decode_utf16(bytes, u16::from_le_bytes),
+            Encoding::UnmarkedUtf16,
+        ),
+        [0, 1..=255, 0, 1..=255, ..] => (
+            decode_utf16(bytes, u16::from_be_bytes),
+            Encoding::UnmarkedUtf16,
+        ),
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => match std::str::from_utf8(rest) {
             Ok(text) => (text.to_owned(), Encoding::Unicode),
             Err(_) => (String::from_utf8_lossy(rest).into_owned(), Encoding::Other),
         },
     }
+}
+
+fn decode_utf16(bytes: &[u8], read_unit: fn([u8; 2]) -> u16) -> String {
+    let units: Vec<u16> = bytes
+        .chunks_exact(2)
+        .map(|pair| read_unit([pair[0], pair[1]]))
+        .collect();
+    String::from_utf16_lossy(&units)
 }
 
 /// The text with the line endings of Unix.

@@ -66,9 +66,9 @@ impl Info {
 /// The proxy settings of dockerd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Proxy {
-    /// The proxy for `http` addresses; empty where there is none.
+    /// The proxy for `http` addresses; empty if there is none.
     pub http: String,
-    /// The proxy for `https` addresses; empty where there is none.
+    /// The proxy for `https` addresses; empty if there is none.
     pub https: String,
     /// The addresses that bypass the proxy, separated by commas.
     pub bypass: String,
@@ -81,7 +81,7 @@ pub struct Version {
     pub engine: String,
     /// The newest API version.
     pub api: String,
-    /// The oldest API version. May be empty before engine 25, on a worker, and where no service mounts the socket of the engine.
+    /// The oldest API version. May be empty before engine 25, on a worker, and if no service mounts the socket of the engine.
     pub min_api: String,
     /// The program that answers: `Engine`, or `Podman Engine`; may be empty for Docker.
     pub program: String,
@@ -101,7 +101,7 @@ pub struct DaemonJson {
 }
 
 impl DaemonJson {
-    /// The value of a key; `None` where the file lacks it or is not valid.
+    /// The value of a key; `None` if the file lacks it or is not valid.
     pub fn key(&self, name: &str) -> Option<&serde_json::Value> {
         self.parsed.as_ref().ok()?.get(name)
     }
@@ -128,7 +128,7 @@ pub struct EngineProcess {
     pub socket: Option<SocketFile>,
     /// The dockerd in the process table, including a zombie.
     pub process: Option<Process>,
-    /// Further dockerd processes in the same pid and network namespace. Absent in bundles of older versions.
+    /// Further dockerd processes in the same pid and network namespace. Absent in older bundles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<Process>,
     /// The path of the dockerd program, if it was found.
@@ -259,8 +259,8 @@ impl std::fmt::Display for EngineAction {
     }
 }
 
-/// The folder with the network namespaces of an engine. They are mounts, which the host does not get from an engine with
-/// a mount namespace of its own.
+/// The folder with the engine's network namespaces. They are mounts, so if the engine has its own mount namespace, the host can
+/// reach them only through `/proc`.
 pub fn namespace_folder(process: Option<&Process>, exec_root: Option<&str>) -> String {
     let exec_root = exec_root.unwrap_or("/run/docker");
     let Some(process) = process.filter(|process| process.has_own_mounts) else {
@@ -289,7 +289,7 @@ impl EngineService {
         }
     }
 
-    /// Whether it is `docker.service` of systemd, for which remedies are written.
+    /// Whether this is systemd's `docker.service`, which remedies assume by default.
     pub fn is_usual(&self) -> bool {
         matches!(
             self.manager,
@@ -337,7 +337,7 @@ impl EngineService {
             .collect()
     }
 
-    /// The command that restarts the engine and what holds its socket.
+    /// The command that restarts the engine, and on systemd also its socket unit.
     pub fn restart_with_socket(&self) -> String {
         match self.manager {
             ServiceManager::Systemd => {
@@ -368,7 +368,7 @@ pub struct SocketFile {
 pub struct Process {
     /// Its pid.
     pub pid: u32,
-    /// Its arguments, the program first. Empty where they may not be read.
+    /// Its arguments, the program first. Empty if they may not be read.
     pub args: Vec<String>,
     /// Its state in `/proc/PID/stat`: `R` running, `S` sleeping, `D` in uninterruptible sleep, `T` stopped, `Z` zombie.
     pub state: char,

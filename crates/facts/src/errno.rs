@@ -1,4 +1,4 @@
-//! Error numbers in which an attempt to connect ends. Linux has the same on every architecture that Docker runs on.
+//! The error numbers of failed connection attempts. They are the same on every Linux architecture that Docker runs on.
 
 /// A firewall of this node blocks the packet.
 pub const EPERM: i32 = 1;

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 /// How many events an engine keeps (moby `daemon/events/events.go`).
 pub const KEPT: usize = 256;
 
-/// The events that tell of the past of a swarm.
+/// The engine's events about nodes, services and tasks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Events {
-    /// The time of the oldest event, where the engine has dropped older ones.
+    /// The time of the oldest event, if the engine has dropped older ones.
     pub from: Option<Timestamp>,
-    /// The oldest first.
+    /// The events, oldest first.
     pub events: Vec<Event>,
 }
 

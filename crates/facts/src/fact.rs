@@ -6,25 +6,36 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::Deref;
 
-/// A fact is a value with its source, or the reason why it is missing. There is no third state.
+/// A value with its source, or the reason why the value is missing.
+///
+/// A check must not mistake "could not be read" for "does not exist", so the accessors differ in how they treat a gap.
+/// A gap is *expected* if the run did not ask for the fact or the fact cannot exist here, such as the node list on a worker.
+/// Any other gap, such as a timeout, is *inconclusive*: see [`GapReason::is_inconclusive`].
+///
+/// | Method | Expected gap | Inconclusive gap | Use it when |
+/// | --- | --- | --- | --- |
+/// | [`get`](Self::get) | `Err` | `Err` | the check cannot work without the fact |
+/// | [`if_collected`](Self::if_collected) | `Ok(None)` | `Err` | the fact is optional, but could change the verdict |
+/// | [`listed`](Self::listed) | `Ok(&[])` | `Err` | a verdict rests on an item being absent from a list |
+/// | [`items`](Self::items) | `&[]` | `&[]` | only the items that are present matter |
+/// | [`peek`](Self::peek) | `None` | `None` | the value only improves the wording |
+///
+/// All of them except `peek` count as reading the fact, so a check that calls them must list its [`FactGroup`] under `needs`.
+/// Only `get` and `if_collected` also return the [`Source`], which evidence needs.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Fact<T> {
-    /// It was seen.
     Seen(Sourced<T>),
-    /// It could not be seen, for the reason given.
     Unseen(Gap),
 }
 
 /// A value with the place it was read from.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sourced<T> {
-    /// What was seen.
     pub value: T,
-    /// Where it was seen.
     pub source: Source,
 }
 
-/// The key under which a gap stands in the place of a value, as JSON text. No fact has such a field.
+/// The key of a serialized gap, whose value is JSON text. No fact has a field with this name.
 pub const GAP_KEY: &str = "$gap";
 
 /// The keyword that marks a fact in the JSON Schema: it may be a gap.
@@ -48,7 +59,7 @@ impl<T: Serialize> Serialize for Fact<T> {
 }
 
 impl<T> Sourced<T> {
-    /// The gap where it does not decide a question.
+    /// A gap saying that this value does not decide the question.
     pub fn undecidable(&self, what: impl Into<String>) -> Gap {
         Gap {
             source: self.source.clone(),
@@ -56,7 +67,7 @@ impl<T> Sourced<T> {
         }
     }
 
-    /// The gap where it shows that something is still starting.
+    /// A gap saying that something is still starting.
     pub fn starting(&self, what: impl Into<String>) -> Gap {
         Gap {
             source: self.source.clone(),
@@ -64,7 +75,7 @@ impl<T> Sourced<T> {
         }
     }
 
-    /// The gap where it shows that a question does not arise.
+    /// A gap saying that the question does not arise here.
     pub fn not_applicable(&self, reason: impl Into<String>) -> Gap {
         Gap {
             source: self.source.clone(),
@@ -74,7 +85,7 @@ impl<T> Sourced<T> {
         }
     }
 
-    /// The gap where a question needs more than this run collected.
+    /// A gap saying that the question needs more than this run collected.
     pub fn not_asked(&self, reason: impl Into<String>) -> Gap {
         Gap {
             source: self.source.clone(),
@@ -104,7 +115,7 @@ pub struct Source {
 }
 
 impl Source {
-    /// Says on which of several examined nodes it was read. Reports store that as the start of the origin.
+    /// Records the node on which the fact was read, as a prefix of the origin.
     pub fn set_node(&mut self, node: impl std::fmt::Display) {
         self.origin = format!("{node}: {}", self.origin);
     }
@@ -119,9 +130,7 @@ impl Source {
 /// A fact that is missing, and why; `?` carries it out of a check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Gap {
-    /// Where it was looked for.
     pub source: Source,
-    /// Why it was not seen.
     pub why: GapReason,
 }
 
@@ -174,7 +183,7 @@ pub enum GapReason {
     },
     /// There was an answer, and it could not be parsed.
     Malformed {
-        /// The line, from 1, or 0 where lines mean nothing.
+        /// The line, from 1, or 0 if lines mean nothing.
         line: u32,
         /// What is wrong with it.
         what: String,
@@ -205,7 +214,7 @@ impl GapReason {
         !matches!(self, Self::NotAsked { .. } | Self::NotApplicable { .. })
     }
 
-    /// The same reason where it keeps the log of this service or container from being read.
+    /// Rewords this reason to say that the log of the service or container `name` could not be read.
     pub fn for_log_of(&self, name: &str) -> Self {
         let reason = match self {
             Self::Undecidable { what } => what.clone(),
@@ -231,7 +240,7 @@ macro_rules! needs {
             /// All of them, in the order they are collected and shown.
             pub const ALL: [Self; [$($name),*].len()] = [$(Self::$need),*];
 
-            /// What it is called in a report.
+            /// The name in a report.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$need => $name,)*
@@ -294,11 +303,11 @@ needs! {
     Memory = "memory",
     /// The log of the engine.
     EngineLog = "engine log",
-    /// Connections of gossip that the kernel tracks. Collected where the log reports an exchange that timed out.
+    /// Connections of gossip that the kernel tracks. Collected if the log reports an exchange that timed out.
     Conntrack = "tracked connections",
     /// Attempts to reach the other nodes.
     Probes = "probes",
-    /// The other machines on this one's networks, as the kernel knows them once it was tried to reach them.
+    /// The kernel's neighbour table, read after the probes.
     Neighbours = "neighbours",
     /// What a task sees from inside: addresses, sockets, names, hosts file.
     TaskNetns = "task namespaces",
@@ -314,14 +323,14 @@ needs! {
     GossipCapture = "gossip capture",
     /// The clocks of the other nodes. Collected for the matrix.
     Clocks = "clocks of the others",
-    /// A stack file that is about to be deployed, and what it meets here. Collected where one is named.
+    /// A stack file that is about to be deployed, and what it meets here. Collected if one is named.
     Stack = "stack file",
     /// The answers of programs that the user installed as checks.
     Programs = "programs",
 }
 
 impl FactGroup {
-    /// What the engine's API is asked for.
+    /// The groups that come from the engine's API.
     pub const OF_API: [Self; 9] = [
         Self::Ping,
         Self::Info,
@@ -336,7 +345,7 @@ impl FactGroup {
 }
 
 impl<T> Fact<Vec<T>> {
-    /// Its items, for a decision. A list that cannot exist here, such as the nodes on a worker, is empty.
+    /// The complete list. A list that was not asked for or cannot exist here, such as the nodes on a worker, is empty.
     ///
     /// # Errors
     /// If the list could not be read.
@@ -344,12 +353,12 @@ impl<T> Fact<Vec<T>> {
         Ok(self.if_collected()?.map_or(&[], |list| &list.value))
     }
 
-    /// Whether the list was read and has no such item.
+    /// Whether [`Self::listed`] succeeds and has no such item.
     pub fn lacks(&self, is_wanted: impl FnMut(&T) -> bool) -> bool {
         self.listed().is_ok_and(|list| !list.iter().any(is_wanted))
     }
 
-    /// The items that are known, for a name, a detail or a match. A decision that rests on an absence needs
+    /// The items, or none after any kind of gap. A decision that rests on an absence needs
     /// [`Self::listed`] or [`Self::lacks`].
     pub fn items(&self) -> &[T] {
         self.get().map_or(&[], |list| &list.value)
@@ -371,10 +380,10 @@ impl<T> Fact<T> {
         }
     }
 
-    /// The fact that could clear a suspicion, or `None` where this run has no such fact, as for a pasted log.
+    /// The fact, or `None` if this run was not meant to have it, as when it examines a pasted log.
     ///
     /// # Errors
-    /// If it could not be read, which leaves the suspicion open.
+    /// If the run tried to read the fact and failed.
     pub fn if_collected(&self) -> Result<Option<&Sourced<T>>, Gap> {
         match self.get() {
             Ok(seen) => Ok(Some(seen)),
@@ -383,7 +392,7 @@ impl<T> Fact<T> {
         }
     }
 
-    /// The value for what only refines an answer, such as a name in a remedy. A check does not list it among its needs.
+    /// The value, for a detail such as a name in a remedy. A check need not list the fact under `needs`.
     pub fn peek(&self) -> Option<&T> {
         match self {
             Self::Seen(seen) => Some(&seen.value),
@@ -391,7 +400,7 @@ impl<T> Fact<T> {
         }
     }
 
-    /// The value, where the reason for a gap does not matter.
+    /// The value, if the reason for a gap does not matter.
     pub fn into_value(self) -> Option<T> {
         match self {
             Self::Seen(seen) => Some(seen.value),
@@ -412,7 +421,22 @@ impl<T> Fact<T> {
         }
     }
 
-    /// The fact in another shape; the source stays.
+    pub(crate) fn new(source: Source, result: Result<T, GapReason>) -> Self {
+        match result {
+            Ok(value) => Self::Seen(Sourced { value, source }),
+            Err(why) => Self::Unseen(Gap { source, why }),
+        }
+    }
+
+    /// Like [`Self::map`], but an error turns the fact into a gap.
+    pub(crate) fn try_map<U>(self, change: impl FnOnce(T) -> Result<U, GapReason>) -> Fact<U> {
+        match self {
+            Self::Seen(seen) => Fact::new(seen.source, change(seen.value)),
+            Self::Unseen(gap) => Fact::Unseen(gap),
+        }
+    }
+
+    /// Converts the value and keeps the source.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Fact<U> {
         match self {
             Self::Seen(seen) => Fact::Seen(Sourced {

@@ -1,9 +1,9 @@
-//! What was overheard on the wire between this node and the others.
+//! Gossip and ESP packets that were captured between this node and its peers.
 
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// What was overheard in some seconds.
+/// The result of capturing packets for a few seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GossipCapture {
     /// Duration of the capture, in milliseconds.
@@ -21,82 +21,71 @@ pub struct GossipCapture {
 /// ones after it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerCapture {
-    /// The other's address.
     pub addr: IpAddr,
-    /// How many datagrams of gossip came from it.
+    /// Gossip datagrams received from the peer.
     pub received: u32,
-    /// How many went to it.
+    /// Gossip datagrams sent to the peer.
     pub sent: u32,
-    /// How many of those that came are answers.
+    /// Acks received from the peer.
     pub answers: u32,
-    /// How many of those that went are answers.
+    /// Acks sent to the peer.
     pub answered: u32,
-    /// To how many of those that went nothing came in the time that gossip gives an answer.
+    /// Sent datagrams that the peer did not answer within gossip's timeout.
     pub unanswered: u32,
-    /// To how many of those that came nothing went in that time.
+    /// Received datagrams that this node did not answer within gossip's timeout.
     pub ignored: u32,
-    /// Whether an ICMP error reported that nothing listens there.
+    /// Whether an ICMP error reported that nothing listens on the peer.
     pub refused: bool,
-    /// How many packets of encrypted overlays came from it.
+    /// Packets of encrypted overlays received from the peer.
     pub esp_received: u32,
-    /// How many of those went to it.
+    /// Packets of encrypted overlays sent to the peer.
     pub esp_sent: u32,
 }
 
-/// What that says of gossip's datagrams.
+/// What a capture shows about UDP gossip with a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Gossip {
-    /// They get there, and answers come back.
+    /// Datagrams reach the peer, and its acks come back.
     Proven,
-    /// The other machine, or one on the way, says no.
+    /// The peer or a router rejects the datagrams.
     Refused,
-    /// Nothing comes from there, while this node asks.
+    /// This node pings the peer, and receives nothing from it.
     Mute,
-    /// What comes from there is all right, and what goes there is never answered.
+    /// The peer's datagrams arrive, but the peer never answers ours.
     Deaf,
-    /// What comes from there arrives at this machine, and its engine never answers it.
+    /// The peer's datagrams arrive, but this node's engine never answers them.
     DeafHere,
-    /// Nothing was proven.
+    /// The capture is inconclusive.
     NoProof,
 }
 
 impl GossipCapture {
-    /// What was overheard with the one that has this address.
+    /// The capture of the peer with this address.
     pub fn with(&self, addr: IpAddr) -> Option<&PeerCapture> {
-        self.peers.iter().find(|heard| heard.addr == addr)
+        self.peers.iter().find(|peer| peer.addr == addr)
     }
 
-    /// What that says of gossip's datagrams.
-    pub fn gossip(&self, heard: &PeerCapture) -> Gossip {
-        let silence = self.conclusive;
-        match heard {
-            PeerCapture {
-                refused: true,
-                answers: 0,
-                ..
-            } => Gossip::Refused,
-            PeerCapture {
-                answered: 0,
-                ignored: 2..,
-                ..
-            } if silence => Gossip::DeafHere,
-            PeerCapture { answers: 1.., .. } => Gossip::Proven,
-            PeerCapture {
-                received: 0,
-                unanswered: 1..,
-                ..
-            } if silence => Gossip::Mute,
-            PeerCapture {
-                unanswered: 2.., ..
-            } if silence => Gossip::Deaf,
-            _ => Gossip::NoProof,
+    /// Interprets a peer's counters. Missing packets count only if the capture is conclusive.
+    pub fn gossip(&self, peer: &PeerCapture) -> Gossip {
+        if peer.refused && peer.answers == 0 {
+            Gossip::Refused
+        } else if self.conclusive && peer.answered == 0 && peer.ignored >= 2 {
+            Gossip::DeafHere
+        } else if peer.answers > 0 {
+            Gossip::Proven
+        } else if self.conclusive && peer.received == 0 && peer.unanswered > 0 {
+            Gossip::Mute
+        } else if self.conclusive && peer.unanswered >= 2 {
+            Gossip::Deaf
+        } else {
+            Gossip::NoProof
         }
     }
 }
 
 impl PeerCapture {
-    /// Nothing yet.
+    /// A capture without any packets.
     pub fn nothing(addr: IpAddr) -> Self {
         Self {
             addr,

@@ -1,4 +1,4 @@
-//! What is noted about the values of a service before its secrets are taken out: flaws of their form, and which are equal.
+//! Notes about a service's secret values, taken before redaction: which values are malformed, and which passwords are equal.
 
 use crate::{Fact, Snapshot};
 use schemars::JsonSchema;
@@ -10,28 +10,28 @@ pub use swarm_redaction::Withheld;
 /// The words of a command, with asterisks for what may be a secret.
 pub fn harmless_command(words: &[String]) -> Vec<String> {
     let mut harmless = swarm_redaction::Harmless::new([], |_| false);
-    let kept = |(at, word): (usize, &String)| {
-        if at == 0 {
-            harmless.command(word)
-        } else {
-            harmless.argument(&words[..at], word)
-        }
-    };
-    words.iter().enumerate().map(kept).collect()
+    let mut masked = Vec::new();
+    for (index, word) in words.iter().enumerate() {
+        masked.push(match index {
+            0 => harmless.command(word),
+            _ => harmless.argument(&words[..index], word),
+        });
+    }
+    masked
 }
 
-/// The key of a stored service under which its [`Hidden`] is.
+/// The key under which a stored service has its [`Hidden`] notes.
 pub const KEY: &str = "Hidden";
 
 /// What is known about values that are no longer visible.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Hidden {
-    /// The variables and labels whose value cannot be meant.
+    /// The variables and labels whose value is clearly a mistake.
     pub flaws: Vec<(String, ValueFlaw)>,
     /// The variables with a password, each with a number that is the same for the same password in this list of services.
     pub logins: Vec<(String, usize)>,
-    /// Whether the last update changed one of them.
+    /// Whether the last update changed a password.
     pub login_changed: bool,
     /// The parts of its values that a live run sees and must not print.
     #[serde(skip)]
@@ -55,12 +55,12 @@ impl Snapshot {
 
 /// What a report on these nodes withholds.
 pub fn withheld_on(snapshots: &[&Snapshot]) -> Withheld {
-    let (mut withheld, mut names) = (Withheld::default(), Vec::new());
+    let mut withheld = Withheld::default();
+    let mut names = Vec::new();
     for snapshot in snapshots {
-        snapshot
-            .hosts
-            .iter()
-            .for_each(|host| withheld.extend(&host.withheld));
+        for host in &snapshot.hosts {
+            withheld.extend(&host.withheld);
+        }
         names.extend(
             snapshot
                 .services
@@ -70,6 +70,7 @@ pub fn withheld_on(snapshots: &[&Snapshot]) -> Withheld {
         );
         names.extend(snapshot.nodes.items().iter().map(|node| node.name.as_str()));
     }
+
     // A worker does not know all names, and may have taken one for a secret.
     withheld.forget_words_in(&names.join("\n"));
     withheld
@@ -84,26 +85,23 @@ pub fn is_password(variable: &str) -> bool {
 
 /// The password in a variable: its value, or that in a URL.
 pub(crate) fn password_in<'a>(variable: &str, value: &'a str) -> Option<&'a str> {
-    let of_url = || {
-        Some(
-            value
-                .split_once("://")?
-                .1
-                .rsplit_once('@')?
-                .0
-                .split_once(':')?
-                .1,
-        )
-    };
     let password = if is_password(variable) {
-        Some(value)
+        value
     } else {
-        of_url()
+        // A percent-encoded password cannot be compared with others.
+        url_password(value).filter(|password| !password.contains('%'))?
     };
-    // A URL may have it in percent-encoding, and then it cannot be compared.
-    password.filter(|it| {
-        !it.is_empty() && !it.starts_with("/run/secrets/") && (*it == value || !it.contains('%'))
-    })
+    if password.is_empty() || password.starts_with("/run/secrets/") {
+        return None;
+    }
+    Some(password)
+}
+
+fn url_password(url: &str) -> Option<&str> {
+    let (_, rest) = url.split_once("://")?;
+    let (login, _) = rest.rsplit_once('@')?;
+    let (_, password) = login.split_once(':')?;
+    Some(password)
 }
 
 /// What is wrong with the value of a variable or label.
@@ -125,34 +123,37 @@ pub enum ValueFlaw {
 impl ValueFlaw {
     /// The flaw of a value with this name.
     pub fn of(name: &str, value: &str) -> Option<Self> {
-        let is_quoted = |quote: char| {
-            value
-                .strip_prefix(quote)
-                .and_then(|it| it.strip_suffix(quote))
-                .is_some_and(|it| !it.contains(quote))
-        };
-        match () {
-            () if is_quoted('"') || is_quoted('\'') => Some(Self::Quoted),
-            () if value.ends_with([' ', '\t', '\r']) && !value.trim().is_empty() => {
-                Some(Self::TrailingBlank)
-            }
-            () if ["$(cat /run/secrets/", "`cat /run/secrets/"]
-                .iter()
-                .any(|it| value.starts_with(it)) =>
-            {
-                Some(Self::Unexpanded)
-            }
-            () if ["$$apr1$$", "$$2a$$", "$$2b$$", "$$2y$$", "$$argon2"]
-                .iter()
-                .any(|it| value.contains(it)) =>
-            {
-                Some(Self::DoubledDollars)
-            }
-            () => is_cut_hash(name, value).then_some(Self::CutHash),
+        const SECRET_COMMANDS: [&str; 2] = ["$(cat /run/secrets/", "`cat /run/secrets/"];
+        const ESCAPED_HASHES: [&str; 5] = ["$$apr1$$", "$$2a$$", "$$2b$$", "$$2y$$", "$$argon2"];
+
+        if is_wrapped_in(value, '"') || is_wrapped_in(value, '\'') {
+            Some(Self::Quoted)
+        } else if value.ends_with([' ', '\t', '\r']) && !value.trim().is_empty() {
+            Some(Self::TrailingBlank)
+        } else if SECRET_COMMANDS
+            .iter()
+            .any(|command| value.starts_with(command))
+        {
+            Some(Self::Unexpanded)
+        } else if ESCAPED_HASHES.iter().any(|prefix| value.contains(prefix)) {
+            Some(Self::DoubledDollars)
+        } else if is_cut_hash(name, value) {
+            Some(Self::CutHash)
+        } else {
+            None
         }
     }
 }
 
+fn is_wrapped_in(value: &str, quote: char) -> bool {
+    value
+        .strip_prefix(quote)
+        .and_then(|rest| rest.strip_suffix(quote))
+        .is_some_and(|inner| !inner.contains(quote))
+}
+
+/// Whether interpolation has removed the `$name` parts of a password hash. Of `$argon2id$v=19$m=...`, it leaves `=19=...`.
+///
 /// Source: Apache's manual, "Password Formats"; the PHC string format, whose first field after the name is `v=19`.
 fn is_cut_hash(name: &str, value: &str) -> bool {
     const CRYPT_LENGTH: usize = 13;
@@ -161,6 +162,7 @@ fn is_cut_hash(name: &str, value: &str) -> bool {
     let lists_users = name.ends_with("htpasswd")
         || name.ends_with("basicauth.users")
         || name.ends_with("auth.basic");
+
     let mut hashes = value
         .split(',')
         .filter_map(|user| Some(user.split_once(':')?.1));

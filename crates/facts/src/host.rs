@@ -14,7 +14,7 @@ pub use swarm_netfilter::Protocol;
 pub struct OsRelease {
     /// The hostname.
     pub hostname: String,
-    /// `PRETTY_NAME` of os-release, empty where there is none.
+    /// `PRETTY_NAME` of os-release, empty if there is none.
     pub pretty_name: String,
     /// `ID` of os-release, such as `debian`.
     pub id: String,
@@ -24,14 +24,14 @@ pub struct OsRelease {
     pub kernel: String,
     /// Whether the process runs in a container: it is not in the initial pid namespace.
     pub in_container: bool,
-    /// The container manager that started the system, such as `lxc`, where one did.
+    /// The container manager that started the system, such as `lxc`, if one did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<String>,
-    /// Whether the module directory of the running kernel is gone, where that is known: the kernel was updated and the host
+    /// Whether the module directory of the running kernel is gone, if known: the kernel was updated and the host
     /// not rebooted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kernel_replaced: Option<bool>,
-    /// A digest of /etc/machine-id, which is confidential itself (machine-id(5)); absent where the file is missing or empty.
+    /// A digest of /etc/machine-id, which is confidential itself (machine-id(5)); absent if the file is missing or empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine_digest: Option<String>,
 }
@@ -64,20 +64,20 @@ pub struct Interface {
     pub mtu: u32,
     /// The link kind, such as `veth`, `bridge`, `vxlan`; empty for a physical one.
     pub kind: String,
-    /// The MAC address, empty where there is none.
+    /// The MAC address, empty if there is none.
     pub mac: String,
     /// Its addresses.
     pub addresses: Vec<Address>,
-    /// The driver of its network card, such as `vmxnet3`; empty for a virtual interface and in bundles of older versions.
+    /// The driver of its network card, such as `vmxnet3`; empty for a virtual interface and in older bundles.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub driver: String,
     /// The active offload features that concern checksums and tunnels, by their name in `ethtool -k`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub offloads: Vec<String>,
-    /// The queueing discipline of its outgoing packets, such as `fq_codel`; empty in bundles of older versions.
+    /// The queueing discipline of its outgoing packets, such as `fq_codel`; empty in older bundles.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub qdisc: String,
-    /// The file by which systemd-networkd manages the interface, where it does.
+    /// The file by which systemd-networkd manages the interface, if it does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network_file: Option<String>,
     /// The index of the bridge or bond that it is a port of (`IFLA_MASTER`).
@@ -91,7 +91,7 @@ pub struct Interface {
 impl Interface {
     /// Whether the interface has the address.
     pub fn holds(&self, addr: IpAddr) -> bool {
-        self.addresses.iter().any(|a| a.addr == addr)
+        self.addresses.iter().any(|address| address.addr == addr)
     }
 }
 
@@ -113,10 +113,12 @@ impl std::str::FromStr for Address {
         let (addr, prefix) = text.split_once('/').ok_or_else(wrong)?;
         let addr: IpAddr = addr.parse().map_err(|_| wrong())?;
         let prefix: u8 = prefix.parse().map_err(|_| wrong())?;
-        let most = if addr.is_ipv4() { 32 } else { 128 };
-        (prefix <= most)
-            .then_some(Self { addr, prefix })
-            .ok_or_else(wrong)
+
+        let max_prefix = if addr.is_ipv4() { 32 } else { 128 };
+        if prefix > max_prefix {
+            return Err(wrong());
+        }
+        Ok(Self { addr, prefix })
     }
 }
 
@@ -128,12 +130,8 @@ impl Address {
 
     /// Whether `addr` is in the network of this address and prefix.
     pub fn covers(&self, addr: IpAddr) -> bool {
-        self.network()
-            == Self {
-                addr,
-                prefix: self.prefix,
-            }
-            .network()
+        let other = Self { addr, ..*self };
+        self.network() == other.network()
     }
 
     /// The first address of its network.
@@ -149,7 +147,7 @@ pub struct Neighbour {
     pub addr: IpAddr,
     /// The interface.
     pub interface: String,
-    /// Its MAC address, empty where it is unknown.
+    /// Its MAC address, empty if it is unknown.
     pub mac: String,
     /// The state of the entry.
     pub state: NeighbourState,
@@ -193,17 +191,17 @@ pub struct Route {
 impl Route {
     /// The route that packets to an address take: the one with the longest prefix, then the lowest metric.
     pub fn to(addr: IpAddr, routes: &[Self]) -> Option<&Self> {
-        let covers = |route: &&Self| {
-            Address {
-                addr: route.network,
-                prefix: route.prefix,
-            }
-            .covers(addr)
-        };
         routes
             .iter()
-            .filter(covers)
+            .filter(|route| route.destination().covers(addr))
             .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)))
+    }
+
+    fn destination(&self) -> Address {
+        Address {
+            addr: self.network,
+            prefix: self.prefix,
+        }
     }
 }
 
@@ -223,14 +221,14 @@ pub struct PolicyRule {
     pub priority: u32,
     /// What it does; unicast if it looks up another table.
     pub kind: RouteKind,
-    /// The addresses of the senders; all without it.
+    /// The source network. If absent, all sources match.
     pub from: Option<Address>,
-    /// The addresses of the receivers; all without it.
+    /// The destination network. If absent, all destinations match.
     pub to: Option<Address>,
-    /// The number of the IP protocol; all without it.
+    /// The IP protocol number. If absent, all protocols match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<u8>,
-    /// The first and the last destination port; all without it.
+    /// The first and the last destination port. If absent, all ports match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ports: Option<(u16, u16)>,
     /// The table that it looks up, with its routes.
@@ -348,15 +346,6 @@ pub enum Owner {
 #[serde(transparent)]
 pub struct Sysctls(pub BTreeMap<String, String>);
 
-impl Modules {
-    /// Whether a module is loaded or built in.
-    pub fn is_active(&self, name: &str) -> bool {
-        self.0.get(name).is_some_and(|module| {
-            matches!(module.state, ModuleState::Loaded | ModuleState::BuiltIn)
-        })
-    }
-}
-
 impl Sysctls {
     /// The value of a setting, without the line end.
     pub fn value(&self, key: &str) -> Option<&str> {
@@ -384,6 +373,15 @@ pub enum ModuleState {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Modules(pub BTreeMap<String, Module>);
+
+impl Modules {
+    /// Whether a module is loaded or built in.
+    pub fn is_active(&self, name: &str) -> bool {
+        self.0.get(name).is_some_and(|module| {
+            matches!(module.state, ModuleState::Loaded | ModuleState::BuiltIn)
+        })
+    }
+}
 
 /// One kernel module.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -414,7 +412,7 @@ pub struct Disk {
     pub size_bytes: u64,
     /// The space available to unprivileged processes, in bytes.
     pub available_bytes: u64,
-    /// The number of inodes; 0 where the file system has no limit.
+    /// The number of inodes; 0 if the file system has no limit.
     pub inodes: u64,
     /// Free inodes.
     pub inodes_free: u64,
@@ -423,13 +421,13 @@ pub struct Disk {
     /// The type of the file system, such as `ext4`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_system: Option<String>,
-    /// The size of `swarm/worker/tasks.db` in the directory, in bytes; absent where there is none, or only root may see it.
+    /// The size of `swarm/worker/tasks.db` in the directory, in bytes; absent if there is none, or only root may see it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_database_bytes: Option<u64>,
-    /// The largest logs of containers, the largest first. They are looked for only where less than a fifth is free.
+    /// The largest logs of containers, the largest first. They are looked for only if less than a fifth is free.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub largest_logs: Vec<ContainerLog>,
-    /// The files and folders that take a tenth of the file system or more, the largest first. They are looked for only where it is
+    /// The files and folders that take a tenth of the file system or more, the largest first. They are looked for only if it is
     /// almost full, and for half a second.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub largest: Vec<Bulk>,

@@ -24,7 +24,6 @@ macro_rules! id {
         }
 
         impl $name {
-            /// The text.
             pub fn as_str(&self) -> &str {
                 &self.0
             }

@@ -1,4 +1,4 @@
-//! What runs on a node, as far as it matters when something stops it.
+//! The containers on a node, with the details that decide whether they can be stopped safely.
 
 use crate::ContainerId;
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,6 @@ pub struct Inventory {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskContainer {
-    /// The ID of the container.
     pub id: ContainerId,
     /// The name of its service.
     pub service: String,
@@ -49,7 +48,6 @@ pub struct TaskContainer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PlainContainer {
-    /// The name of the container.
     pub name: String,
     /// Whether its restart policy makes dockerd start it.
     pub starts_with_engine: bool,
@@ -72,7 +70,6 @@ pub struct PlainContainer {
 /// A place where a container can keep files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataMount {
-    /// What is behind the mount.
     pub kind: MountKind,
     /// The name of the volume, or the path on the node.
     pub source: String,

@@ -63,34 +63,34 @@ pub struct JoinProgress<'a> {
 /// The lines since the engine last started or left a swarm.
 pub fn since_start(log: &Log) -> &[Line] {
     let reset = &WORDS.reset;
-    after(&log.lines, |line| reset.matches(&line.message))
+    lines_after_last(&log.lines, |line| reset.matches(&line.message))
 }
 
 /// The lines since gossip last started, after the last start of the engine. While gossip stops, it logs errors about nodes
 /// that it can no longer reach; these lines are left out.
 pub fn since_gossip_start(log: &Log) -> &[Line] {
-    after(since_start(log), |line| {
+    lines_after_last(since_start(log), |line| {
         WORDS.gossip_start.matches(&line.message)
     })
 }
 
-fn after(lines: &[Line], is_start: impl Fn(&Line) -> bool) -> &[Line] {
+fn lines_after_last(lines: &[Line], is_start: impl Fn(&Line) -> bool) -> &[Line] {
     let start = lines.iter().rposition(is_start).map_or(0, |at| at + 1);
     lines.get(start..).unwrap_or_default()
 }
 
 impl<'a> JoinProgress<'a> {
-    /// The latest attempt in the log; `None` where the log has none.
+    /// The latest attempt in the log; `None` if the log has none.
     pub fn of(log: &'a Log) -> Option<Self> {
         let lines = since_start(log);
-        let logged =
-            |generation: &Generation| lines.iter().any(|line| generation.is_specific(line));
-        let is_old = logged(&WORDS.since_1_12) && !logged(&WORDS.since_17_06);
-        let generation = if is_old {
+        let is_old_engine =
+            WORDS.since_1_12.appears_in(lines) && !WORDS.since_17_06.appears_in(lines);
+        let generation = if is_old_engine {
             &WORDS.since_1_12
         } else {
             &WORDS.since_17_06
         };
+
         let mut join = Self {
             reached: None,
             missing: None,
@@ -99,58 +99,64 @@ impl<'a> JoinProgress<'a> {
         };
         for line in lines {
             if let Some(step) = generation.step(line) {
-                // A failed session starts again, and engines up to 24 log the start of the agent repeatedly.
-                let repeated = join
-                    .reached
-                    .is_some_and(|(reached, _)| step <= reached && step != Step::Started);
-                if !repeated {
-                    join.reached = Some((step, line));
-                }
-                if step == Step::Started {
-                    join.response = None;
-                }
-                let recovered = |error: &&Line| {
-                    recovery(error)
-                        .flatten()
-                        .is_some_and(|recovery| step >= recovery)
-                };
-                join.error = join.error.filter(|error| !recovered(error));
-            } else if let Some(recovery) = recovery(line) {
-                if recovery == Some(Step::ManagerSelected) {
-                    // The node has no certificate: later steps no longer count, although gossip logs while it stops.
-                    join.reached = join
-                        .reached
-                        .filter(|(step, _)| *step <= Step::CertificateRequested);
-                }
-                join.error = Some(line);
+                join.record_step(step, line);
+            } else if join_error(line).is_some() {
+                join.record_error(line);
             } else if is_response(line, lines) {
                 join.response = Some(line);
             }
         }
-        // Older engines log the renewal of their certificate with the lines of a join; no step has to follow.
-        if is_old
-            && !lines
-                .iter()
-                .any(|line| generation.step(line) == Some(Step::Started))
-        {
+
+        // Old engines log a certificate renewal with the same lines as a join, so their steps count only after a request.
+        let is_request = |line| generation.step(line) == Some(Step::Started);
+        if is_old_engine && !lines.iter().any(is_request) {
             join.reached = None;
         }
-        let (reached, _) = join
-            .reached
-            .or(join.error.map(|line| (Step::Started, line)))?;
-        let next = generation.0.iter().find(|row| row.kind > Some(reached));
-        join.missing = next.and_then(|row| Some((row.kind?, row.words().next()?)));
+
+        let reached = match join.reached {
+            Some((step, _)) => step,
+            None if join.error.is_some() => Step::Started,
+            None => return None,
+        };
+        join.missing = generation.step_after(reached);
         if join.missing.is_none() {
-            // A session that fails after the join is another problem.
-            join.error = join.error.filter(|error| recovery(error) == Some(None));
+            // The join is complete, so a session that fails afterwards is another problem.
+            join.error = join.error.filter(|error| recovery_step(error).is_none());
         }
         Some(join)
+    }
+
+    fn record_step(&mut self, step: Step, line: &'a Line) {
+        // Only a new request resets the progress: a failed session repeats steps, and engines up to 24 log the agent's start repeatedly.
+        let is_progress = self.reached.is_none_or(|(reached, _)| step > reached);
+        if is_progress || step == Step::Started {
+            self.reached = Some((step, line));
+        }
+        if step == Step::Started {
+            self.response = None;
+        }
+
+        if let Some(recovery) = self.error.and_then(recovery_step)
+            && step >= recovery
+        {
+            self.error = None;
+        }
+    }
+
+    fn record_error(&mut self, line: &'a Line) {
+        if recovery_step(line) == Some(Step::ManagerSelected) {
+            // The node has no certificate, so later steps no longer count, although gossip logs them while it stops.
+            self.reached = self
+                .reached
+                .filter(|(step, _)| *step <= Step::CertificateRequested);
+        }
+        self.error = Some(line);
     }
 }
 
 /// Whether the lines show that the node was asked to join.
 fn shows_request(lines: &[Line]) -> bool {
-    // A member shows no token.
+    // Only a joining node presents a token.
     let shows_token = |line: &Line| line.message.contains("join token is necessary");
     lines
         .iter()
@@ -162,7 +168,7 @@ impl JoinProgress<'_> {
     /// An engine that logs only errors writes such a log.
     pub fn retried_error(&self) -> Option<&Line> {
         self.error
-            .filter(|line| self.reached.is_none() && recovery(line).flatten().is_some())
+            .filter(|line| self.reached.is_none() && recovery_step(line).is_some())
     }
 
     /// Whether the log has the request itself.
@@ -174,23 +180,26 @@ impl JoinProgress<'_> {
     /// before the engine serves its API, and the log of a member may begin at any time.
     pub fn is_requested(log: &Log) -> bool {
         let lines = since_start(log);
-        let before = log.lines.len() - lines.len();
-        let Some(begins) = before.checked_sub(1).and_then(|at| log.lines.get(at)) else {
-            return shows_request(lines);
-        };
-        if !begins.is_engine_start() {
+        if shows_request(lines) {
             return true;
         }
-        let serves = lines
+
+        let earlier_lines = &log.lines[..log.lines.len() - lines.len()];
+        let Some(reset) = earlier_lines.last() else {
+            return false;
+        };
+        // The node has left a swarm, so any later attempt was requested.
+        if !reset.is_engine_start() {
+            return true;
+        }
+
+        let api_ready = lines
             .iter()
             .position(|line| line.message.starts_with("API listen on"));
-        let connects =
-            |line: &Line| WORDS.since_17_06.step(line).is_some() || recovery(line).is_some();
-        let first = lines.iter().position(connects);
-        shows_request(lines)
-            || serves
-                .zip(first)
-                .is_some_and(|(serves, first)| first > serves)
+        let first_attempt = lines
+            .iter()
+            .position(|line| WORDS.since_17_06.step(line).is_some() || join_error(line).is_some());
+        api_ready.is_some() && first_attempt > api_ready
     }
 }
 
@@ -199,26 +208,34 @@ impl Generation {
         Row::first(&self.0, &line.message)?.kind
     }
 
-    /// Whether only engines of this generation log this line.
-    fn is_specific(&self, line: &Line) -> bool {
-        self.step(line)
-            .is_some_and(|step| step != Step::AgentStarted)
+    /// The next step that this generation logs, with the prefix of its line.
+    fn step_after(&'static self, reached: Step) -> Option<(Step, &'static str)> {
+        let row = self.0.iter().find(|row| row.kind > Some(reached))?;
+        Some((row.kind?, row.words().next()?))
+    }
+
+    /// Whether there is a line that only this generation logs. All generations log the start of the agent.
+    fn appears_in(&self, lines: &[Line]) -> bool {
+        lines
+            .iter()
+            .filter_map(|line| self.step(line))
+            .any(|step| step != Step::AgentStarted)
     }
 }
 
-/// Whether a line is an error of a join, and the step that shows recovery from it.
-fn recovery(line: &Line) -> Option<Option<Step>> {
-    Row::first(&WORDS.error, &line.message).map(|error| error.kind)
+fn join_error(line: &Line) -> Option<&'static Row<Step>> {
+    Row::first(&WORDS.error, &line.message)
+}
+
+/// The step that shows that the engine has recovered from this error, if it can recover.
+fn recovery_step(error: &Line) -> Option<Step> {
+    join_error(error)?.kind
 }
 
 /// Whether this is Red Hat's log line of the request that the client sends after a join returned: `{Action=<node id>,
 /// ... PID=3592}`, after `{Action=join, ... PID=3592}`.
 fn is_response(line: &Line, lines: &[Line]) -> bool {
-    let call = |line: &Line| {
-        let (action, rest) = line.message.strip_prefix("{Action=")?.split_once(',')?;
-        Some((action.to_owned(), rest.rsplit_once("PID=")?.1.to_owned()))
-    };
-    let Some((action, pid)) = call(line) else {
+    let Some((action, pid)) = parse_audit_line(line) else {
         return false;
     };
     let is_id = action.len() == 25
@@ -228,8 +245,15 @@ fn is_response(line: &Line, lines: &[Line]) -> bool {
     is_id
         && lines
             .iter()
-            .filter_map(call)
+            .filter_map(parse_audit_line)
             .any(|(action, other)| action == "join" && other == pid)
+}
+
+/// The action and the client's pid.
+fn parse_audit_line(line: &Line) -> Option<(&str, &str)> {
+    let (action, rest) = line.message.strip_prefix("{Action=")?.split_once(',')?;
+    let (_, pid) = rest.rsplit_once("PID=")?;
+    Some((action, pid))
 }
 
 #[cfg(test)]
@@ -422,7 +446,7 @@ mod tests {
             assert!(
                 logged(&error.samples)
                     .iter()
-                    .all(|line| recovery(line) == Some(error.kind))
+                    .all(|line| join_error(line).map(|row| row.kind) == Some(error.kind))
             );
         }
         let alone = |line: Line| Log {

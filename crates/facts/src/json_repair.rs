@@ -1,4 +1,4 @@
-//! Repair of a text that is nearly JSON, where only one repair is possible.
+//! Repairs missing and trailing commas in JSON, if the repair is unambiguous.
 
 use serde_json::Value;
 use std::fmt;
@@ -37,24 +37,28 @@ impl fmt::Display for JsonRepair {
     }
 }
 
-/// The repaired text with its repairs; `None` where the text is JSON already or where more than one repair is possible.
+/// The repaired text and its repairs. Returns `None` if the text is already valid, or has no unambiguous repair.
 /// All other bytes stay as they are.
 pub fn repair_json(text: &str) -> Option<(String, Vec<JsonRepair>)> {
     let mut repaired = text.to_owned();
     let mut repairs = Vec::new();
     for _ in 0..MAX_REPAIRS {
-        let (at, kind) = first_fault(repaired.strip_prefix('\u{feff}').unwrap_or(&repaired))?;
-        let at = at + repaired.len() - repaired.strip_prefix('\u{feff}').unwrap_or(&repaired).len();
-        let line = repaired.get(..at)?.matches('\n').count() + 1;
+        let body = strip_bom(&repaired);
+        let (offset_in_body, kind) = first_fault(body)?;
+        let offset = repaired.len() - body.len() + offset_in_body;
+        let line = repaired.get(..offset)?.matches('\n').count() + 1;
         repairs.push(JsonRepair {
             line: u32::try_from(line).ok()?,
             kind,
         });
+
         match kind {
-            JsonRepairKind::RemoveComma => drop(repaired.remove(at)),
-            JsonRepairKind::InsertComma => repaired.insert(at, ','),
+            JsonRepairKind::RemoveComma => {
+                repaired.remove(offset);
+            }
+            JsonRepairKind::InsertComma => repaired.insert(offset, ','),
         }
-        let body = repaired.strip_prefix('\u{feff}').unwrap_or(&repaired);
+        let body = strip_bom(&repaired);
         if matches!(serde_json::from_str(body), Ok(Value::Object(_))) {
             return Some((repaired, repairs));
         }
@@ -62,39 +66,45 @@ pub fn repair_json(text: &str) -> Option<(String, Vec<JsonRepair>)> {
     None
 }
 
+fn strip_bom(text: &str) -> &str {
+    text.strip_prefix('\u{feff}').unwrap_or(text)
+}
+
 /// The position of the first fault that can be repaired.
 fn first_fault(text: &str) -> Option<(usize, JsonRepairKind)> {
     let error = serde_json::from_str::<Value>(text).err()?;
     // serde_json counts bytes within the line, from 1, and points at the byte that it did not expect.
-    let start: usize = text
+    let line_start: usize = text
         .split_inclusive('\n')
         .take(error.line().checked_sub(1)?)
         .map(str::len)
         .sum();
-    let at = start + error.column().checked_sub(1)?;
-    let (before, rest) = (text.get(..at)?, text.get(at..)?);
-    let last = before.trim_end();
-    if rest.starts_with(['}', ']', ',']) && last.ends_with(',') {
-        return Some((last.len() - 1, JsonRepairKind::RemoveComma));
+    let offset = line_start + error.column().checked_sub(1)?;
+    let before = text.get(..offset)?.trim_end();
+    let rest = text.get(offset..)?;
+
+    if rest.starts_with(['}', ']', ',']) && before.ends_with(',') {
+        return Some((before.len() - 1, JsonRepairKind::RemoveComma));
     }
-    // Two members without a comma: the text after a complete value is a key, because a colon follows it.
-    let complete =
-        last.ends_with(['"', '}', ']', 'e', 'l']) || last.ends_with(|c: char| c.is_ascii_digit());
-    (rest.starts_with('"') && complete && starts_with_key(rest))
-        .then_some((last.len(), JsonRepairKind::InsertComma))
+
+    // A comma is missing if a key follows a complete value. `e` and `l` are the ends of `true`, `false` and `null`.
+    let follows_value = before.ends_with(['"', '}', ']', 'e', 'l'])
+        || before.ends_with(|c: char| c.is_ascii_digit());
+    (rest.starts_with('"') && follows_value && starts_with_key(rest))
+        .then_some((before.len(), JsonRepairKind::InsertComma))
 }
 
 /// Whether a text begins with a string and a colon.
 fn starts_with_key(text: &str) -> bool {
     let mut escaped = false;
-    for (at, char) in text.char_indices().skip(1) {
+    for (offset, char) in text.char_indices().skip(1) {
         match char {
             '\n' => return false,
             _ if escaped => escaped = false,
             '\\' => escaped = true,
             '"' => {
                 return text
-                    .get(at + 1..)
+                    .get(offset + 1..)
                     .is_some_and(|rest| rest.trim_start().starts_with(':'));
             }
             _ => {}

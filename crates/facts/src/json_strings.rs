@@ -1,9 +1,9 @@
-//! Replaces strings in JSON and leaves every other byte: lines keep their numbers, and a file with a mistake keeps it.
+//! Replaces strings in JSON and keeps all other bytes, so that line numbers and syntax errors stay as they are.
 
-/// How many strings before a string are shown with it.
-const REMEMBERED: usize = 2;
+/// How many preceding strings [`Editor::string`] gets as context.
+const CONTEXT_STRINGS: usize = 2;
 
-/// Decides what becomes of each part of a text.
+/// Callbacks for the parts of a JSON text. Each returns a replacement, or `None` to keep the part.
 pub trait Editor {
     /// A key of the object below `path`.
     fn key(&mut self, _path: &[String], _key: &str) -> Option<String> {
@@ -11,7 +11,7 @@ pub trait Editor {
     }
     /// A string below `path`; `before` are the last strings of the same list or object.
     fn string(&mut self, path: &[String], before: &[String], text: &str) -> Option<String>;
-    /// Text outside of strings that is no JSON.
+    /// Text that is not valid JSON.
     fn stray(&mut self, _text: &str) -> Option<String> {
         None
     }
@@ -21,91 +21,119 @@ pub trait Editor {
     }
 }
 
-/// An open list or object.
-struct Open {
-    /// The length of the path that leads to it.
+/// A list or object that has not been closed yet.
+#[derive(Default)]
+struct Scope {
+    /// The length of the path that leads to this scope.
     depth: usize,
-    strings: Vec<String>,
+    recent_strings: Vec<String>,
 }
 
-/// The text as the editor wants it.
+/// The position in the document.
+#[derive(Default)]
+struct Cursor {
+    path: Vec<String>,
+    scope: Scope,
+    outer_scopes: Vec<Scope>,
+}
+
+/// Applies `editor` to a JSON text.
 pub fn edited(text: &str, editor: &mut impl Editor) -> String {
     let mut out = String::with_capacity(text.len());
-    let (mut path, mut open) = (
-        Vec::new(),
-        vec![Open {
-            depth: 0,
-            strings: Vec::new(),
-        }],
-    );
+    let mut cursor = Cursor::default();
     let mut rest = text;
-    while let Some(first) = rest.bytes().next() {
-        let (token, after) = rest.split_at(length(rest));
-        let replacement = match (first, open.last_mut()) {
-            (b'{' | b'[', _) => {
-                open.push(Open {
-                    depth: path.len(),
-                    strings: Vec::new(),
-                });
-                None
-            }
-            (b'}' | b']', Some(inner)) => {
-                path.truncate(inner.depth);
-                open.truncate((open.len() - 1).max(1));
-                if first == b'}' {
-                    editor.end(&path).map(|more| more + token)
-                } else {
-                    None
-                }
-            }
-            (b'"', Some(inner)) => match unquoted(token) {
-                Some(key) if after.trim_start().starts_with(':') => {
-                    path.truncate(inner.depth);
-                    let new = editor.key(&path, &key).filter(|new| *new != key);
-                    path.push(key);
-                    new.map(quoted)
-                }
-                Some(string) => {
-                    let new = editor
-                        .string(&path, &inner.strings, &string)
-                        .filter(|new| *new != string);
-                    inner
-                        .strings
-                        .drain(..(inner.strings.len() + 1).saturating_sub(REMEMBERED));
-                    inner.strings.push(string);
-                    new.map(quoted)
-                }
-                None => editor.stray(token),
-            },
-            _ if is_literal(token) => None,
-            _ => editor.stray(token),
-        };
+    while !rest.is_empty() {
+        let (token, after) = rest.split_at(token_length(rest));
+        let replacement = cursor.edit_token(token, after, editor);
         out.push_str(replacement.as_deref().unwrap_or(token));
         rest = after;
     }
     out
 }
 
-/// The length of the first token. A string without an end ends with its line.
-fn length(text: &str) -> usize {
-    let is_mark = |byte: u8| matches!(byte, b'{' | b'}' | b'[' | b']' | b',' | b':' | b'"' | b'\n');
+impl Cursor {
+    fn edit_token(&mut self, token: &str, after: &str, editor: &mut impl Editor) -> Option<String> {
+        match token.as_bytes()[0] {
+            b'{' | b'[' => {
+                self.open_scope();
+                None
+            }
+            b']' => {
+                self.close_scope();
+                None
+            }
+            b'}' => {
+                self.close_scope();
+                editor.end(&self.path).map(|addition| addition + token)
+            }
+            b'"' => match unquoted(token) {
+                Some(key) if after.trim_start().starts_with(':') => self.edit_key(key, editor),
+                Some(string) => self.edit_string(string, editor),
+                None => editor.stray(token),
+            },
+            _ if is_literal(token) => None,
+            _ => editor.stray(token),
+        }
+    }
+
+    fn open_scope(&mut self) {
+        self.outer_scopes.push(std::mem::take(&mut self.scope));
+        self.scope.depth = self.path.len();
+    }
+
+    fn close_scope(&mut self) {
+        self.path.truncate(self.scope.depth);
+        if let Some(outer) = self.outer_scopes.pop() {
+            self.scope = outer;
+        }
+    }
+
+    fn edit_key(&mut self, key: String, editor: &mut impl Editor) -> Option<String> {
+        self.path.truncate(self.scope.depth);
+        let replacement = editor.key(&self.path, &key).filter(|new| *new != key);
+        self.path.push(key);
+        replacement.map(quoted)
+    }
+
+    fn edit_string(&mut self, string: String, editor: &mut impl Editor) -> Option<String> {
+        let recent = &mut self.scope.recent_strings;
+        let replacement = editor
+            .string(&self.path, recent, &string)
+            .filter(|new| *new != string);
+
+        if recent.len() == CONTEXT_STRINGS {
+            recent.remove(0);
+        }
+        recent.push(string);
+        replacement.map(quoted)
+    }
+}
+
+/// The length of the first token of a text that is not empty.
+fn token_length(text: &str) -> usize {
+    let is_delimiter =
+        |byte: u8| matches!(byte, b'{' | b'}' | b'[' | b']' | b',' | b':' | b'"' | b'\n');
     let bytes = text.as_bytes();
     match bytes[0] {
-        b'"' => {
-            let mut escaped = true;
-            let end = bytes.iter().position(|byte| {
-                let ends = *byte == b'\n' || *byte == b'"' && !escaped;
-                escaped = *byte == b'\\' && !escaped;
-                ends
-            });
-            end.map_or(text.len(), |at| at + 1)
-        }
-        first if is_mark(first) => 1,
+        b'"' => string_length(bytes),
+        first if is_delimiter(first) => 1,
         _ => bytes
             .iter()
-            .position(|byte| is_mark(*byte))
+            .position(|byte| is_delimiter(*byte))
             .unwrap_or(text.len()),
     }
+}
+
+/// The length of a string with its quotes. An unterminated string ends with its line.
+fn string_length(bytes: &[u8]) -> usize {
+    let mut is_escaped = false;
+    for (index, &byte) in bytes.iter().enumerate().skip(1) {
+        if byte == b'\n' || (byte == b'"' && !is_escaped) {
+            return index + 1;
+        }
+        is_escaped = byte == b'\\' && !is_escaped;
+    }
+    bytes.len()
 }
 
 fn is_literal(token: &str) -> bool {

@@ -15,9 +15,9 @@ pub struct Peer {
     pub addr: IpAddr,
     /// Its hostname, if the node list has it.
     pub name: Option<NodeName>,
-    /// Its node id, where it is known.
+    /// Its node id, if it is known.
     pub node_id: Option<NodeId>,
-    /// The port of its manager, where it is one.
+    /// Its manager port, if it is a manager.
     pub manager_port: Option<u16>,
 }
 
@@ -50,8 +50,8 @@ pub struct Probe {
     pub outcome: Outcome,
     /// How long it took, in microseconds.
     pub took_us: u64,
-    /// A burst of echoes to the peer. Absent where the first echo was not answered, where a burst over an overlay lost nothing,
-    /// and in bundles of older versions.
+    /// A burst of echoes to the peer. Absent if the first echo was not answered, if a burst over an overlay lost nothing,
+    /// and in older bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<Burst>,
     /// The node id in the certificate at a manager port. It is asked for only if this node has no working swarm, or gossip lacks the manager.
@@ -91,25 +91,19 @@ impl Burst {
     /// The result for the round-trip times in microseconds, in the order sent; `None` for a lost echo.
     pub fn of(times: &[Option<u64>]) -> Self {
         let received: Vec<u64> = times.iter().flatten().copied().collect();
-        let mean = |values: &[u64]| {
-            values
-                .iter()
-                .sum::<u64>()
-                .checked_div(values.len() as u64)
-                .unwrap_or(0)
-        };
-        let steps: Vec<u64> = received
+        let differences: Vec<u64> = received
             .iter()
             .zip(received.iter().skip(1))
-            .map(|(one, next)| one.abs_diff(*next))
+            .map(|(time, next)| time.abs_diff(*next))
             .collect();
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+
         Self {
             sent: count(times.len()),
             received: count(received.len()),
             rtt_us: mean(&received),
             max_us: received.iter().copied().max().unwrap_or(0),
-            jitter_us: mean(&steps),
+            jitter_us: mean(&differences),
         }
     }
 
@@ -118,8 +112,8 @@ impl Burst {
         self.rtt_us >= 300_000
     }
 
-    /// What counts of a slow burst and its repetition. A host that is short of CPU time reads replies late now and then, and
-    /// a slow path delays both bursts.
+    /// Chooses between a slow burst and its repetition. A busy host sometimes reads replies late, but a slow path delays both bursts,
+    /// so the faster one counts unless it lost more.
     pub fn or_faster(self, again: Self) -> Self {
         if again.received >= self.received.min(again.sent) && again.rtt_us < self.rtt_us {
             again
@@ -137,6 +131,11 @@ impl Burst {
     pub fn loss_percent(&self) -> u32 {
         (self.lost() * 100).checked_div(self.sent).unwrap_or(0)
     }
+}
+
+fn mean(values: &[u64]) -> u64 {
+    let sum: u64 = values.iter().sum();
+    sum.checked_div(values.len() as u64).unwrap_or(0)
 }
 
 impl fmt::Display for Burst {
@@ -213,12 +212,13 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Whether neither a firewall nor a route decided the attempt, so that it shows nothing about the path: this node had no
-    /// source port, file descriptor or memory for it.
+    /// Whether the attempt shows nothing about the path, because this node lacked a source port, a file descriptor or memory.
     #[must_use]
     pub fn is_untested(&self) -> bool {
         use errno::{EACCES, EHOSTUNREACH, EINVAL, ENETUNREACH, EPERM};
-        matches!(self, Self::NotSent { errno } if ![EPERM, EACCES, EINVAL, ENETUNREACH, EHOSTUNREACH].contains(errno))
+        const FROM_FIREWALL_OR_ROUTE: [i32; 5] = [EPERM, EACCES, EINVAL, ENETUNREACH, EHOSTUNREACH];
+
+        matches!(self, Self::NotSent { errno } if !FROM_FIREWALL_OR_ROUTE.contains(errno))
     }
 }
 

@@ -2,7 +2,7 @@
 
 pub use swarm_rows::has_part;
 
-use crate::{Gap, GapReason, Sourced};
+use crate::{Gap, Sourced};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -34,14 +34,14 @@ pub enum Extent {
     /// It was read from the host.
     #[default]
     Whole,
-    /// Someone pasted these lines. Their times give their order, but may lack the year, the zone or all of it.
+    /// The user pasted these lines. Their timestamps give their order, but may be incomplete or missing.
     Pasted,
-    /// Someone asks about this one message. How often it came is unknown.
+    /// The user asks about a single message, so its frequency is unknown.
     OneMessage,
 }
 
 impl Log {
-    /// Whether a message is seen to be too rare or too brief to matter.
+    /// Whether a count or duration is below its threshold. Thresholds do not apply if the user asks about a single message.
     pub fn shows_less<T: PartialOrd>(&self, seen: T, needed: T) -> bool {
         seen < needed && self.extent != Extent::OneMessage
     }
@@ -60,14 +60,14 @@ impl Log {
         self.ends.unwrap_or(taken)
     }
 
-    /// The lines of so many seconds before a time.
+    /// The lines from the last `seconds` before `now`.
     pub fn within(&self, now: Timestamp, seconds: i64) -> impl Iterator<Item = &Line> {
         self.lines
             .iter()
             .filter(move |line| (0..=seconds).contains(&line.age(now)))
     }
 
-    /// Lines of the engine that may be missing at or after a time; at any time for `None`.
+    /// The first loss of engine lines at or after `since`, or at any time if `since` is `None`.
     pub fn lost_since(&self, since: Option<Timestamp>) -> Option<&LostLines> {
         let concerns_engine =
             |lost: &&LostLines| matches!(lost.program, None | Some(Program::Engine));
@@ -75,39 +75,34 @@ impl Log {
         self.lost.iter().filter(concerns_engine).find(recent)
     }
 
-    /// The reason for which a line that is absent since a time proves nothing, if lines of that time may be missing.
+    /// Returns a gap if lines may be missing after `since`, because the absence of a line then proves nothing.
     pub fn gap_since(seen: &Sourced<Self>, since: Option<Timestamp>) -> Result<(), Gap> {
         match seen.lost_since(since) {
             Some(lost) => {
                 let what = format!("the engine log is incomplete: {}", lost.text);
-                Err(Gap {
-                    source: seen.source.clone(),
-                    why: GapReason::Undecidable { what },
-                })
+                Err(seen.undecidable(what))
             }
             None => Ok(()),
         }
     }
 
-    /// A gap where lines of the last hour may be missing: then a check that found nothing in the log has not seen all of it.
+    /// Like [`Self::gap_since`], for the last hour.
     pub fn recent_gap(seen: &Sourced<Self>, taken: Timestamp) -> Result<(), Gap> {
-        Self::gap_since(
-            seen,
-            seen.now(taken)
-                .checked_sub(jiff::SignedDuration::from_hours(1))
-                .ok(),
-        )
+        let an_hour_ago = seen
+            .now(taken)
+            .checked_sub(jiff::SignedDuration::from_hours(1));
+        Self::gap_since(seen, an_hour_ago.ok())
     }
 }
 
-/// One message without its outer layers.
+/// One log message, without the framing of syslog or journald.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Line {
     /// The file it was read from.
     pub file: String,
     /// Its line number in that file, from 1.
     pub number: u32,
-    /// When it was written. The engine's own `time=` where there is one, because only that has nanoseconds, a year and a
+    /// When it was written. The engine's own `time=` if there is one, because only that has nanoseconds, a year and a
     /// zone; otherwise the stamp of syslog or journald.
     pub at: Option<Timestamp>,
     /// The host in the stamp of syslog or journald.
@@ -123,19 +118,23 @@ pub struct Line {
     /// The other fields of an engine line, unquoted. With `log-format: json` a duration is a number of nanoseconds; as text
     /// it is `100ms`.
     pub fields: BTreeMap<String, String>,
-    /// How many times it was written; above 1 where syslog folded repetitions into one line.
+    /// How many times it was written; above 1 if syslog folded repetitions into one line.
     pub repeated: u32,
     /// Whether its end is missing: rsyslog truncates at 8 KiB, journald at 48 KiB.
     pub truncated: bool,
 }
 
-/// [`str::split_once`] for a part that is rarely there: the standard library prepares tables for each call.
+/// Like [`str::split_once`], but faster if `part` is usually absent, because the standard library prepares tables for each call.
 pub fn split_at_part<'a>(text: &'a str, part: &str) -> Option<(&'a str, &'a str)> {
-    has_part(text, part).then(|| text.split_once(part))?
+    if has_part(text, part) {
+        text.split_once(part)
+    } else {
+        None
+    }
 }
 
 impl Line {
-    /// Its `error` field; empty where it has none.
+    /// Its `error` field; empty if it has none.
     pub fn error(&self) -> &str {
         self.fields
             .get("error")
@@ -143,7 +142,7 @@ impl Line {
             .unwrap_or_default()
     }
 
-    /// Its age in seconds at this time; the greatest number where it has no time of its own.
+    /// The age in seconds, or `i64::MAX` if the line has no timestamp.
     pub fn age(&self, now: Timestamp) -> i64 {
         self.at
             .map_or(i64::MAX, |at| now.as_second() - at.as_second())
@@ -197,7 +196,7 @@ impl Line {
 pub enum Program {
     /// The Docker daemon, `dockerd`, `dockerd-current` or `docker`.
     Engine,
-    /// containerd, where it has its own log.
+    /// containerd, if it has its own log.
     Containerd,
     /// systemd, about the units of the engine and of containerd.
     Systemd,
@@ -246,9 +245,9 @@ pub enum Level {
 pub struct LostLines {
     /// The file that they are missing from.
     pub file: String,
-    /// The line number of the message about it, from 1; 0 where the file itself could not be read.
+    /// The line number of the message about it, from 1; 0 if the file itself could not be read.
     pub number: u32,
-    /// When the loss was noticed. `None` where it may have happened at any time.
+    /// When the loss was noticed. `None` if it may have happened at any time.
     pub at: Option<Timestamp>,
     /// The program that wrote them, if known.
     pub program: Option<Program>,

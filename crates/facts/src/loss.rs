@@ -5,25 +5,23 @@ use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use swarm_netfilter::Ruleset;
 
-/// The way of one packet through the network namespaces of a node.
+/// The path of a lost packet through the network namespaces of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
-    /// Where it was sent from.
     pub origin: Namespace,
-    /// Where it was sent to.
     pub target: SocketAddr,
-    /// Each interface that it or its reply passed, in order.
+    /// Each interface that the packet or its reply passed, in order.
     pub sightings: Vec<Sighting>,
-    /// The namespace in which it ends.
+    /// The namespace in which the packet was lost.
     pub end: Namespace,
-    /// What the kernel has in its way there.
+    /// What stops the packet in that namespace.
     pub obstacle: Option<Obstacle>,
     /// The rules of that namespace, unless it is the node's own.
     pub firewall: Option<Ruleset>,
 }
 
 impl Loss {
-    /// Whether nothing was sent, and the kernel was asked for the routes between a task and clients of its published port.
+    /// Whether this is only a route lookup between a task and the clients of its published port, without any packet.
     pub fn is_route_to_clients(&self) -> bool {
         self.target.port() == 0
     }
@@ -33,13 +31,10 @@ impl Loss {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Namespace {
-    /// That of the node.
     Node,
-    /// That of a task.
     Task {
-        /// Its service.
         service: String,
-        /// Its first process.
+        /// The task's first process.
         pid: u32,
     },
     /// The bridge of an overlay network, or its load balancer.
@@ -56,19 +51,16 @@ pub enum Namespace {
 /// A packet at an interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sighting {
-    /// The namespace of the interface.
     pub namespace: Namespace,
-    /// Its name.
     pub interface: String,
-    /// Whether the packet leaves there, or arrives.
+    /// Whether the packet leaves through the interface, instead of arriving on it.
     pub leaves: bool,
-    /// Whether it is the reply.
     pub is_reply: bool,
-    /// Its source there.
+    /// The packet's source address at this interface.
     pub from: IpAddr,
-    /// Its destination there.
+    /// The packet's destination address at this interface.
     pub to: IpAddr,
-    /// The node that it goes to, where it is inside a VXLAN packet.
+    /// The destination node, if the packet is wrapped in VXLAN.
     pub tunnel: Option<IpAddr>,
 }
 

@@ -1,13 +1,13 @@
-//! Where a bundle has free text, which may repeat a value: errors of the engine, and what programs wrote.
+//! Edits the free text in a bundle, which may repeat a secret value: the engine's errors and the output of programs.
 
 use crate::FactGroup;
 use crate::bundle::Bundle;
 use crate::json_strings::{Editor, edited};
 use crate::redact::edit_text;
 
-/// The keys of messages of the engine.
+/// The JSON keys that hold messages of the engine.
 pub const OF_ENGINE: [&str; 3] = ["Err", "Error", "Message"];
-/// The keys of what programs and their health checks wrote.
+/// The JSON keys that hold the output of programs and their health checks.
 pub const OF_PROGRAMS: [&str; 12] = [
     "Output",
     "body",
@@ -22,7 +22,7 @@ pub const OF_PROGRAMS: [&str; 12] = [
     "stderr",
     "stdout",
 ];
-/// The kinds of JSON artifacts that have them.
+/// The groups whose JSON artifacts have such keys.
 const WITH_MESSAGES: [FactGroup; 6] = [
     FactGroup::Services,
     FactGroup::Tasks,
@@ -32,7 +32,7 @@ const WITH_MESSAGES: [FactGroup; 6] = [
     FactGroup::Programs,
 ];
 
-/// Changes the log and each message, in the artifacts whose text is affected.
+/// Applies `edit` to the engine's log, and to the messages in each artifact whose text satisfies `is_affected`.
 pub fn edit_all(
     bundle: &mut Bundle,
     is_affected: &dyn Fn(&str) -> bool,

@@ -26,9 +26,9 @@ pub struct Network {
     pub encrypted: bool,
     /// Whether its tasks answer clients directly, and not through the load balancer (`--opt dsr`).
     pub dsr: bool,
-    /// Whether containers that are no tasks may be attached to it.
+    /// Whether plain containers may be attached to it.
     pub attachable: bool,
-    /// The option `com.docker.network.driver.mtu` in bytes, where it is set.
+    /// The option `com.docker.network.driver.mtu` in bytes, if it is set.
     pub mtu: Option<u32>,
     /// The stack that created it.
     pub stack: Option<String>,
@@ -113,7 +113,7 @@ pub struct Peer {
 /// The record of one endpoint in NetworkDB: an element of `Services.NAME.Tasks`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 pub struct EndpointRecord {
-    /// The service; empty for a container that is no task of a service.
+    /// The service. Empty for a plain container.
     pub service: String,
     /// The name of the endpoint, for a task `SERVICE.SLOT.TASK` or `SERVICE.NODE.TASK`.
     pub name: String,
@@ -124,16 +124,13 @@ pub struct EndpointRecord {
 }
 
 impl EndpointRecord {
-    /// Whether a name may resolve to it. A record has no aliases; in a stack the name without that of the stack is one.
+    /// Whether a name may resolve to this endpoint. Records list no aliases, but `STACK_SERVICE` always has the alias `SERVICE`.
     pub fn may_go_by(&self, name: &str) -> bool {
         let is_alias = self
             .service
             .strip_suffix(name)
             .is_some_and(|stack| stack.ends_with('_'));
-        is_alias
-            || [&self.service, &self.name]
-                .iter()
-                .any(|own| own.eq_ignore_ascii_case(name))
+        is_alias || self.service.eq_ignore_ascii_case(name) || self.name.eq_ignore_ascii_case(name)
     }
 
     /// The task, for an endpoint of a service.

@@ -1,4 +1,4 @@
-//! Picks a candidate where a second one would make the answer a guess.
+//! Picks a candidate only if it is unambiguous.
 
 /// The item, if there is exactly one.
 pub fn only<T>(items: impl IntoIterator<Item = T>) -> Option<T> {

@@ -36,7 +36,7 @@ pub struct DataPlane {
     pub peers: Vec<Peer>,
     /// The number of nodes that were not probed.
     pub not_probed: usize,
-    /// The endpoints on other nodes with a neighbour entry and no forwarding entry. Absent in bundles of older versions.
+    /// The endpoints on other nodes with a neighbour entry and no forwarding entry. Absent in older bundles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unforwarded: Vec<Ipv4Addr>,
 }
@@ -48,7 +48,7 @@ pub struct EngineNamespaces {
     pub names: Vec<String>,
     /// The VXLAN devices in them and in the namespace of the host.
     pub vxlans: Vec<VxlanDevice>,
-    /// The interfaces of overlays that pass no packets. Absent in bundles of older versions.
+    /// The interfaces of overlays that pass no packets. Absent in older bundles.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub idle: Vec<IdleInterface>,
     /// The interfaces of overlays with a smaller MTU than the other ports of their bridge.
@@ -82,7 +82,7 @@ pub struct FilteredOverlay {
     pub firewall: Ruleset,
 }
 
-/// An interface in the namespace of an overlay that passes no packets: it is down, or it is no port of the bridge.
+/// An interface in the namespace of an overlay that passes no packets, because it is down or not a port of the bridge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IdleInterface {
     /// The namespace it is in.
@@ -133,22 +133,22 @@ pub struct Peer {
     pub small: Echo,
     /// The result of an echo of the overlay's MTU.
     pub full: Echo,
-    /// Where the full echo was lost, the results of smaller ones, largest first.
+    /// If the full echo was lost, the results of smaller ones, largest first.
     pub sizes: Vec<SizedEcho>,
-    /// Where no echo was answered, the result of an echo to the node's own address on the underlay.
+    /// If no echo was answered, the result of an echo to the node's own address on the underlay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub underlay: Option<Echo>,
-    /// Where no echo was answered, the packets captured between the two nodes during the second attempt.
+    /// If no echo was answered, the packets captured between the two nodes during the second attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capture: Option<Capture>,
-    /// The number of packets sent to it, those on the underlay included. Absent in bundles of older versions.
+    /// The number of packets sent to it, those on the underlay included. Absent in older bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packets: Option<u32>,
-    /// A burst of small echoes over the overlay. Absent where the small echo was lost, and in bundles of older versions.
+    /// A burst of small echoes over the overlay. Absent if the small echo was lost, and in older bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub burst: Option<Burst>,
-    /// The answer to a TCP SYN for a port that nothing listens on; a reset proves that TCP passes. Absent where the small
-    /// echo was lost, and in bundles of older versions.
+    /// The answer to a TCP SYN for a port that nothing listens on; a reset proves that TCP passes. Absent if the small
+    /// echo was lost, and in older bundles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tcp: Option<Outcome>,
 }
@@ -243,20 +243,20 @@ impl Echo {
 impl Peer {
     /// The largest tried size that was answered, and the smallest that was not.
     pub fn size_limits(&self) -> (Option<u32>, Option<u32>) {
-        let sizes = |answered| {
-            self.sizes
-                .iter()
-                .filter(move |it| it.echo.answered() == answered)
-                .map(|it| it.size)
-        };
-        (sizes(true).max(), sizes(false).min())
+        let answered = self.sizes.iter().filter(|probe| probe.echo.answered());
+        let lost = self.sizes.iter().filter(|probe| !probe.echo.answered());
+        (
+            answered.map(|probe| probe.size).max(),
+            lost.map(|probe| probe.size).min(),
+        )
     }
 
-    /// The size at which packets stop passing, where small ones pass and those of the overlay's MTU do not.
+    /// The size at which packets stop passing, if small ones pass and those of the overlay's MTU do not.
     pub fn limit(&self, full: u32) -> Option<Limit> {
         if !self.small.answered() {
             return None;
         }
+
         match self.full {
             Echo::TooBig { mtu } => Some(Limit {
                 passes: (mtu > 0).then_some(mtu),
@@ -266,12 +266,12 @@ impl Peer {
             Echo::Lost => {
                 let (passes, stops) = self.size_limits();
                 // Loss that does not depend on the size has another cause.
-                let clear = match passes {
+                let depends_on_size = match passes {
                     Some(passes) => stops.is_none_or(|stops| passes < stops),
                     // The limit is below every size that was tried.
                     None => stops.is_some() && self.burst.is_some_and(|burst| burst.lost() == 0),
                 };
-                clear.then(|| Limit {
+                depends_on_size.then(|| Limit {
                     passes,
                     stops: stops.unwrap_or(full).min(full),
                     reported: false,

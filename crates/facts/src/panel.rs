@@ -7,7 +7,7 @@ use crate::service::name_and_tag;
 pub struct Panel {
     /// The end of the name of its image.
     image: &'static str,
-    /// The services that it connects to by default. Its image has their names, so no variable shows them.
+    /// The services that the panel connects to by default. Their names are built into the image, so no variable shows them.
     pub servers: &'static [(&'static str, u16)],
     /// The folder in which it keeps its database, if that is a file.
     pub data_folder: Option<&'static str>,

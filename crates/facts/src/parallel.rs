@@ -1,4 +1,4 @@
-//! Spreads computations over the processors. On a host that starts no more threads, the calling thread does them all.
+//! Runs jobs on several threads. If the host cannot start threads, the calling thread runs all jobs.
 
 use std::sync::{LazyLock, Mutex, PoisonError};
 use std::thread;
@@ -30,9 +30,11 @@ pub fn run(jobs: Vec<Job<'_>>) {
             job();
         }
     };
+
     thread::scope(|scope| {
         for _ in 1..threads {
-            drop(thread::Builder::new().spawn_scoped(scope, work));
+            // If a thread cannot be started, the others take its jobs.
+            let _ = thread::Builder::new().spawn_scoped(scope, work);
         }
         work();
     });
@@ -40,13 +42,14 @@ pub fn run(jobs: Vec<Job<'_>>) {
 
 /// The results of two computations that run side by side.
 pub fn both<A: Send, B: Send>(
-    one: impl FnOnce() -> A + Send,
-    other: impl FnOnce() -> B + Send,
+    compute_first: impl FnOnce() -> A + Send,
+    compute_second: impl FnOnce() -> B + Send,
 ) -> (A, B) {
-    let (mut first, mut second) = (None, None);
+    let mut first = None;
+    let mut second = None;
     run(vec![
-        Box::new(|| first = Some(one())),
-        Box::new(|| second = Some(other())),
+        Box::new(|| first = Some(compute_first())),
+        Box::new(|| second = Some(compute_second())),
     ]);
     first
         .zip(second)

@@ -1,8 +1,8 @@
-//! The other nodes, from everything this one knows of them.
+//! Finds the other nodes of the swarm, and chooses which of them to probe.
 
 use crate::link::Peer;
-use crate::swarm::{MANAGER_PORT, NodeState};
-use crate::{Host, NodeId, NodeName, Snapshot};
+use crate::swarm::{MANAGER_PORT, Node, NodeState, saved_ip};
+use crate::{Host, NodeId, Snapshot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
@@ -11,111 +11,138 @@ use std::net::{IpAddr, SocketAddr};
 pub fn peers_of(snapshot: &Snapshot) -> Vec<Peer> {
     let own_id = snapshot.hosts.first().and_then(Host::own_id);
     let own_addresses = self_addresses(snapshot);
+
+    let mut mentions: Vec<Peer> = snapshot
+        .nodes
+        .items()
+        .iter()
+        .filter_map(listed_peer)
+        .collect();
+    mentions.extend(snapshot.hosts.iter().flat_map(peers_known_to));
+
+    // Merge the mentions of each address. For each field, the first value wins.
     let mut peers: BTreeMap<IpAddr, Peer> = BTreeMap::new();
-    let mut add =
-        |addr: IpAddr, id: Option<&NodeId>, name: Option<&NodeName>, port: Option<u16>| {
-            let own =
-                own_addresses.contains(&addr) || id.is_some_and(|id| Some(id) == own_id.as_ref());
-            if own || addr.is_unspecified() || addr.is_loopback() {
-                return;
-            }
-            let peer = peers.entry(addr).or_insert(Peer {
-                addr,
-                name: None,
-                node_id: None,
-                manager_port: None,
-            });
-            peer.node_id = peer
-                .node_id
-                .take()
-                .or(id.filter(|id| !id.as_str().is_empty()).cloned());
-            peer.name = peer
-                .name
-                .take()
-                .or(name.filter(|name| !name.as_str().is_empty()).cloned());
-            peer.manager_port = peer.manager_port.or(port);
-        };
-    for node in snapshot.nodes.items() {
-        // Raft's address is what the managers dial; the other is where the connection came from.
-        let manager: Option<SocketAddr> = node.manager.as_ref().and_then(|manager| manager.addr);
-        let addr = manager.map(|addr| addr.ip()).or(node.addr);
-        // The leader dials back to one that is to become a manager before it takes it in.
-        let port = manager
-            .map(|addr| addr.port())
-            .or(node.wants_manager.then_some(MANAGER_PORT));
-        if let Some(addr) = addr {
-            add(addr, Some(&node.id), Some(&node.name), port);
+    for Peer {
+        addr,
+        name,
+        node_id,
+        manager_port,
+    } in mentions
+    {
+        let is_this_node = own_addresses.contains(&addr) || (own_id.is_some() && node_id == own_id);
+        if is_this_node || addr.is_unspecified() || addr.is_loopback() {
+            continue;
         }
-    }
-    for host in &snapshot.hosts {
-        let reported = host
-            .info
-            .get()
-            .map(|info| info.swarm.managers.clone())
-            .unwrap_or_default();
-        let remembered = host
-            .remembered_managers
-            .get()
-            .map(|managers| managers.value.clone())
-            .unwrap_or_default();
-        for manager in reported.iter().chain(&remembered) {
-            add(
-                manager.addr.ip(),
-                Some(&manager.node_id),
-                None,
-                Some(manager.addr.port()),
-            );
+
+        let peer = peers.entry(addr).or_insert(peer_at(addr));
+        if peer.node_id.is_none() {
+            peer.node_id = node_id.filter(|id| !id.as_str().is_empty());
         }
-        // The manager of a join that has not come to its end.
-        if let Ok(state) = host.swarm_state.get()
-            && let Some(state) = state.value.as_ref().filter(|state| state.join_in_progress)
-            && let Ok(manager) = state.remote_addr.parse::<SocketAddr>()
-        {
-            add(manager.ip(), None, None, Some(manager.port()));
+        if peer.name.is_none() {
+            peer.name = name.filter(|name| !name.as_str().is_empty());
         }
-        for network in host.networks.items() {
-            for peer in network.peers.iter().flatten() {
-                add(peer.addr, None, None, None);
-            }
-        }
+        peer.manager_port = peer.manager_port.or(manager_port);
     }
     peers.into_values().collect()
 }
 
+fn peer_at(addr: IpAddr) -> Peer {
+    Peer {
+        addr,
+        name: None,
+        node_id: None,
+        manager_port: None,
+    }
+}
+
+fn manager_at(addr: SocketAddr, node_id: Option<NodeId>) -> Peer {
+    Peer {
+        addr: addr.ip(),
+        name: None,
+        node_id,
+        manager_port: Some(addr.port()),
+    }
+}
+
+fn listed_peer(node: &Node) -> Option<Peer> {
+    // Managers dial the raft address, whereas `node.addr` is only where the node's connection came from.
+    let (addr, manager_port) = match node.manager.as_ref().and_then(|manager| manager.addr) {
+        Some(raft) => (raft.ip(), Some(raft.port())),
+        // The leader dials a future manager before it admits that node.
+        None => (node.addr?, node.wants_manager.then_some(MANAGER_PORT)),
+    };
+    Some(Peer {
+        addr,
+        name: Some(node.name.clone()),
+        node_id: Some(node.id.clone()),
+        manager_port,
+    })
+}
+
+fn peers_known_to(host: &Host) -> Vec<Peer> {
+    let mut peers = Vec::new();
+    let reported = host
+        .info
+        .get()
+        .map(|info| info.swarm.managers.as_slice())
+        .unwrap_or_default();
+    for manager in reported.iter().chain(host.remembered_managers.items()) {
+        peers.push(manager_at(manager.addr, Some(manager.node_id.clone())));
+    }
+
+    if let Ok(state) = host.swarm_state.get()
+        && let Some(state) = &state.value
+        && state.join_in_progress
+        && let Ok(manager) = state.remote_addr.parse()
+    {
+        peers.push(manager_at(manager, None));
+    }
+
+    for network in host.networks.items() {
+        peers.extend(
+            network
+                .peers
+                .iter()
+                .flatten()
+                .map(|peer| peer_at(peer.addr)),
+        );
+    }
+    peers
+}
+
 /// The number of nodes up to which each probes all others.
-const FULL: usize = 64;
+const MAX_NODES_FOR_ALL_PAIRS: usize = 64;
 /// The number of others that a node probes in a larger swarm, besides the managers.
-const SAMPLE: u64 = 32;
+const SAMPLE_SIZE: u64 = 32;
 
 /// Whether each node of a swarm of this size probes all others.
 pub fn is_probed_whole(nodes: usize) -> bool {
-    nodes <= FULL
+    nodes <= MAX_NODES_FOR_ALL_PAIRS
 }
 
-/// Whether two workers probe each other in a swarm of this size. Both ends come to the same answer, and the chosen pairs
-/// connect all nodes over a few others, so that the cost grows with the nodes and not with their square.
+/// Whether two workers probe each other in a swarm of this size. Both get the same answer. The pairs connect all nodes within
+/// a few hops, while the number of probes grows only linearly.
 pub fn are_paired(one: IpAddr, other: IpAddr, nodes: usize) -> bool {
-    if is_probed_whole(nodes) {
-        return true;
-    }
-    let bits = |addr: IpAddr| match addr {
-        IpAddr::V4(addr) => u128::from(addr.to_bits()),
-        IpAddr::V6(addr) => addr.to_bits(),
-    };
-    let both = [bits(one.min(other)), bits(one.max(other))];
-    // FNV-1a, and the last step of MurmurHash3, because addresses differ in their last bits only.
-    let hash = both
-        .iter()
-        .flat_map(|bits| bits.to_be_bytes())
-        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-            (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
-        });
-    let hash = (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
-    (hash >> 33) % (nodes as u64) < SAMPLE
+    is_probed_whole(nodes) || hash_pair(one, other) % (nodes as u64) < SAMPLE_SIZE
 }
 
-/// The other nodes that this one probes, and the rest: of a large swarm it probes the managers, the nodes that are not ready,
-/// and some of the others.
+/// FNV-1a, followed by the last step of MurmurHash3, because addresses differ only in their last bits.
+fn hash_pair(one: IpAddr, other: IpAddr) -> u64 {
+    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
+    for addr in [one.min(other), one.max(other)] {
+        let bits = match addr {
+            IpAddr::V4(addr) => u128::from(addr.to_bits()),
+            IpAddr::V6(addr) => addr.to_bits(),
+        };
+        for byte in bits.to_be_bytes() {
+            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+        }
+    }
+    (hash ^ (hash >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd) >> 33
+}
+
+/// Splits the peers into those that this node probes and the rest. In a large swarm, it probes the managers, the nodes that are
+/// not ready, and a sample of the others.
 pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
     let peers = peers_of(snapshot);
     let nodes = peers.len() + 1;
@@ -126,12 +153,10 @@ pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
     let Some(own) = own else {
         return (peers, Vec::new());
     };
-    let listed = snapshot
+
+    let failed: BTreeSet<IpAddr> = snapshot
         .nodes
-        .get()
-        .map(|nodes| nodes.value.as_slice())
-        .unwrap_or_default();
-    let failed: BTreeSet<IpAddr> = listed
+        .items()
         .iter()
         .filter(|node| node.state != NodeState::Ready)
         .filter_map(|node| node.addr)
@@ -152,20 +177,11 @@ fn self_addresses(snapshot: &Snapshot) -> Vec<IpAddr> {
         if let Ok(state) = host.swarm_state.get()
             && let Some(state) = &state.value
         {
-            let addr = state.advertise_addr.as_str();
-            let ip = addr
-                .parse::<SocketAddr>()
-                .map(|a| a.ip())
-                .or_else(|_| addr.parse());
-            own.extend(ip.ok());
+            own.extend(saved_ip(&state.advertise_addr));
         }
-        let interfaces = host.interfaces.get();
-        own.extend(
-            interfaces
-                .iter()
-                .flat_map(|i| i.iter())
-                .flat_map(|i| i.addresses.iter().map(|a| a.addr)),
-        );
+        for interface in host.interfaces.items() {
+            own.extend(interface.addresses.iter().map(|address| address.addr));
+        }
     }
     for node in snapshot.nodes.items() {
         if Some(&node.id) == own_id.as_ref() {

@@ -1,4 +1,4 @@
-//! What programs answered that the user installed as checks.
+//! External programs that the user has installed as checks, and their results.
 
 use crate::GapReason;
 use crate::{FactGroup, Host, Snapshot};
@@ -37,7 +37,7 @@ pub enum ProgramEnd {
     },
 }
 
-/// Begins the names of the facts about the host.
+/// The prefix of the names of host facts.
 pub const HOST: &str = "host.";
 
 /// A program that is a check.
@@ -63,11 +63,10 @@ impl Program {
         let swarm = Snapshot::FACTS
             .iter()
             .map(|(name, need)| ((*name).to_owned(), *need));
-        swarm.chain(
-            Host::FACTS
-                .iter()
-                .map(|(name, need)| (format!("{HOST}{name}"), *need)),
-        )
+        let host = Host::FACTS
+            .iter()
+            .map(|(name, need)| (format!("{HOST}{name}"), *need));
+        swarm.chain(host)
     }
 
     /// The kinds of artifacts that it reads.

@@ -14,12 +14,12 @@ pub const SNAPSHOT_MARK: u64 = 5;
 /// The size of a frame. Records are padded to a multiple of it.
 pub const FRAME: usize = 8;
 
-/// The field in front of a record: its length, with that of its padding in the highest byte.
+/// The header of a record. Its low 56 bits are the length. If the top bit is set, the highest byte also has the padding's length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame(pub [u8; FRAME]);
 
 impl Frame {
-    /// What follows the last record, because the engine allocates the file in advance.
+    /// The zeros after the last record, because the engine allocates the file in advance.
     pub const UNWRITTEN: Self = Self([0; FRAME]);
 
     /// The frame of a record with this many bytes.
@@ -29,7 +29,7 @@ impl Frame {
         Self((length as u64 | highest << 56).to_le_bytes())
     }
 
-    /// The bytes of the record.
+    /// The length of the record in bytes.
     pub fn length(self) -> u64 {
         u64::from_le_bytes(self.0) & ((1 << 56) - 1)
     }

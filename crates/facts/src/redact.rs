@@ -1,4 +1,4 @@
-//! Takes known secrets out of every artifact, before anything else sees it. A bundle that is written keeps still less.
+//! Removes known secrets from each artifact before anything else sees it. A bundle that is saved is masked further.
 
 use crate::artifact::{self, Artifact as _};
 use crate::hidden::Hidden;
@@ -16,8 +16,8 @@ pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
         .contains(&artifact);
     edit_text(&mut content, |text| match artifact {
         _ if is_stack_file(artifact) => crate::parse::redact_compose(text).into_owned(),
-        artifact::Nodes::PATH => nodes(text),
-        artifact::Services::PATH => services(text),
+        artifact::Nodes::PATH => redact_nodes(text),
+        artifact::Services::PATH => redact_services(text),
         _ if is_output => swarm_redaction::redact_output(text).into_owned(),
         _ => swarm_redaction::redact(text).into_owned(),
     });
@@ -29,18 +29,18 @@ pub fn is_stack_file(artifact: &str) -> bool {
     artifact == artifact::Stack::PATH || artifact.starts_with(crate::stack::OVERRIDES)
 }
 
-/// The node list. Constraints are compared with its labels, so a plain word stays under a name such as `auth`.
-fn nodes(text: &str) -> String {
+/// Redacts the node list. Constraints are compared with node labels, so a plain word is kept under a label such as `auth`.
+fn redact_nodes(text: &str) -> String {
     let clean = swarm_redaction::redact(text).into_owned();
-    let parse = |text: &str| serde_json::from_str::<Vec<Value>>(text).ok();
-    let parsed = (clean != text)
-        .then(|| parse(text).zip(parse(&clean)))
-        .flatten();
-    let Some((whole, mut nodes)) = parsed else {
+    if clean == text {
+        return clean;
+    }
+    let (Some(original), Some(mut nodes)) = (parse_list(text), parse_list(&clean)) else {
         return clean;
     };
-    for (whole, node) in whole.iter().zip(&mut nodes) {
-        let labels = whole.pointer("/Spec/Labels").and_then(Value::as_object);
+
+    for (original, node) in original.iter().zip(&mut nodes) {
+        let labels = original.pointer("/Spec/Labels").and_then(Value::as_object);
         let kept = node
             .pointer_mut("/Spec/Labels")
             .and_then(Value::as_object_mut);
@@ -60,15 +60,20 @@ fn nodes(text: &str) -> String {
     Value::from(nodes).to_string()
 }
 
+fn parse_list(text: &str) -> Option<Vec<Value>> {
+    serde_json::from_str(text).ok()
+}
+
 /// The service list, with a note in each service on the values that are now hidden.
-fn services(text: &str) -> String {
+fn redact_services(text: &str) -> String {
     let clean = swarm_redaction::redact(text).into_owned();
-    let parsed = (clean != text)
-        .then(|| serde_json::from_str::<Vec<Value>>(&clean).ok())
-        .flatten();
-    let Some(mut services) = parsed else {
+    if clean == text {
+        return clean;
+    }
+    let Some(mut services) = parse_list(&clean) else {
         return clean;
     };
+
     for (service, hidden) in services
         .iter_mut()
         .filter_map(Value::as_object_mut)
@@ -81,29 +86,24 @@ fn services(text: &str) -> String {
     Value::from(services).to_string()
 }
 
-/// Changes content as text, in UTF-8 or, behind its byte order mark, in UTF-16. Content that stays the same keeps its bytes: a
-/// check reports a byte that is not UTF-8 where it stands.
+/// Edits content as UTF-8, or as UTF-16 if it has a byte order mark. Unchanged content keeps its bytes, so that a check can
+/// still report invalid UTF-8.
 pub fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
     let is_big_endian = content.starts_with(&[0xfe, 0xff]);
     if is_big_endian || content.starts_with(&[0xff, 0xfe]) {
-        let ordered = |unit: u16| {
-            if is_big_endian {
-                unit.swap_bytes()
-            } else {
-                unit
-            }
+        let to_bytes = if is_big_endian {
+            u16::to_be_bytes
+        } else {
+            u16::to_le_bytes
         };
         let (text, _) = crate::encoding::decode(content);
         let new = edit(&text);
         if new != text {
-            content.splice(
-                2..,
-                new.encode_utf16()
-                    .flat_map(|unit| ordered(unit).to_le_bytes()),
-            );
+            content.splice(2.., new.encode_utf16().flat_map(to_bytes));
         }
         return;
     }
+
     let text = String::from_utf8_lossy(content);
     let new = edit(&text);
     if new != text {

@@ -1,4 +1,4 @@
-//! What only programs that were written against earlier releases use.
+//! API that is kept only for programs written against earlier releases.
 
 use crate::bundle::Bundle;
 use crate::engine::{EngineAction, EngineService};
@@ -19,12 +19,12 @@ impl<T: AsRef<str> + ?Sized> From<&T> for EngineAction {
 }
 
 impl EngineService {
-    /// A shell command for this service manager. One that calls `systemctl` for the engine's units is translated; any other stays.
+    /// Translates a `systemctl` command for the engine's units to this service manager. Any other command is returned unchanged.
     pub fn instead_of(&self, command: &str) -> String {
-        let is_own = |unit: &&str| matches!(*unit, "docker" | "docker.socket");
+        let is_engine_unit = |unit: &&str| matches!(*unit, "docker" | "docker.socket");
         let action = match command.split(' ').collect::<Vec<_>>()[..] {
             ["systemctl", word, ref units @ ..]
-                if units.contains(&"docker") && units.iter().all(is_own) =>
+                if units.contains(&"docker") && units.iter().all(is_engine_unit) =>
             {
                 action_named(word)
             }

@@ -2,7 +2,7 @@
 
 use crate::hidden::Hidden;
 use crate::host::Protocol;
-use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, UpdateState};
+use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, UpdateState, only};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ pub enum RestartCondition {
     None,
     /// Unless it exited with code 0.
     OnFailure,
-    /// Always. It applies also where the service names no condition.
+    /// Always. It applies also if the service names no condition.
     #[default]
     #[serde(other)]
     Any,
@@ -51,9 +51,9 @@ pub struct Service {
     pub name: String,
     /// The image.
     pub image: String,
-    /// How many tasks it wants, or `None` where it is global.
+    /// How many tasks it wants, or `None` if it is global.
     pub replicas: Option<u64>,
-    /// `hostname` of the container, where it is set.
+    /// `hostname` of the container, if it is set.
     pub hostname: Option<String>,
     /// Whether its name resolves to its tasks (`endpoint_mode: dnsrr`) instead of a VIP.
     pub dnsrr: bool,
@@ -77,7 +77,7 @@ pub struct Service {
     pub args: Vec<String>,
     /// `Healthcheck.Test` of the specification; empty for the health check of the image.
     pub health_test: Vec<String>,
-    /// The seconds after which the health check of the specification has decided about a new task at the latest.
+    /// The longest time, in seconds, that the specified health check needs to decide about a new task.
     #[serde(skip)]
     pub health_deadline: i64,
     /// Its environment by name, without secrets.
@@ -85,11 +85,11 @@ pub struct Service {
     /// The variables that it sets more than once. `env` has the last value, as its containers do.
     #[serde(skip)]
     pub duplicate_variables: Vec<String>,
-    /// What is known about its values, also where they are secrets.
+    /// Notes about its values, including the secret ones.
     pub hidden: Hidden,
     /// Its mounts.
     pub mounts: Vec<Mount>,
-    /// The log driver, where one is set.
+    /// The log driver, if one is set.
     pub log_driver: Option<String>,
     /// Whether the options of that driver keep the engine from storing a copy of the output.
     pub log_cache_disabled: bool,
@@ -132,7 +132,7 @@ pub struct Service {
     pub read_only: bool,
     /// The names of its files in `/run/secrets`.
     pub secret_files: Vec<String>,
-    /// The restart delay in seconds, where it is set.
+    /// The restart delay in seconds, if it is set.
     pub restart_delay: Option<u64>,
     /// Its networks, by id or name as they were given.
     pub networks: Vec<String>,
@@ -150,23 +150,23 @@ pub struct Service {
     pub restart_attempts: u64,
     /// `RestartPolicy.Window`: for how many seconds a restart counts as an attempt; `None` is no limit.
     pub restart_window: Option<u64>,
-    /// How its last update went, where there was one.
+    /// How its last update went, if there was one.
     pub update: Option<UpdateStatus>,
     /// How its tasks are replaced by an update.
     pub update_config: UpdateConfig,
     /// A digest of what each task is created from; tasks with another one are of an older version.
     pub template: Option<u64>,
-    /// The same without the placement. Swarm keeps a task if only that differs and its node still fits.
+    /// `template` without the placement. Swarm keeps a task if only the placement differs and its node still fits.
     #[serde(skip)]
     pub unplaced_template: Option<u64>,
-    /// How long a task may take to stop, in seconds; `None` where the engine's default of 10 s applies.
+    /// How long a task may take to stop, in seconds; `None` if the engine's default of 10 s applies.
     pub stop_grace: Option<u64>,
     /// When it was last changed.
     pub updated: Option<Timestamp>,
 }
 
 impl Service {
-    /// How far its last update has come. Without one, it is none of the known states.
+    /// The state of the last update, or an empty [`UpdateState::Other`] if there was none.
     pub fn update_state(&self) -> UpdateState {
         self.update
             .as_ref()
@@ -212,7 +212,7 @@ impl Service {
     pub fn goes_by(&self, name: &str, network: &str) -> bool {
         let alias =
             |(on, alias): &(String, String)| on == network && alias.eq_ignore_ascii_case(name);
-        self.networks.iter().any(|it| it == network)
+        self.networks.iter().any(|attached| attached == network)
             && (self.name.eq_ignore_ascii_case(name) || self.network_aliases.iter().any(alias))
     }
 
@@ -232,25 +232,24 @@ impl Service {
 
     /// The only label with a port for Traefik, unless the port may be a placeholder.
     pub fn traefik_port(&self) -> Option<(&str, u16)> {
-        let labels = self
-            .labels
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()));
-        let mut ports = labels.clone().filter(|(name, _)| {
+        let port_labels = self.labels.iter().filter(|(name, _)| {
             *name == "traefik.port" || name.ends_with(".loadbalancer.server.port")
         });
-        let (label, port) = ports.next()?;
-        // The swarm provider also requires a port where labels only define middlewares, or routes to other services.
-        let is_foreign = |(name, value): (&str, &str)| {
+        let (label, port) = only(port_labels)?;
+
+        // The swarm provider requires a port even if the labels only define middlewares, or routes to other services.
+        let has_rule = self.labels.keys().any(|name| name.ends_with(".rule"));
+        let routes_elsewhere = self.labels.iter().any(|(name, value)| {
             name.ends_with(".service") && !label.contains(&format!(".services.{value}."))
-        };
-        let is_used = labels.clone().any(|(name, _)| name.ends_with(".rule"))
-            && !labels.clone().any(is_foreign)
-            && base_name(&self.image) != "traefik"
-            && labels
-                .clone()
-                .all(|(name, value)| name != "traefik.enable" || value != "false");
-        (is_used && ports.next().is_none()).then_some((label, port.parse().ok()?))
+        });
+        let is_disabled = self
+            .labels
+            .get("traefik.enable")
+            .is_some_and(|value| value == "false");
+        if !has_rule || routes_elsewhere || is_disabled || base_name(&self.image) == "traefik" {
+            return None;
+        }
+        Some((label, port.parse().ok()?))
     }
 
     /// The stack it was deployed with.
@@ -261,7 +260,7 @@ impl Service {
     }
 }
 
-/// Whether a name that the user typed may stand for a service: it is its name, with or without its stack, or that of the stack.
+/// Whether the user may mean this service: `typed` is its full name, its name without the stack, or the stack's name.
 pub fn is_meant(typed: &str, service: &str) -> bool {
     typed == service
         || service
@@ -420,7 +419,7 @@ pub struct Placement {
     pub max_replicas: u64,
     /// The labels of its placement preferences, such as `node.labels.rack`.
     pub spread_over: Vec<String>,
-    /// The platforms the image was built for; empty where they are not known.
+    /// The platforms the image was built for; empty if they are not known.
     pub platforms: Vec<Platform>,
 }
 
@@ -478,7 +477,7 @@ pub struct UpdateStatus {
 /// A port that is published.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PublishedPort {
-    /// The protocol, where it is TCP or UDP.
+    /// The protocol, if it is TCP or UDP.
     pub protocol: Option<Protocol>,
     /// The port outside.
     pub published: u16,
@@ -509,9 +508,9 @@ pub struct Task {
     pub message: String,
     /// `Status.Err`.
     pub error: String,
-    /// Its container; `None` where none was created.
+    /// Its container; `None` if none was created.
     pub container: Option<ContainerId>,
-    /// The exit code of its container; `None` where no container was created.
+    /// The exit code of its container; `None` if no container was created.
     pub exit_code: Option<i64>,
     /// When it was created.
     pub created: Option<Timestamp>,
@@ -521,7 +520,7 @@ pub struct Task {
     pub image: String,
     /// A digest of what it was created from, to compare with its service's.
     pub template: Option<u64>,
-    /// The same without the placement. Swarm keeps a task if only that differs and its node still fits.
+    /// `template` without the placement. Swarm keeps a task if only the placement differs and its node still fits.
     #[serde(skip)]
     pub unplaced_template: Option<u64>,
     /// What it reserves. During an update, that can differ from what its service asks for.
@@ -569,7 +568,7 @@ pub fn reads_file_variables(image: &str, variable: &str) -> bool {
     IMAGES.contains(&image) && !OTHERS.iter().any(|part| variable.contains(part))
 }
 
-/// The name of an image and its tag, without its digest. The port of a registry is no tag.
+/// Splits an image into name and tag, and drops its digest. The port of a registry is not a tag.
 pub fn name_and_tag(image: &str) -> (&str, Option<&str>) {
     let reference = image.split('@').next().unwrap_or_default();
     let tagged = reference

@@ -37,20 +37,20 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_netfilter::Ruleset;
 
-/// Is shown facts of different types.
+/// A callback for facts of any type.
 pub trait FactVisitor {
     /// A fact and the name of its field.
     fn fact<T: Serialize>(&mut self, name: &'static str, fact: &Fact<T>);
 }
 
-/// The declaration of every fact, each with the artifact that holds it:
+/// Declares each fact together with the artifact that holds it:
 ///
 /// ```text
 /// field: Type = Artifact(Need, "path in the bundle", how it is read);
 /// ```
 ///
-/// It makes the field, the type in [`crate::artifact`] that the collectors and the parser use, and a variant of [`declared::Id`], on
-/// which the collectors match exhaustively. The facts under `hidden` are not shown to a [`FactVisitor`].
+/// Each line generates the field, a marker type in [`crate::artifact`] for the collectors and the parser, and a variant of
+/// [`declared::Id`], on which the collectors match exhaustively. A [`FactVisitor`] does not get the facts under `hidden`.
 macro_rules! declare {
     ($(
         $(#[$about:meta])*
@@ -97,6 +97,8 @@ macro_rules! declare {
         )*
         declare!(@ids $($($(#[$doc])* $name($need),)* $($(#[$hidden_doc])* $hidden_name($hidden_need),)*)*);
     };
+
+    // Ties one marker type to its path and its parser.
     (@artifact $name:ident, $value:ty, $need:ident, $path:literal, $read:expr) => {
         impl Artifact for declared::$name {
             type Value = $value;
@@ -105,6 +107,7 @@ macro_rules! declare {
             const PATH: &'static str = $path;
 
             fn read(bundle: &Bundle) -> Fact<$value> {
+                // Passing the closure through a function tells the compiler the type of its argument.
                 fn typed<'a, T>(read: fn(RawArtifact<'a>) -> Fact<T>, stored: RawArtifact<'a>) -> Fact<T> {
                     read(stored)
                 }
@@ -112,6 +115,8 @@ macro_rules! declare {
             }
         }
     };
+
+    // Generates the marker types and the enum of all artifacts.
     (@ids $($(#[$doc:meta])* $name:ident($need:ident),)*) => {
         pub mod declared {
             //! The artifacts that hold facts, one type for each.
@@ -147,7 +152,7 @@ macro_rules! declare {
 }
 
 declare! {
-    /// All the facts of one examination. Lists are facts too: no node list is a gap, not a swarm without nodes.
+    /// All the facts of one examination. Lists are facts too, so a missing node list is a gap and not an empty swarm.
     struct Snapshot {
         /// When the facts were taken; "now" to every check.
         taken: Timestamp,
@@ -156,18 +161,18 @@ declare! {
     }
     facts {
         /// The cluster, from a manager.
-        cluster: Cluster = Swarm(Swarm, "engine/swarm.json", |it| it.json().map(parse::swarm::cluster));
+        cluster: Cluster = Swarm(Swarm, "engine/swarm.json", |raw| raw.json().map(parse::swarm::parse_cluster));
         /// The node list, from a manager.
-        nodes: Vec<Node> = Nodes(Nodes, "engine/nodes.json", |it| it.json().map(parse::swarm::nodes));
+        nodes: Vec<Node> = Nodes(Nodes, "engine/nodes.json", |raw| raw.json().map(parse::swarm::parse_nodes));
         /// The services, from a manager.
         services: Vec<Service> =
-            Services(Services, "engine/services.json", |it| it.json().map(parse::services::services));
+            Services(Services, "engine/services.json", |raw| raw.json().map(parse::services::parse_services));
         /// The tasks, from a manager.
-        tasks: Vec<Task> = Tasks(Tasks, "engine/tasks.json", |it| it.json().map(parse::tasks::tasks));
+        tasks: Vec<Task> = Tasks(Tasks, "engine/tasks.json", |raw| raw.json().map(parse::tasks::parse_tasks));
     }
     hidden {
-        /// The stack that is about to be deployed, where one was named.
-        stack: Stack = Stack(Stack, "stack/compose.yml", parse::stack::stack);
+        /// The stack that is about to be deployed, if one was named.
+        stack: Stack = Stack(Stack, "stack/compose.yml", parse::stack::parse_stack);
     }
 
     /// A machine that was looked at. `Option` inside a fact means that the thing is known not to exist.
@@ -185,43 +190,43 @@ declare! {
         os: OsRelease = OsRelease(OsRelease, "host/os-release.json", RawArtifact::json);
         /// Whether its engine answers.
         ping: Ping = Ping(Ping, "engine/ping.json", RawArtifact::json);
-        /// What its engine says of itself.
-        info: Info = Info(Info, "engine/info.json", |it| it.json().map(parse::engine::info));
+        /// Its engine's response to `GET /info`.
+        info: Info = Info(Info, "engine/info.json", |raw| raw.json().map(parse::engine::parse_info));
         /// Its engine's version.
-        version: Version = Version(Version, "engine/version.json", |it| it.json().map(parse::engine::version));
+        version: Version = Version(Version, "engine/version.json", |raw| raw.json().map(parse::engine::parse_version));
         /// Its engine's configuration file.
         daemon_json: Option<DaemonJson> =
-            DaemonJson(DaemonJson, "files/daemon.json", parse::daemon_json::daemon_json);
+            DaemonJson(DaemonJson, "files/daemon.json", parse::daemon_json::parse_daemon_json);
         /// Its engine as the operating system sees it.
         engine: EngineProcess = EngineProcess(EngineProcess, "host/engine-process.json", RawArtifact::json);
-        /// What it remembers of how it came into the swarm.
-        swarm_state: Option<SwarmState> = DockerState(SwarmState, "files/docker-state.json", |it| {
-            it.optional_json().map(|state| state.map(parse::swarm::swarm_state))
+        /// Its saved settings from creating or joining the swarm.
+        swarm_state: Option<SwarmState> = DockerState(SwarmState, "files/docker-state.json", |raw| {
+            raw.optional_json().map(|state| state.map(parse::swarm::parse_swarm_state))
         });
         /// The managers it remembers.
-        remembered_managers: Vec<RemoteManager> = RemoteManagers(SwarmState, "files/state.json", |it| {
-            it.optional_json().map(|managers| managers.map(parse::engine::remote_managers).unwrap_or_default())
+        remembered_managers: Vec<RemoteManager> = RemoteManagers(SwarmState, "files/state.json", |raw| {
+            raw.optional_json().map(|managers| managers.map(parse::engine::remote_managers).unwrap_or_default())
         });
-        /// How far its raft log goes, where it is a manager.
+        /// How far its raft log goes, if it is a manager.
         raft_log: Option<RaftLog> = RaftLog(SwarmState, "host/raft-log.json", RawArtifact::optional_json);
         /// Its certificate.
         certificate: Option<Certificate> =
-            NodeCertificate(Certificates, "files/swarm-node.crt", parse::certificate::certificate);
+            NodeCertificate(Certificates, "files/swarm-node.crt", parse::certificate::parse_certificate);
         /// The certificate of the swarm's root.
         root_certificate: Option<Certificate> =
-            RootCertificate(Certificates, "files/swarm-root-ca.crt", parse::certificate::certificate);
+            RootCertificate(Certificates, "files/swarm-root-ca.crt", parse::certificate::parse_certificate);
         /// Its hosts file.
         hosts_file: HostsFile =
-            HostsFile(Hosts, "files/hosts", |it| it.text().map(|text| parse::hosts::hosts_file(&text)));
+            HostsFile(Hosts, "files/hosts", |raw| raw.text().map(|text| parse::hosts::hosts_file(&text)));
         /// Its resolv.conf.
-        resolv_conf: ResolvConf = ResolvConf(ResolvConf, "files/resolv.conf", |it| {
-            it.text().map(|text| parse::resolv_conf::resolv_conf(&text))
+        resolv_conf: ResolvConf = ResolvConf(ResolvConf, "files/resolv.conf", |raw| {
+            raw.text().map(|text| parse::resolv_conf::resolv_conf(&text))
         });
         /// Its interfaces.
         interfaces: Vec<Interface> = Interfaces(Interfaces, "host/interfaces.json", RawArtifact::json);
         /// Its routes.
         routes: Vec<Route> = Routes(Routes, "host/routes.json", RawArtifact::json);
-        /// Policy rules that reject packets. Absent in bundles of older versions.
+        /// Policy rules that reject packets. Absent in older bundles.
         policy_rules: Vec<PolicyRule> = PolicyRules(Routes, "host/policy-rules.json", RawArtifact::json);
         /// Its listening sockets on the ports that matter to a swarm.
         listeners: Vec<Listener> = Listeners(Sockets, "host/listeners.json", RawArtifact::json);
@@ -238,7 +243,7 @@ declare! {
         modules: Modules = Modules(Modules, "host/modules.json", RawArtifact::json);
         /// Its clock.
         clock: Clock = Clock(Clock, "host/clock.json", RawArtifact::json);
-        /// Room on its disks.
+        /// Free space on its disks.
         disk: Disk = Disk(Disk, "host/disk.json", RawArtifact::json);
         /// Other file systems that the engine and the host write to.
         other_disks: Vec<Disk> = OtherDisks(Disk, "host/disks.json", RawArtifact::json);
@@ -251,17 +256,17 @@ declare! {
         /// Other nodes and routers on directly connected networks.
         neighbours: Vec<Neighbour> = Neighbours(Neighbours, "host/neighbours.json", RawArtifact::json);
         /// The networks its engine lists.
-        networks: Vec<Network> = Networks(Networks, "engine/networks.json", parse::networks::networks);
+        networks: Vec<Network> = Networks(Networks, "engine/networks.json", parse::networks::parse_networks);
         /// The containers on it that run tasks.
         containers: Vec<Container> =
-            Containers(Containers, "engine/containers.json", parse::containers::containers);
-        /// Its running containers with what they connect to, one for each service. Absent in bundles of older versions.
+            Containers(Containers, "engine/containers.json", parse::containers::parse_containers);
+        /// Its running containers with what they connect to, one for each service. Absent in older bundles.
         clients: Vec<Client> = Clients(Connections, "connections.json", RawArtifact::json);
         /// Applications in containers that form clusters.
         apps: Apps = Apps(Apps, "apps.json", RawArtifact::json);
         /// The overlays it has an endpoint on.
         overlays: Vec<Overlay> = Overlays(Overlays, "overlays.json", RawArtifact::json);
-        /// The network namespaces of its engine. Absent in bundles of older versions.
+        /// The network namespaces of its engine. Absent in older bundles.
         engine_namespaces: EngineNamespaces =
             EngineNamespaces(Overlays, "host/engine-namespaces.json", RawArtifact::json);
         /// The clocks of the other nodes, for the matrix.
@@ -272,11 +277,11 @@ declare! {
         recorded_vantage: crate::Vantage = RecordedVantage(OsRelease, "vantage.json", RawArtifact::json);
         /// Its firewall rules.
         firewall: Ruleset = Firewall(Firewall, "host/firewall.json", RawArtifact::json);
-        /// What its firewalld answers, if one runs. Absent in bundles of older versions.
+        /// What its firewalld answers, if one runs. Absent in older bundles.
         firewalld: crate::host::Firewalld = Firewalld(Firewall, "host/firewalld.json", RawArtifact::json);
         /// The log of its engine.
-        log: Log = EngineLog(EngineLog, "log", parse::engine_log::engine_log);
-        /// The past events of its engine, which add to the history of tasks. Absent in bundles of older versions.
+        log: Log = EngineLog(EngineLog, "log", parse::engine_log::parse_engine_log);
+        /// The past events of its engine, which add to the history of tasks. Absent in older bundles.
         events: Events = Events(Tasks, "events.json", RawArtifact::json);
         /// Its named local volumes. They are listed only while a task repeats an error or waits for a node.
         volumes: Vec<Volume> = Volumes(Connections, "volumes.json", RawArtifact::json);
@@ -294,11 +299,11 @@ declare! {
         site_requests: SiteRequests = SiteRequests(Connections, "site-requests.json", RawArtifact::json);
         /// The connections of a manager to the published ports of all nodes.
         port_probes: Vec<PortProbe> = PortProbes(Connections, "port-probes.json", RawArtifact::json);
-        /// Its running containers, for the forecast of a change. Absent in bundles of older versions.
+        /// Its running containers, for the forecast of a change. Absent in older bundles.
         inventory: Inventory = Inventory(Connections, "inventory.json", RawArtifact::json);
         /// The plain containers that served the swarm and no longer run.
         stopped: Vec<StoppedContainer> = Stopped(Connections, "stopped.json", RawArtifact::json);
-        /// What its name servers answer, where the user asks about the node.
+        /// What its name servers answer, if the user asks about the node.
         name_servers: Vec<ServerAnswer> = NameServers(Connections, "name-servers.json", RawArtifact::json);
         /// What its tasks use, beside their limits.
         usage: Vec<Usage> = Usage(Connections, "usage.json", RawArtifact::json);
@@ -355,10 +360,12 @@ impl Snapshot {
         Self::from_bundle(&bundle)
     }
 
-    /// Drops the facts of all other kinds, here and in each host. Each leaves a gap.
+    /// Replaces the facts outside the `kept` groups with gaps, here and in each host.
     pub fn keep(&mut self, kept: &BTreeSet<FactGroup>) {
         self.keep_own(kept);
-        self.hosts.iter_mut().for_each(|host| host.keep_own(kept));
+        for host in &mut self.hosts {
+            host.keep_own(kept);
+        }
     }
 }
 
@@ -372,8 +379,8 @@ impl Host {
             .is_some_and(|certificate| certificate.unit == "swarm-manager"))
     }
 
-    /// Whether the node is a manager: by its engine's word while it is a member, for one that was just demoted or
-    /// promoted still holds its old certificate; else by its certificate.
+    /// Whether the node is a manager. The engine of an active member decides, because a node that was just promoted or demoted
+    /// still has its old certificate. Otherwise the certificate decides.
     pub fn is_manager(&self) -> Result<bool, Gap> {
         match self.info.get() {
             Ok(info) if info.swarm.state == LocalState::Active => Ok(info.swarm.control_available),
@@ -383,20 +390,14 @@ impl Host {
 
     /// Its node ID: by its engine while it is a member, else by its certificate.
     pub fn own_id(&self) -> Option<NodeId> {
-        // Peers and remedies leave the node itself out by it, so it is not one of the facts that a check needs.
-        let reported = match &self.info {
-            Fact::Seen(info) => {
-                Some(info.swarm.node_id.clone()).filter(|id| !id.as_str().is_empty())
-            }
-            Fact::Unseen(_) => None,
-        };
-        let certified = || match &self.certificate {
-            Fact::Seen(certificate) => {
-                Some(NodeId(certificate.value.as_ref()?.common_name.clone()))
-            }
-            Fact::Unseen(_) => None,
-        };
-        reported.or_else(certified)
+        // The ID only serves to leave this node out of peers and remedies, so checks need not declare these facts.
+        if let Some(info) = self.info.peek()
+            && !info.swarm.node_id.as_str().is_empty()
+        {
+            return Some(info.swarm.node_id.clone());
+        }
+        let certificate = self.certificate.peek()?.as_ref()?;
+        Some(NodeId(certificate.common_name.clone()))
     }
 
     /// The ID of the host's swarm. Only a manager with a leader reports it, but every member has it in its certificate.
@@ -414,7 +415,7 @@ impl Host {
             .find(|id| !id.is_empty())
     }
 
-    /// The service that starts its engine; systemd's where that is not known.
+    /// The service that starts its engine; systemd's if that is not known.
     pub fn engine_service(&self) -> EngineService {
         // Only commands in remedies depend on it, so it is not one of the facts that a check needs.
         match &self.engine {
@@ -444,11 +445,10 @@ impl Host {
 
     /// The path of its daemon.json.
     pub fn daemon_json_path(&self) -> String {
-        let found = match &self.daemon_json {
-            Fact::Seen(file) => file.value.as_ref().map(|file| file.path.clone()),
-            Fact::Unseen(_) => None,
-        };
-        found.unwrap_or_else(|| self.engine_service().default_daemon_json().to_owned())
+        match self.daemon_json.peek() {
+            Some(Some(file)) => file.path.clone(),
+            _ => self.engine_service().default_daemon_json().to_owned(),
+        }
     }
 
     /// The folder with the network namespaces of its engine, for a command.
@@ -467,15 +467,12 @@ impl Host {
         crate::engine::namespace_folder(process, exec_root)
     }
 
-    /// The UDP port of the overlays' packets: the one the kernel has, else the one that was written down. A node
-    /// writes it down only when it makes a swarm, and not when it joins one.
+    /// The UDP port of VXLAN. The kernel's port is preferred, because a node saves the port only when it creates a swarm, and not
+    /// when it joins one.
     pub fn data_path_port(&self) -> u16 {
-        let overlays = self
+        let in_use = self
             .overlays
-            .get()
-            .map(|overlays| overlays.value.as_slice())
-            .unwrap_or_default();
-        let in_use = overlays
+            .items()
             .iter()
             .find_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.port));
         let state = self

@@ -2,7 +2,7 @@
 
 use crate::engine::ParseError;
 use crate::host::Protocol;
-use crate::service::Resources;
+use crate::service::{Resources, name_and_tag};
 use crate::{Fact, Source, Sourced, Text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub const IN_FOLDERS: [&str; 5] = [
 /// The stack, and what was collected for it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stack {
-    /// The name of the stack, where it was given.
+    /// The name of the stack, if it was given.
     pub name: Option<String>,
     /// Its files, one after the other. Each line number of a stack counts in this text; [`Self::locate`] finds the file.
     pub text: Text,
@@ -42,9 +42,8 @@ pub struct Stack {
     pub parts: Vec<Sourced<u32>>,
     /// The content of the file, or why it cannot be parsed.
     pub parsed: Result<Compose, ParseError>,
-    /// What was collected for it.
     pub surroundings: Fact<Surroundings>,
-    /// The configuration files on this node that it mounts, where they could be read.
+    /// The configuration files on this node that it mounts, if they could be read.
     pub files: Vec<Sourced<MountedFile>>,
 }
 
@@ -59,7 +58,7 @@ impl Stack {
         Some((&part.source, line.saturating_sub(part.value)))
     }
 
-    /// Where a path of the file leads on this node: what is relative begins beside the file.
+    /// Resolves a path from the stack file against the file's directory.
     pub fn path(&self, source: &str) -> String {
         let directory = match &self.surroundings {
             Fact::Seen(seen) => seen.directory.as_str(),
@@ -69,7 +68,7 @@ impl Stack {
     }
 }
 
-/// A path, resolved in a directory where it is relative. `~` stays: only the shell that deploys knows it.
+/// A path, resolved in a directory if it is relative. `~` stays: only the shell that deploys knows it.
 pub fn resolved(directory: &str, source: &str) -> String {
     if source.starts_with(['/', '~']) {
         return source.to_owned();
@@ -81,50 +80,54 @@ pub fn resolved(directory: &str, source: &str) -> String {
     for part in source.split('/') {
         match part {
             "" | "." => {}
-            ".." => drop(parts.pop()),
+            ".." => {
+                parts.pop();
+            }
             part => parts.push(part),
         }
     }
     format!("/{}", parts.join("/"))
 }
 
-/// Whether docker takes a text for the name of an image: a registry, a path in lower case, a tag and a digest.
+/// Whether docker accepts the text as an image: `[REGISTRY/]path[:TAG][@DIGEST]`, with the path in lower case.
 pub fn is_image_reference(text: &str) -> bool {
-    // What held a secret cannot be judged.
+    // A redacted value cannot be judged.
     if text.contains("***") {
         return true;
     }
-    let (name, digest) = text
-        .split_once('@')
-        .map_or((text, None), |(name, digest)| (name, Some(digest)));
-    let (path, tag) = match name.rsplit_once(':') {
-        Some((path, tag)) if !tag.contains('/') => (path, Some(tag)),
-        _ => (name, None),
-    };
-    let is_word = |char: char| char.is_ascii_alphanumeric() || char == '_';
-    let is_tag = |tag: &str| {
-        tag.starts_with(is_word)
-            && tag.len() <= 128
-            && tag.chars().all(|char| is_word(char) || ".-".contains(char))
-    };
-    let is_registry = |first: &str| {
-        first.contains(['.', ':']) || first == "localhost" || first.to_lowercase() != first
-    };
-    let repository = match path.split_once('/') {
+
+    let (name, tag) = name_and_tag(text);
+    let digest = text.split_once('@').map(|(_, digest)| digest);
+    let repository = match name.split_once('/') {
         Some((first, rest)) if is_registry(first) => rest,
-        _ => path,
+        _ => name,
     };
-    let is_end = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit();
-    let is_part = |part: &str| {
-        part.starts_with(is_end)
-            && part.ends_with(is_end)
-            && part
-                .chars()
-                .all(|char| is_end(char) || "._-".contains(char))
-    };
-    repository.split('/').all(is_part)
+
+    repository.split('/').all(is_path_component)
         && tag.is_none_or(is_tag)
         && digest.is_none_or(|digest| digest.contains(':') && !digest.ends_with(':'))
+}
+
+fn is_registry(component: &str) -> bool {
+    component.contains(['.', ':'])
+        || component == "localhost"
+        || component.to_lowercase() != component
+}
+
+fn is_path_component(component: &str) -> bool {
+    let is_alphanumeric = |char: char| char.is_ascii_lowercase() || char.is_ascii_digit();
+    component.starts_with(is_alphanumeric)
+        && component.ends_with(is_alphanumeric)
+        && component
+            .chars()
+            .all(|char| is_alphanumeric(char) || "._-".contains(char))
+}
+
+fn is_tag(tag: &str) -> bool {
+    let is_word = |char: char| char.is_ascii_alphanumeric() || char == '_';
+    tag.starts_with(is_word)
+        && tag.len() <= 128
+        && tag.chars().all(|char| is_word(char) || ".-".contains(char))
 }
 
 /// A configuration file that is mounted into a service.
@@ -132,14 +135,13 @@ pub fn is_image_reference(text: &str) -> bool {
 pub struct MountedFile {
     /// Its path on this node.
     pub path: String,
-    /// Its content.
     pub text: Text,
 }
 
 /// The state of this node and swarm that matters to a stack, beyond what every run collects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Surroundings {
-    /// The name of the stack, where it was given.
+    /// The name of the stack, if it was given.
     pub name: Option<String>,
     /// The directory of relative paths.
     pub directory: String,
@@ -147,9 +149,9 @@ pub struct Surroundings {
     pub variables: BTreeMap<String, Option<String>>,
     /// The mounted paths, and whether they exist on this node.
     pub paths: BTreeMap<String, bool>,
-    /// The names of the swarm's secrets; none where they could not be listed.
+    /// The names of the swarm's secrets; none if they could not be listed.
     pub secrets: Option<Vec<String>>,
-    /// The names of the swarm's configs; none where they could not be listed.
+    /// The names of the swarm's configs; none if they could not be listed.
     pub configs: Option<Vec<String>>,
     /// The configs of the stack that exist in the swarm with other content.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -157,7 +159,7 @@ pub struct Surroundings {
     /// The sizes of the files of secrets and configs, in bytes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sizes: BTreeMap<String, u64>,
-    /// Whether this host resolves the NFS and CIFS servers of the volumes; absent where it was not tried.
+    /// Whether this host resolves the NFS and CIFS servers of the volumes; absent if it was not tried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, bool>,
     /// The variables that this shell lacks and a `.env` file beside the stack has; docker does not read that file.
@@ -181,8 +183,13 @@ pub const SINGLE_DOLLAR_SECRET: &str = "SINGLE_DOLLAR_SECRET";
 pub struct WithLine<T> {
     /// The line, from 1.
     pub line: u32,
-    /// The value.
     pub value: T,
+}
+
+impl<T> WithLine<T> {
+    pub(crate) fn new(line: u32, value: T) -> Self {
+        Self { line, value }
+    }
 }
 
 /// What docker refuses in a compose file.
@@ -197,6 +204,25 @@ pub struct Refused {
 }
 
 impl Refused {
+    pub(crate) fn new(line: u32, path: &[&str], message: impl Into<String>) -> Self {
+        Self {
+            line,
+            path: path.iter().map(|key| (*key).to_owned()).collect(),
+            what: message.into(),
+        }
+    }
+
+    /// A fault whose message is the dotted path, followed by `problem`.
+    pub(crate) fn at_path(line: u32, path: &[impl AsRef<str>], problem: &str) -> Self {
+        let path: Vec<&str> = path.iter().map(AsRef::as_ref).collect();
+        let place = if path.is_empty() {
+            "the file".to_owned()
+        } else {
+            path.join(".")
+        };
+        Self::new(line, &path, format!("{place} {problem}"))
+    }
+
     /// Whether it is at or below these keys.
     pub fn is_below(&self, keys: &[&str]) -> bool {
         self.path.len() >= keys.len() && self.path.iter().zip(keys).all(|(own, key)| own == key)
@@ -216,7 +242,6 @@ pub enum Ignored {
     FixedAddress(String),
     /// The address before a published port.
     HostAddress {
-        /// The address.
         address: String,
         /// The port or range.
         port: String,
@@ -227,7 +252,7 @@ pub enum Ignored {
     Before {
         /// The version that uses it.
         version: u32,
-        /// The key, with its value where only that is ignored.
+        /// The key, with its value if only that is ignored.
         option: String,
     },
 }
@@ -253,7 +278,6 @@ impl fmt::Display for Ignored {
 /// The content of a compose file.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Compose {
-    /// `version`.
     pub version: Option<WithLine<String>>,
     /// Whether `version` is a number.
     pub version_is_number: bool,
@@ -263,11 +287,11 @@ pub struct Compose {
     pub resources: Vec<StackResource>,
     /// What docker refuses in it, whatever its version.
     pub faults: Vec<Refused>,
-    /// What needs a version of the file above 3.0: the version, and what it is for.
+    /// The keys that need a file format above 3.0, each after its minor version.
     pub since: Vec<WithLine<(u32, String)>>,
-    /// What engines refuse from a major version on: that version, and what it is.
+    /// The faults that only newer versions of docker refuse, each after the first such major version.
     pub refused_from: Vec<WithLine<(u32, String)>>,
-    /// What docker refuses before a major version: that version, and what it is.
+    /// The faults that only older versions of docker refuse, each after the first major version that accepts it.
     pub refused_before: Vec<WithLine<(u32, String)>>,
     /// The keys that stand twice in one mapping, which docker refuses from 28 on.
     pub repeated: Vec<WithLine<String>>,
@@ -278,17 +302,15 @@ pub struct Compose {
 /// A `$NAME` in the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Variable {
-    /// The line.
     pub line: u32,
-    /// The name.
     pub name: String,
     /// Whether the file has a default for it.
     pub has_default: bool,
-    /// Whether the deployment stops where it is not set.
+    /// Whether the deployment stops if it is not set.
     pub required: bool,
     /// Whether an empty value counts as none (`:-`, `:?`).
     pub empty_is_unset: bool,
-    /// Whether its value begins with it and goes on, as in `${PREFIX}data`.
+    /// Whether the variable starts a longer value, as in `${PREFIX}data`.
     pub is_prefix: bool,
 }
 
@@ -302,18 +324,13 @@ impl Variable {
 /// The kind of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// A network.
     Network,
-    /// A volume.
     Volume,
-    /// A secret.
     Secret,
-    /// A config.
     Config,
 }
 
 impl Kind {
-    /// The word for it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Network => "network",
@@ -327,11 +344,10 @@ impl Kind {
 /// A network, volume, secret or config at the top of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StackResource {
-    /// What it is.
     pub kind: Kind,
     /// The name it has in the file.
     pub key: WithLine<String>,
-    /// Its name in the swarm, where that differs.
+    /// Its name in the swarm, if that differs.
     pub name: Option<String>,
     /// Whether it must exist already.
     pub external: bool,
@@ -346,9 +362,7 @@ pub struct StackResource {
 /// A service of the stack.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StackService {
-    /// Its name.
     pub name: WithLine<String>,
-    /// Its image.
     pub image: Option<WithLine<String>>,
     /// The hostname of its containers.
     pub hostname: Option<WithLine<String>>,
@@ -360,7 +374,6 @@ pub struct StackService {
     pub labels: BTreeMap<String, WithLine<String>>,
     /// The labels of its containers (`labels`).
     pub container_labels: BTreeMap<String, WithLine<String>>,
-    /// Whether it is global.
     pub global: bool,
     /// Its tasks; 1 is the default.
     pub replicas: WithLine<u64>,
@@ -374,9 +387,9 @@ pub struct StackService {
     pub env_files: Vec<WithLine<String>>,
     /// The addresses that it wants on its networks, which swarm ignores.
     pub fixed_addresses: Vec<WithLine<String>>,
-    /// What its health check runs, where the file sets one.
+    /// What its health check runs, if the file sets one.
     pub health_test: Option<WithLine<String>>,
-    /// The first item of its health check, where that is a list.
+    /// The first item of its health check, if that is a list.
     pub health_kind: Option<WithLine<String>>,
     /// The variables whose value ends with blanks, which an `env_file` keeps.
     pub blank_ends: Vec<WithLine<String>>,
@@ -384,7 +397,7 @@ pub struct StackService {
     pub literal: Vec<WithLine<String>>,
     /// Whether swarm starts a task again that has ended without an error.
     pub always_restarts: bool,
-    /// The server that its log driver sends to, where an option names one.
+    /// The server that its log driver sends to, if an option names one.
     pub log_server: Option<WithLine<LogServer>>,
     /// The variables whose value keeps its quotes: in a list and in an `env_file` they belong to the value.
     pub quoted: Vec<WithLine<String>>,
@@ -394,9 +407,7 @@ pub struct StackService {
     pub ulimits: Vec<String>,
     /// The ports it publishes.
     pub ports: Vec<WithLine<StackPort>>,
-    /// What it mounts.
     pub mounts: Vec<WithLine<StackMount>>,
-    /// Its constraints.
     pub constraints: Vec<WithLine<String>>,
     /// The most tasks on one node; 0 is no limit.
     pub max_replicas: WithLine<u64>,
@@ -421,7 +432,7 @@ pub struct StackService {
 }
 
 impl StackResource {
-    /// Its name in the swarm; `None` where that depends on a stack name that is not given.
+    /// Its name in the swarm; `None` if that depends on a stack name that is not given.
     pub fn name_in(&self, stack: Option<&str>) -> Option<String> {
         self.name
             .clone()
@@ -431,26 +442,24 @@ impl StackResource {
     /// The server of an NFS or CIFS volume, with its line.
     pub fn server(&self) -> Option<(&str, u32)> {
         let kind = self.driver_opts.get("type")?.value.as_str();
-        let device = self.driver_opts.get("device");
         if !matches!(kind, "nfs" | "nfs4" | "cifs") {
             return None;
         }
-        let options = self.driver_opts.get("o");
-        let named = options.and_then(|options| {
-            let server = options
-                .value
-                .split(',')
-                .find_map(|option| option.trim().strip_prefix("addr="))?;
-            Some((server, options.line))
-        });
-        named.or_else(|| {
-            let device = device?;
-            let server = match kind {
-                "cifs" => device.value.trim_start_matches('/').split('/').next()?,
-                _ => device.value.split_once(":/")?.0,
-            };
-            Some((server, device.line)).filter(|(server, _)| !server.is_empty())
-        })
+
+        if let Some(options) = self.driver_opts.get("o") {
+            for option in options.value.split(',') {
+                if let Some(server) = option.trim().strip_prefix("addr=") {
+                    return Some((server, options.line));
+                }
+            }
+        }
+
+        let device = self.driver_opts.get("device")?;
+        let server = match kind {
+            "cifs" => device.value.trim_start_matches('/').split('/').next()?,
+            _ => device.value.split_once(":/")?.0,
+        };
+        (!server.is_empty()).then_some((server, device.line))
     }
 }
 
@@ -492,18 +501,18 @@ impl StackService {
 pub struct LogServer {
     /// Its name or address.
     pub host: String,
-    /// Its port, where the option names one.
+    /// Its port, if the option names one.
     pub port: Option<u16>,
 }
 
 /// A published port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StackPort {
-    /// The port outside; none where swarm may choose.
+    /// The port outside; none if swarm may choose.
     pub published: Option<u16>,
     /// The port inside.
     pub target: u16,
-    /// The protocol, where it is TCP or UDP; `None` is SCTP.
+    /// The protocol, if it is TCP or UDP; `None` is SCTP.
     pub protocol: Option<Protocol>,
     /// Whether it goes through the routing mesh.
     pub ingress: bool,

@@ -1,17 +1,17 @@
-//! The states of tasks and the availability of nodes, by the engine's words.
+//! The states of tasks, nodes and updates, as the engine names them.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Declares an enum whose variants are words of the engine. A word that this doctor does not know is kept.
-macro_rules! words {
+/// Declares an enum from lines of `Variant "name in the API" "documentation"`. An unknown name is kept in `Other`.
+macro_rules! api_enum {
     ($(#[$doc:meta])* $name:ident { $($variant:ident $word:literal $text:literal,)* }) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[serde(from = "String", into = "String")]
         pub enum $name {
             $(#[doc = $text] $variant,)*
-            /// A word that this doctor does not know.
+            /// A word that this version does not know.
             Other(Box<str>),
         }
 
@@ -54,7 +54,7 @@ macro_rules! words {
     };
 }
 
-words! {
+api_enum! {
     /// The state of a task, or the one that the managers want it to have.
     TaskState {
         New "new" "It waits for its addresses.",
@@ -74,7 +74,7 @@ words! {
     }
 }
 
-words! {
+api_enum! {
     /// Whether a node takes tasks.
     Availability {
         Active "active" "It takes new tasks.",
@@ -83,7 +83,7 @@ words! {
     }
 }
 
-words! {
+api_enum! {
     /// How far the last update of a service has come.
     UpdateState {
         Updating "updating" "Swarm replaces the tasks.",

@@ -26,9 +26,9 @@ pub struct Membership {
     pub managers: Vec<RemoteManager>,
     /// `Cluster.ID`, on managers.
     pub cluster_id: Option<String>,
-    /// `Managers`: how many managers the cluster has; 0 where the engine does not say.
+    /// `Managers`: how many managers the cluster has; 0 if the engine does not say.
     pub manager_count: u64,
-    /// `Nodes`: how many nodes the cluster has; 0 where the engine does not say.
+    /// `Nodes`: how many nodes the cluster has; 0 if the engine does not say.
     pub node_count: u64,
 }
 
@@ -47,7 +47,7 @@ pub enum LocalState {
     Error,
     /// Encrypted at rest, waiting for the unlock key.
     Locked,
-    /// A state this doctor does not know.
+    /// A state this version does not know.
     #[serde(untagged)]
     Other(String),
 }
@@ -108,7 +108,7 @@ pub struct Node {
     pub updated: Option<Timestamp>,
     /// `Status.Addr`: where its connection to the manager came from.
     pub addr: Option<IpAddr>,
-    /// Its standing as a manager, where it is one.
+    /// `ManagerStatus`, if it is a manager.
     pub manager: Option<Manager>,
     /// The version of its engine.
     pub engine: String,
@@ -116,11 +116,11 @@ pub struct Node {
     pub labels: BTreeMap<String, String>,
     /// The labels its engine was started with.
     pub engine_labels: BTreeMap<String, String>,
-    /// What it runs on.
+    /// Its operating system and architecture.
     pub platform: Platform,
-    /// What it has in all.
+    /// Its total CPU and memory.
     pub resources: Resources,
-    /// What it has besides, by kind, such as processors for graphics.
+    /// Its generic resources by kind, such as GPUs.
     pub kinds: BTreeMap<String, u64>,
     /// `Description.TLSInfo.CertIssuerPublicKey` of the authority that its certificate is from, base64.
     pub issuer: String,
@@ -145,7 +145,7 @@ impl Node {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum NodeState {
-    /// It beats.
+    /// Its heartbeats arrive.
     Ready,
     /// It missed its heartbeats.
     Down,
@@ -153,7 +153,7 @@ pub enum NodeState {
     Disconnected,
     /// The leader is new and has not heard from it yet; normal for some 30 s.
     Unknown,
-    /// A state this doctor does not know.
+    /// A state this version does not know.
     #[serde(untagged)]
     Other(String),
 }
@@ -186,7 +186,7 @@ impl From<&str> for NodeState {
 /// `ManagerStatus` of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Manager {
-    /// Whether it leads.
+    /// Whether it is the leader.
     pub leader: bool,
     /// `Reachability`: whether the leader's raft reaches it.
     pub reachable: bool,
@@ -213,11 +213,11 @@ pub struct Cluster {
     pub raft_ticks: Option<(u64, u64)>,
     /// `Orchestration.TaskHistoryRetentionLimit`: how many old tasks of each slot are listed.
     pub task_history: Option<i64>,
-    /// When its records begin.
+    /// `CreatedAt`.
     pub created: Option<Timestamp>,
-    /// When they were last changed.
+    /// `UpdatedAt`.
     pub updated: Option<Timestamp>,
-    /// `TLSInfo.CertIssuerPublicKey` of the authority that nodes are to have their certificates from, base64.
+    /// `TLSInfo.CertIssuerPublicKey` of the CA that should issue all node certificates, in base64.
     pub issuer: String,
     /// `RootRotationInProgress`: not every node has its certificate from that authority yet.
     pub rotating: bool,
@@ -240,7 +240,7 @@ pub const GOSSIP_PORT: u16 = 7946;
 /// The UDP port of VXLAN, unless the swarm was created with another.
 pub const DATA_PATH_PORT: u16 = 4789;
 
-/// `docker-state.json`: what a node remembers of how it came into the swarm.
+/// `docker-state.json`: the settings with which a node created or joined the swarm.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SwarmState {
     /// The address it advertises.
@@ -255,7 +255,7 @@ pub struct SwarmState {
     pub remote_addr: String,
     /// The UDP port of the data plane; 0 means 4789.
     pub data_path_port: u16,
-    /// A join was begun and not ended.
+    /// Whether a join was started and has not finished.
     pub join_in_progress: bool,
 }
 
@@ -279,7 +279,7 @@ impl SwarmState {
     }
 }
 
-/// Where the raft log of a manager ends: of two, the greater one is the newer.
+/// The end of a manager's raft log. A greater value means a newer log.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -305,11 +305,11 @@ pub struct Certificate {
     pub unit: String,
     /// O: the cluster id.
     pub organisation: String,
-    /// When it begins to be valid.
+    /// The start of its validity.
     pub not_before: Timestamp,
-    /// When it ends to be valid.
+    /// When it expires.
     pub not_after: Timestamp,
-    /// When its file was last written, where it is one.
+    /// When its file was last written, if it comes from a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written: Option<Timestamp>,
 }

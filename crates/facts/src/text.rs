@@ -18,26 +18,18 @@ impl Text {
         let mut line = 1;
         let mut depth = 0_usize;
         let mut chars = self.0.char_indices();
-        while let Some((at, char)) = chars.next() {
+        while let Some((offset, char)) = chars.next() {
             match char {
                 '\n' => line += 1,
                 '{' | '[' => depth += 1,
                 '}' | ']' => depth = depth.saturating_sub(1),
                 '"' => {
-                    let start = at + 1;
-                    let mut end = start;
-                    while let Some((at, char)) = chars.next() {
-                        end = at;
-                        match char {
-                            '"' => break,
-                            '\\' => drop(chars.next()),
-                            _ => {}
-                        }
-                    }
+                    let start = offset + 1;
+                    let end = skip_string(&mut chars)?;
                     let colon_follows = self
                         .0
                         .get(end + 1..)
-                        .is_some_and(|t| t.trim_start().starts_with(':'));
+                        .is_some_and(|rest| rest.trim_start().starts_with(':'));
                     if depth == 1 && colon_follows && self.0.get(start..end) == Some(key) {
                         return Some(line);
                     }
@@ -46,6 +38,19 @@ impl Text {
             }
         }
         None
+    }
+}
+
+/// Advances past a string whose opening quote was read, and returns the offset of its closing quote.
+fn skip_string(chars: &mut std::str::CharIndices<'_>) -> Option<usize> {
+    loop {
+        match chars.next()? {
+            (offset, '"') => return Some(offset),
+            (_, '\\') => {
+                chars.next();
+            }
+            _ => {}
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Upgrades of the packages that a swarm rests on, as dpkg and dnf log them.
+//! Upgrades of the packages that a swarm depends on, from the logs of dpkg and dnf.
 
 use jiff::tz::Offset;
 use jiff::{Timestamp, civil};
@@ -22,7 +22,7 @@ const PACKAGES: [&str; 14] = [
     "ufw",
 ];
 
-/// One package that has got another version.
+/// A change in a package's version.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Upgrade {
     /// When it was unpacked.
@@ -34,9 +34,10 @@ pub struct Upgrade {
 }
 
 impl Upgrade {
-    /// Reads a line of dpkg.log, which has the `local` time, or of dnf.rpm.log.
+    /// Parses a line of dnf.rpm.log or of dpkg.log. dpkg logs local time, which has the offset `local`.
     pub fn from_line(line: &str, local: Offset) -> Option<Self> {
         let (at, package, version) = match Vec::from_iter(line.splitn(7, ' '))[..] {
+            // dpkg: `2026-01-01 10:00:00 upgrade runc:amd64 1.1.4-1 1.1.5-1`
             [date, time, "upgrade", package, old, new] if old != new => {
                 let at: civil::DateTime = format!("{date}T{time}").parse().ok()?;
                 (
@@ -45,6 +46,7 @@ impl Upgrade {
                     new,
                 )
             }
+            // dnf: `2026-01-01T10:00:00+0000 SUBDEBUG Upgrade: runc-4:1.1.5-1.el9.x86_64`
             [time, _, "Upgrade:" | "Downgrade:", name_version_release] => {
                 let (package, version) =
                     name_version_release.rsplit_once('-')?.0.rsplit_once('-')?;
@@ -52,6 +54,8 @@ impl Upgrade {
             }
             _ => return None,
         };
+
+        // Drop the epoch before the version, and the revision after it.
         let version = version
             .rsplit(':')
             .next()?

@@ -1,14 +1,16 @@
-//! What the tasks of a node use, beside their limits.
+//! The resource usage of a node's tasks, compared with their limits.
 
 use crate::{ContainerId, GapReason};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// The use of one task.
+/// A task counts as throttled if that happens in at least this percentage of its busy periods.
+const THROTTLED_PERCENT: u64 = 75;
+
+/// The resource usage of one task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Usage {
-    /// Its container.
     pub container: ContainerId,
     /// The name of its service.
     pub service: String,
@@ -19,9 +21,9 @@ pub struct Usage {
     /// Whether the kernel is dropping new connections because the program does not accept them fast enough.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_overloaded: bool,
-    /// Its processes; only where the user asks about it, or a request fails.
+    /// Its processes; only if the user asks about it, or a request fails.
     pub processes: Vec<Processes>,
-    /// Its open TCP connections, on the same terms.
+    /// Its open TCP connections. Collected only together with `processes`.
     pub connections: Vec<Connections>,
     /// Why some of its limits could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -31,13 +33,10 @@ pub struct Usage {
 /// A limit, and how close a task is to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gauge {
-    /// What is limited.
     pub resource: Resource,
-    /// The amount in use.
     pub used: u64,
-    /// The limit.
     pub limit: u64,
-    /// How often the kernel has enforced it: since the task started, or for the CPU while it was watched.
+    /// How often the kernel has enforced the limit since the task started. For the CPU, only during the measurement.
     pub hits: u64,
 }
 
@@ -61,22 +60,21 @@ impl Gauge {
     /// Whether the limit holds the task back now.
     pub fn is_reached(&self) -> bool {
         match self.resource {
-            Resource::Cpu => self.hits >= 3 && self.used >= 75,
+            Resource::Cpu => self.hits >= 3 && self.used >= THROTTLED_PERCENT,
             Resource::Memory => false,
             Resource::Processes => self.used >= self.limit && self.hits > 0,
             Resource::Files => self.used >= self.limit,
+            // A tmpfs counts as full at 98 %.
             Resource::Space(_) => self.used >= self.limit - self.limit / 50,
         }
     }
 
-    /// Whether it has done so since the task started.
+    /// Whether the limit has held the task back at any time since it started.
     pub fn was_reached(&self) -> bool {
-        self.is_reached()
-            || if self.resource == Resource::Cpu {
-                self.used >= 75
-            } else {
-                self.hits > 0
-            }
+        match self.resource {
+            Resource::Cpu => self.used >= THROTTLED_PERCENT,
+            _ => self.hits > 0 || self.is_reached(),
+        }
     }
 }
 
@@ -87,7 +85,6 @@ pub struct Processes {
     pub line: String,
     /// The state as `ps` prints it.
     pub state: char,
-    /// How many there are.
     pub count: usize,
 }
 
@@ -100,6 +97,5 @@ pub struct Connections {
     pub port: u16,
     /// Whether the task is the server.
     pub is_inbound: bool,
-    /// How many there are.
     pub count: usize,
 }

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// A named volume of the local driver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
-    /// Its name.
     pub name: String,
     /// When the engine created it.
     pub created: Option<Timestamp>,

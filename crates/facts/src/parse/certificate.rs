@@ -2,47 +2,24 @@
 
 use super::RawArtifact;
 use crate::swarm::Certificate;
-use crate::{Fact, Gap, GapReason, Sourced};
+use crate::{Fact, GapReason};
 use jiff::Timestamp;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::pem::Pem;
 use x509_parser::prelude::FromDer;
-use x509_parser::x509::X509Name;
+use x509_parser::x509::AttributeTypeAndValue;
 
 /// The first certificate of the file: a node's own comes before those that issued it.
-pub(crate) fn certificate(file: RawArtifact<'_>) -> Fact<Option<Certificate>> {
-    match file.content() {
-        Fact::Seen(Sourced {
-            value: Some(pem),
-            source,
-        }) => match of_pem(pem) {
-            Ok(certificate) => {
-                let written = file.entry().and_then(|entry| entry.written);
-                Fact::Seen(Sourced {
-                    value: Some(Certificate {
-                        written,
-                        ..certificate
-                    }),
-                    source,
-                })
-            }
-            Err(what) => Fact::Unseen(Gap {
-                source,
-                why: GapReason::Malformed { line: 0, what },
-            }),
-        },
-        Fact::Seen(Sourced {
-            value: None,
-            source,
-        }) => Fact::Seen(Sourced {
-            value: None,
-            source,
-        }),
-        Fact::Unseen(gap) => Fact::Unseen(gap),
-    }
+pub(crate) fn parse_certificate(file: RawArtifact<'_>) -> Fact<Option<Certificate>> {
+    file.content().try_map(|pem| {
+        let Some(pem) = pem else { return Ok(None) };
+        let mut certificate = of_pem(pem).map_err(|what| GapReason::Malformed { line: 0, what })?;
+        certificate.written = file.entry().and_then(|entry| entry.written);
+        Ok(Some(certificate))
+    })
 }
 
-/// The first certificate of a text.
+/// Parses the first certificate in a PEM file.
 pub fn of_pem(pem: &[u8]) -> Result<Certificate, String> {
     let pem = Pem::iter_from_buffer(pem)
         .next()
@@ -51,7 +28,7 @@ pub fn of_pem(pem: &[u8]) -> Result<Certificate, String> {
     of_der(&pem.contents)
 }
 
-/// A certificate as it goes over the wire.
+/// Parses a DER certificate, as sent in a TLS handshake.
 pub fn of_der(der: &[u8]) -> Result<Certificate, String> {
     let (_, certificate) = X509Certificate::from_der(der).map_err(|error| error.to_string())?;
     from_x509(&certificate)
@@ -59,22 +36,19 @@ pub fn of_der(der: &[u8]) -> Result<Certificate, String> {
 
 fn from_x509(certificate: &X509Certificate<'_>) -> Result<Certificate, String> {
     let subject = certificate.subject();
-    let at = |seconds| Timestamp::from_second(seconds).map_err(|error| error.to_string());
+    let timestamp = |seconds| Timestamp::from_second(seconds).map_err(|error| error.to_string());
     Ok(Certificate {
-        common_name: first(subject, X509Name::iter_common_name),
-        unit: first(subject, X509Name::iter_organizational_unit),
-        organisation: first(subject, X509Name::iter_organization),
-        not_before: at(certificate.validity().not_before.timestamp())?,
-        not_after: at(certificate.validity().not_after.timestamp())?,
+        common_name: first_value(subject.iter_common_name()),
+        unit: first_value(subject.iter_organizational_unit()),
+        organisation: first_value(subject.iter_organization()),
+        not_before: timestamp(certificate.validity().not_before.timestamp())?,
+        not_after: timestamp(certificate.validity().not_after.timestamp())?,
         written: None,
     })
 }
 
-fn first<'a, I>(name: &'a X509Name<'a>, attributes: impl Fn(&'a X509Name<'a>) -> I) -> String
-where
-    I: Iterator<Item = &'a x509_parser::x509::AttributeTypeAndValue<'a>>,
-{
-    attributes(name)
+fn first_value<'a>(mut attributes: impl Iterator<Item = &'a AttributeTypeAndValue<'a>>) -> String {
+    attributes
         .next()
         .and_then(|value| value.as_str().ok())
         .unwrap_or_default()

@@ -107,96 +107,104 @@ struct EndpointSettings {
     aliases: Vec<String>,
 }
 
-/// The containers of the list that could be inspected. One that could not be has ended since it was listed.
-pub(crate) fn containers(list: RawArtifact<'_>) -> Fact<Vec<Container>> {
+/// Parses the listed containers. A container without an inspection has ended since it was listed, and is left out.
+pub(crate) fn parse_containers(list: RawArtifact<'_>) -> Fact<Vec<Container>> {
     list.json().map(|listed: Vec<ContainerSummary>| {
         let mut containers: Vec<_> = listed
             .into_iter()
-            .filter_map(|it| container(list, it.id))
+            .filter_map(|summary| parse_container(list, summary.id))
             .collect();
         containers.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         containers
     })
 }
 
-fn container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
-    let inspected = list.bundle.artifacts.get(&member(list.path, id.as_str()))?;
-    let seen: Inspected = serde_json::from_str(&super::lossy(inspected)).ok()?;
-    let label = |name: &str| seen.config.labels.get(name).cloned().unwrap_or_default();
+fn parse_container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
+    let bytes = list.bundle.artifacts.get(&member(list.path, id.as_str()))?;
+    let inspected: Inspected = serde_json::from_str(&super::lossy(bytes)).ok()?;
+    let label = |name: &str| {
+        inspected
+            .config
+            .labels
+            .get(name)
+            .cloned()
+            .unwrap_or_default()
+    };
     let [netns, hosts, resolv_conf] =
         ["netns.json", "hosts", "resolv.conf"].map(|file| in_task(&id, file));
-    let inside = |path| RawArtifact {
+    let task_artifact = |path| RawArtifact {
         need: FactGroup::TaskNetns,
         path,
         ..list
     };
-    let attachment = |(name, settings): (&String, &EndpointSettings)| Attachment {
-        network: settings.network.clone(),
-        name: name.clone(),
-        addr: settings.addr.parse().ok(),
-        aliases: settings.aliases.clone(),
-    };
-    let health = |state: &HealthState| {
-        let failed = state
-            .log
-            .last()
-            .filter(|last| last.exit_code != 0 && state.status != "healthy");
-        let failure = failed.map(|last| last.output.clone());
-        Health {
-            test: seen.config.healthcheck.test.clone(),
-            streak: state.failing_streak,
-            failure,
-        }
-    };
-    let port = |(target, bindings): (&String, &Option<Vec<Binding>>)| {
-        let (target, published) = (
-            target.strip_suffix("/tcp")?,
-            &bindings.as_ref()?.first()?.port,
-        );
-        let (published, target) = (published.parse().ok()?, target.parse().ok()?);
-        Some(PublishedPort {
-            protocol: Some(Protocol::Tcp),
-            published,
-            target,
-            ingress: false,
-        })
-    };
+
     Some(Container {
-        health: seen.state.health.as_ref().map(health),
-        ports: seen
+        health: parse_health(&inspected),
+        ports: inspected
             .network_settings
             .ports
             .iter()
-            .filter_map(port)
+            .filter_map(|(target, bindings)| parse_tcp_port(target, bindings.as_deref()?))
             .collect(),
-        name: seen.name.trim_start_matches('/').to_owned(),
+        name: inspected.name.trim_start_matches('/').to_owned(),
         task: label("com.docker.swarm.task.id").as_str().into(),
         service: label("com.docker.swarm.service.id").as_str().into(),
         service_name: label("com.docker.swarm.service.name"),
-        image: seen.config.image.clone(),
-        hostname: seen.config.hostname.clone(),
-        pid: seen.state.pid,
-        paused: seen.state.paused,
-        created: seen.created.parse().ok(),
-        attachments: seen
+        image: inspected.config.image.clone(),
+        hostname: inspected.config.hostname.clone(),
+        pid: inspected.state.pid,
+        paused: inspected.state.paused,
+        created: inspected.created.parse().ok(),
+        attachments: inspected
             .network_settings
             .networks
             .iter()
-            .map(attachment)
+            .map(|(name, settings)| parse_attachment(name, settings))
             .collect(),
-        dns: seen
+        dns: inspected
             .host_config
             .dns
             .iter()
             .filter_map(|server| server.parse().ok())
             .collect(),
-        netns: inside(&netns).json(),
-        hosts: inside(&hosts)
+        netns: task_artifact(&netns).json(),
+        hosts: task_artifact(&hosts)
             .text()
             .map(|text| super::hosts::hosts_file(&text)),
-        resolv_conf: inside(&resolv_conf)
+        resolv_conf: task_artifact(&resolv_conf)
             .text()
             .map(|text| super::resolv_conf::resolv_conf(&text)),
         id,
     })
+}
+
+fn parse_health(container: &Inspected) -> Option<Health> {
+    let state = container.state.health.as_ref()?;
+    let failed_run = state
+        .log
+        .last()
+        .filter(|run| run.exit_code != 0 && state.status != "healthy");
+    Some(Health {
+        test: container.config.healthcheck.test.clone(),
+        streak: state.failing_streak,
+        failure: failed_run.map(|run| run.output.clone()),
+    })
+}
+
+fn parse_tcp_port(target: &str, bindings: &[Binding]) -> Option<PublishedPort> {
+    Some(PublishedPort {
+        protocol: Some(Protocol::Tcp),
+        published: bindings.first()?.port.parse().ok()?,
+        target: target.strip_suffix("/tcp")?.parse().ok()?,
+        ingress: false,
+    })
+}
+
+fn parse_attachment(network_name: &str, settings: &EndpointSettings) -> Attachment {
+    Attachment {
+        network: settings.network.clone(),
+        name: network_name.to_owned(),
+        addr: settings.addr.parse().ok(),
+        aliases: settings.aliases.clone(),
+    }
 }

@@ -3,52 +3,45 @@
 use super::RawArtifact;
 use crate::encoding::{Encoding, decode, undecoded_line};
 use crate::engine::{DaemonJson, ParseError};
-use crate::{Fact, Gap, GapReason, Sourced, Text};
+use crate::{Fact, GapReason, Text};
 use serde_json::Value;
 
 /// The most keys of a file and of its groups. dockerd has about a hundred options.
 const MAX_KEYS: usize = 500;
 
-pub(crate) fn daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson>> {
+pub(crate) fn parse_daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson>> {
     let entry = file.bundle.entries(file.need).next();
     let path = entry.map(|entry| entry.origin.clone()).unwrap_or_default();
     let written = entry.and_then(|entry| entry.written);
-    let fact = file.content().map(|bytes| {
-        bytes.map(|bytes| {
-            // Since 23.0 dockerd accepts UTF-16 with a byte order mark.
-            let (text, encoding) = decode(bytes);
-            let parsed = match encoding {
-                Encoding::Unicode => read(&text),
-                _ => Err(ParseError {
-                    line: undecoded_line(&text),
-                    column: 1,
-                    what: "the text is not UTF-8".to_owned(),
-                }),
-            };
-            DaemonJson {
-                path,
-                written,
-                parsed,
-                text: Text(text),
-            }
-        })
-    });
-    match fact {
-        Fact::Seen(Sourced {
-            value:
-                Some(DaemonJson {
-                    parsed: Ok(options),
-                    ..
-                }),
-            source,
-        }) if keys(&options) > MAX_KEYS => Fact::Unseen(Gap {
-            source,
-            why: GapReason::Undecidable {
+
+    file.content().try_map(|bytes| {
+        let Some(bytes) = bytes else { return Ok(None) };
+
+        // Since 23.0 dockerd accepts UTF-16 with a byte order mark.
+        let (text, encoding) = decode(bytes);
+        let parsed = match encoding {
+            Encoding::Unicode => parse_options(&text),
+            _ => Err(ParseError {
+                line: undecoded_line(&text),
+                column: 1,
+                what: "the text is not UTF-8".to_owned(),
+            }),
+        };
+        if let Ok(options) = &parsed
+            && count_keys(options) > MAX_KEYS
+        {
+            return Err(GapReason::Undecidable {
                 what: format!("it has more than {MAX_KEYS} keys"),
-            },
-        }),
-        fact => fact,
-    }
+            });
+        }
+
+        Ok(Some(DaemonJson {
+            path,
+            written,
+            parsed,
+            text: Text(text),
+        }))
+    })
 }
 
 impl DaemonJson {
@@ -57,54 +50,54 @@ impl DaemonJson {
         Self {
             path,
             written: Some(written),
-            parsed: read(&text),
+            parsed: parse_options(&text),
             text: Text(text),
         }
     }
 }
 
-fn keys(options: &serde_json::Map<String, Value>) -> usize {
-    options.len()
-        + options
-            .values()
-            .filter_map(Value::as_object)
-            .map(serde_json::Map::len)
-            .sum::<usize>()
+fn count_keys(options: &serde_json::Map<String, Value>) -> usize {
+    let groups = options.values().filter_map(Value::as_object);
+    let nested_keys: usize = groups.map(serde_json::Map::len).sum();
+    options.len() + nested_keys
 }
 
 /// Parses as dockerd does: one JSON object and nothing after it. An empty file and `null` set no option; engines before
 /// 23.0 exit on an empty file and log "EOF".
-fn read(text: &str) -> Result<serde_json::Map<String, Value>, ParseError> {
+fn parse_options(text: &str) -> Result<serde_json::Map<String, Value>, ParseError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.trim().is_empty() {
         return Ok(serde_json::Map::new());
     }
+
     match serde_json::from_str(text) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(Value::Null) => Ok(serde_json::Map::new()),
         Ok(other) => Err(ParseError {
             line: 1,
             column: 0,
-            what: format!("expected a JSON object, found {}", kind(&other)),
+            what: format!("expected a JSON object, found {}", describe_type(&other)),
         }),
-        Err(error) => {
-            let number = |n: usize| u32::try_from(n).unwrap_or(0);
-            let message = error.to_string();
-            // serde_json appends the position to its message; it is shown separately.
-            let what = message
-                .rsplit_once(" at line ")
-                .map_or(message.as_str(), |(what, _)| what)
-                .to_owned();
-            Err(ParseError {
-                line: number(error.line()),
-                column: number(error.column()),
-                what,
-            })
-        }
+        Err(error) => Err(convert_error(&error)),
     }
 }
 
-fn kind(value: &Value) -> &'static str {
+fn convert_error(error: &serde_json::Error) -> ParseError {
+    let number = |n: usize| u32::try_from(n).unwrap_or(0);
+    let message = error.to_string();
+    // serde_json appends the position to its message; it is shown separately.
+    let what = message
+        .rsplit_once(" at line ")
+        .map_or(message.as_str(), |(what, _)| what)
+        .to_owned();
+    ParseError {
+        line: number(error.line()),
+        column: number(error.column()),
+        what,
+    }
+}
+
+fn describe_type(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
@@ -117,25 +110,25 @@ fn kind(value: &Value) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use super::{decode, read};
+    use super::{decode, parse_options};
 
     #[test]
     fn gives_line_and_column_of_a_trailing_comma() {
-        let fault = read("{\n  \"debug\": true,\n}\n").unwrap_err();
+        let fault = parse_options("{\n  \"debug\": true,\n}\n").unwrap_err();
         assert_eq!((fault.line, fault.column), (3, 1));
         assert_eq!(fault.what, "trailing comma");
     }
 
     #[test]
     fn rejects_non_objects_and_trailing_text() {
-        assert!(read("[]").unwrap_err().what.contains("an array"));
+        assert!(parse_options("[]").unwrap_err().what.contains("an array"));
         for text in [
             "{} {}",
             "{\"debug\": true} // why",
             "{\"debug\": true} trailing",
         ] {
             assert_eq!(
-                read(text).unwrap_err().what,
+                parse_options(text).unwrap_err().what,
                 "trailing characters",
                 "{text}"
             );
@@ -145,7 +138,7 @@ mod tests {
     #[test]
     fn reads_an_empty_file_and_null_as_no_options() {
         for text in ["", " \n", "null"] {
-            assert_eq!(read(text).unwrap().len(), 0, "{text:?}");
+            assert_eq!(parse_options(text).unwrap().len(), 0, "{text:?}");
         }
     }
 
@@ -154,12 +147,12 @@ mod tests {
         let text = "\u{feff}{\"debug\": true}";
         let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-        assert_eq!(read(&decode(&little).0).unwrap().len(), 1);
-        assert_eq!(read(&decode(&big).0).unwrap().len(), 1);
+        assert_eq!(parse_options(&decode(&little).0).unwrap().len(), 1);
+        assert_eq!(parse_options(&decode(&big).0).unwrap().len(), 1);
     }
 
     #[test]
     fn reads_an_object_with_a_byte_order_mark() {
-        assert_eq!(read("\u{feff}{\"debug\":true}").unwrap().len(), 1);
+        assert_eq!(parse_options("\u{feff}{\"debug\":true}").unwrap().len(), 1);
     }
 }

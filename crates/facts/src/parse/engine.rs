@@ -100,18 +100,17 @@ pub(crate) struct RemoteAnswer {
 
 /// Managers from `GET /info` or from `state.json`, whose keys are spelled differently.
 pub(crate) fn remote_managers(answers: Vec<RemoteAnswer>) -> Vec<RemoteManager> {
-    let one = |a: RemoteAnswer| {
-        Some(RemoteManager {
-            addr: a.addr.parse().ok()?,
-            node_id: a.node_id,
-        })
-    };
-    let mut managers: Vec<_> = answers.into_iter().filter_map(one).collect();
+    let mut managers = Vec::new();
+    for RemoteAnswer { node_id, addr } in answers {
+        if let Ok(addr) = addr.parse() {
+            managers.push(RemoteManager { node_id, addr });
+        }
+    }
     managers.sort();
     managers
 }
 
-pub(crate) fn info(answer: InfoAnswer) -> Info {
+pub(crate) fn parse_info(answer: InfoAnswer) -> Info {
     let swarm = answer.swarm;
     Info {
         id: answer.id,
@@ -168,7 +167,7 @@ struct ComponentAnswer {
     name: String,
 }
 
-pub(crate) fn version(answer: VersionAnswer) -> Version {
+pub(crate) fn parse_version(answer: VersionAnswer) -> Version {
     let program = answer
         .components
         .into_iter()

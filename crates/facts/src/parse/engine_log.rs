@@ -4,13 +4,13 @@ use super::RawArtifact;
 use super::log::{Reading, merge, read};
 use crate::bundle::{ArtifactStatus, Entry};
 use crate::log::{Log, LostLines};
-use crate::{Fact, Gap, GapReason, Source, Sourced, Timestamp};
+use crate::{Fact, GapReason, Source, Sourced, Timestamp};
 
 /// The collector's entry for "no line of the engine in any file".
 const WITHOUT_ENGINE: &str = "unseen/log";
 
 /// All log files merged in chronological order.
-pub(crate) fn engine_log(log: RawArtifact<'_>) -> Fact<Log> {
+pub(crate) fn parse_engine_log(log: RawArtifact<'_>) -> Fact<Log> {
     let RawArtifact { bundle, need, path } = log;
     let mut logs = Vec::new();
     let mut origins = Vec::new();
@@ -29,56 +29,57 @@ pub(crate) fn engine_log(log: RawArtifact<'_>) -> Fact<Log> {
         logs.push(read(&entry.origin, &super::lossy(bytes), &reading));
         origins.push(entry.origin.clone());
     }
-    // Files with lines of the kernel only must not count as a log of an engine without messages.
-    let silent = bundle
+
+    // Files that have only kernel lines must not pass for the log of an engine that had nothing to report.
+    let has_no_engine_lines = bundle
         .entries(need)
         .any(|entry| entry.artifact == WITHOUT_ENGINE);
-    if logs.is_empty() || silent {
-        // `content` returns the gap with the reason.
-        return match log.content() {
-            Fact::Unseen(gap) => Fact::Unseen(gap),
-            Fact::Seen(Sourced { source, .. }) => Fact::Unseen(Gap {
-                source,
-                why: GapReason::Unreachable {
-                    what: "no log file is there".into(),
-                },
-            }),
-        };
+    if logs.is_empty() || has_no_engine_lines {
+        // If the manifest has a more specific reason, `content` returns that gap.
+        return log.content().try_map(|_| {
+            Err(GapReason::Unreachable {
+                what: "no log file is there".into(),
+            })
+        });
     }
+
     let source = Source {
         need,
         artifact: path.into(),
         origin: origins.join(", "),
     };
-    let first_of = |file: &str| {
-        let lines = logs.iter().flat_map(|log: &Log| &log.lines);
-        lines
-            .filter(|line| line.file.split(" (").next() == Some(file))
-            .find_map(|line| line.at)
-    };
     let unread: Vec<LostLines> = bundle
         .entries(need)
-        .filter_map(|entry| unread(entry, &first_of))
+        .filter_map(|entry| describe_unread_lines(entry, &logs))
         .collect();
+
     let mut log = merge(logs);
     log.lost.extend(unread);
+    // The files are a copy from another machine, so the log is known only up to its last line.
     if bundle.manifest.root.is_some() {
         log.ends = log.lines.iter().filter_map(|line| line.at).max();
     }
     Fact::Seen(Sourced { value: log, source })
 }
 
-/// A file of the log that could not be read, or not to its beginning, beside files that were read. Of a file that was cut
-/// the lines before the first one are missing.
-fn unread(entry: &Entry, first_of: &dyn Fn(&str) -> Option<Timestamp>) -> Option<LostLines> {
+fn first_timestamp(file: &str, logs: &[Log]) -> Option<Timestamp> {
+    logs.iter()
+        .flat_map(|log| &log.lines)
+        .filter(|line| line.file.split(" (").next() == Some(file))
+        .find_map(|line| line.at)
+}
+
+/// Describes the lines that are missing because a file could not be read, or could not be read back to its beginning.
+fn describe_unread_lines(entry: &Entry, logs: &[Log]) -> Option<LostLines> {
     let ArtifactStatus::Failed { why } = &entry.status else {
         return None;
     };
-    // Damage may be anywhere in a file.
+
+    // Damage may be anywhere in a file. Otherwise, only lines before the first one that was read are missing.
     let at = if matches!(why, GapReason::Malformed { .. }) {
         None
     } else {
-        first_of(&entry.origin)
+        first_timestamp(&entry.origin, logs)
     };
     let text = why.to_string();
     Some(LostLines {

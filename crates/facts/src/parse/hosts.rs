@@ -4,19 +4,25 @@ use crate::container::{HostsFile, HostsLine};
 
 /// The entries of a hosts file.
 pub fn hosts_file(text: &str) -> HostsFile {
-    let one = |(index, line): (usize, &str)| {
-        let said = line.split('#').next().unwrap_or_default();
-        let mut words = said.split_whitespace();
-        let addr = words.next()?.parse().ok()?;
-        let names = words.map(str::to_owned).collect();
-        Some(HostsLine {
-            number: u32::try_from(index + 1).unwrap_or(0),
-            text: line.to_owned(),
-            addr,
-            names,
-        })
-    };
-    HostsFile(text.lines().enumerate().filter_map(one).collect())
+    HostsFile(
+        text.lines()
+            .enumerate()
+            .filter_map(|(index, line)| parse_line(index, line))
+            .collect(),
+    )
+}
+
+fn parse_line(index: usize, line: &str) -> Option<HostsLine> {
+    let uncommented = line.split('#').next().unwrap_or_default();
+    let mut words = uncommented.split_whitespace();
+    let addr = words.next()?.parse().ok()?;
+    let names = words.map(str::to_owned).collect();
+    Some(HostsLine {
+        number: u32::try_from(index + 1).unwrap_or(0),
+        text: line.to_owned(),
+        addr,
+        names,
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! From artifacts to facts. Nothing here fails: what cannot be read becomes a gap.
+//! Parses artifacts into facts. Parsing never fails: an artifact that cannot be read becomes a gap.
 
 pub(crate) mod certificate;
 pub(crate) mod containers;
@@ -21,7 +21,7 @@ mod values;
 pub mod log;
 
 use crate::bundle::{Artifact, ArtifactStatus, Bundle, Entry};
-use crate::{Fact, FactGroup, Gap, GapReason, Source, Sourced};
+use crate::{Fact, FactGroup, GapReason, Source, Sourced};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
@@ -41,7 +41,7 @@ pub use stack::{
 };
 pub use token::token;
 
-/// An artifact as it stands in a bundle, or the reason why it does not.
+/// A reference to an artifact in a bundle, which may be missing.
 #[derive(Clone, Copy)]
 pub(crate) struct RawArtifact<'a> {
     bundle: &'a Bundle,
@@ -50,7 +50,6 @@ pub(crate) struct RawArtifact<'a> {
 }
 
 impl<'a> RawArtifact<'a> {
-    /// The artifact of a fact.
     pub(crate) fn new<A: Artifact>(bundle: &'a Bundle) -> Self {
         Self {
             bundle,
@@ -59,31 +58,27 @@ impl<'a> RawArtifact<'a> {
         }
     }
 
-    /// The content: `None` where the thing is known not to exist.
+    /// The content, or `None` if the source is known not to exist.
     fn content(self) -> Fact<Option<&'a [u8]>> {
         let Self { bundle, need, path } = self;
-        // A kind that was missed as a whole has one entry under a name of its own.
-        let whole = || {
-            bundle
-                .entries(need)
-                .find(|entry| matches!(entry.status, ArtifactStatus::Failed { .. }))
-        };
-        match self.entry().or_else(whole) {
-            Some(entry) => look(bundle, entry),
-            None => {
-                let source = Source {
-                    need,
-                    artifact: path.into(),
-                    origin: need.name().into(),
-                };
-                Fact::Unseen(Gap {
-                    source,
-                    why: GapReason::NotAsked {
-                        reason: "not in the bundle".into(),
-                    },
-                })
-            }
+        if let Some(entry) = self.entry().or_else(|| self.failure_of_group()) {
+            return read_entry(bundle, entry);
         }
+
+        let source = Source {
+            need,
+            artifact: path.into(),
+            origin: need.name().into(),
+        };
+        let reason = "not in the bundle".into();
+        Fact::new(source, Err(GapReason::NotAsked { reason }))
+    }
+
+    /// A group that failed as a whole has a single entry, under another path.
+    fn failure_of_group(self) -> Option<&'a Entry> {
+        self.bundle
+            .entries(self.need)
+            .find(|entry| matches!(entry.status, ArtifactStatus::Failed { .. }))
     }
 
     /// Its entry in the manifest.
@@ -93,109 +88,54 @@ impl<'a> RawArtifact<'a> {
             .find(|entry| entry.artifact == self.path)
     }
 
-    /// The content as text; an absent file is empty, as the programs that read such files take it.
+    /// The content as text. An absent file counts as empty, as it does for the programs that read such files.
     pub(crate) fn text(self) -> Fact<String> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         self.content()
             .map(|bytes| bytes.map(text).unwrap_or_default())
     }
 
-    /// The value of JSON that has to be there.
+    /// Parses JSON that must exist.
     pub(crate) fn json<T: DeserializeOwned>(self) -> Fact<T> {
-        match self.required() {
-            Fact::Seen(Sourced {
-                value: text,
-                source,
-            }) => match serde_json::from_str(&text) {
-                Ok(value) => Fact::Seen(Sourced { value, source }),
-                Err(error) => Fact::Unseen(malformed(source, &error)),
-            },
-            Fact::Unseen(gap) => Fact::Unseen(gap),
-        }
-    }
-
-    fn required(self) -> Fact<Cow<'a, str>> {
-        match self.content() {
-            Fact::Seen(Sourced {
-                value: Some(bytes),
-                source,
-            }) => Fact::Seen(Sourced {
-                value: lossy(bytes),
-                source,
-            }),
-            Fact::Seen(Sourced {
-                value: None,
-                source,
-            }) => {
-                let what = format!("{} is not there", source.origin);
-                Fact::Unseen(Gap {
-                    source,
-                    why: GapReason::Unreachable { what },
-                })
+        match self.optional_json() {
+            Fact::Seen(Sourced { value, source }) => {
+                let value = value.ok_or_else(|| GapReason::Unreachable {
+                    what: format!("{} is not there", source.origin),
+                });
+                Fact::new(source, value)
             }
             Fact::Unseen(gap) => Fact::Unseen(gap),
         }
     }
 
-    /// The value of JSON that may be known not to exist.
+    /// Parses JSON whose source may be known not to exist.
     pub(crate) fn optional_json<T: DeserializeOwned>(self) -> Fact<Option<T>> {
-        match self.content() {
-            Fact::Seen(Sourced {
-                value: None,
-                source,
-            }) => Fact::Seen(Sourced {
-                value: None,
-                source,
-            }),
-            _ => self.json().map(Some),
-        }
+        self.content()
+            .try_map(|bytes| bytes.map(parse_json).transpose())
     }
 }
 
-/// [`String::from_utf8_lossy`], several times as fast where nothing has to be replaced.
+/// Like [`String::from_utf8_lossy`], but several times faster for valid UTF-8.
 fn lossy(bytes: &[u8]) -> Cow<'_, str> {
     std::str::from_utf8(bytes).map_or_else(|_| String::from_utf8_lossy(bytes), Cow::Borrowed)
 }
 
-fn look<'a>(bundle: &'a Bundle, entry: &Entry) -> Fact<Option<&'a [u8]>> {
-    let source = source(entry);
-    match &entry.status {
+fn read_entry<'a>(bundle: &'a Bundle, entry: &Entry) -> Fact<Option<&'a [u8]>> {
+    let content = match &entry.status {
         ArtifactStatus::Collected => match bundle.artifacts.get(&entry.artifact) {
-            Some(content) => Fact::Seen(Sourced {
-                value: Some(content.as_slice()),
-                source,
+            Some(content) => Ok(Some(content.as_slice())),
+            None => Err(GapReason::Malformed {
+                line: 0,
+                what: "the manifest lists it and the bundle lacks it".into(),
             }),
-            None => {
-                let what = "the manifest lists it and the bundle lacks it".into();
-                Fact::Unseen(Gap {
-                    source,
-                    why: GapReason::Malformed { line: 0, what },
-                })
-            }
         },
-        ArtifactStatus::Absent => Fact::Seen(Sourced {
-            value: None,
-            source,
-        }),
-        ArtifactStatus::Failed { why } => Fact::Unseen(Gap {
-            source,
-            why: why.clone(),
-        }),
-    }
+        ArtifactStatus::Absent => Ok(None),
+        ArtifactStatus::Failed { why } => Err(why.clone()),
+    };
+    Fact::new(source_of(entry), content)
 }
 
-fn malformed(source: Source, error: &serde_json::Error) -> Gap {
-    let line = u32::try_from(error.line()).unwrap_or(0);
-    Gap {
-        source,
-        why: GapReason::Malformed {
-            line,
-            what: error.to_string(),
-        },
-    }
-}
-
-fn source(entry: &Entry) -> Source {
+fn source_of(entry: &Entry) -> Source {
     Source {
         need: entry.need,
         artifact: entry.artifact.clone(),
@@ -203,7 +143,14 @@ fn source(entry: &Entry) -> Source {
     }
 }
 
-/// Go leaves out what is empty or writes `null` for it; both mean the empty value.
+fn parse_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, GapReason> {
+    serde_json::from_str(&lossy(bytes)).map_err(|error| GapReason::Malformed {
+        line: u32::try_from(error.line()).unwrap_or(0),
+        what: error.to_string(),
+    })
+}
+
+/// Deserializes `null` as the default value, because Go writes `null` for empty lists and maps.
 fn or_default<'de, D: serde::Deserializer<'de>, T: Deserialize<'de> + Default>(
     from: D,
 ) -> Result<T, D::Error> {

@@ -104,11 +104,11 @@ struct EndpointAnswer {
     name: String,
 }
 
-pub(crate) fn networks(list: RawArtifact<'_>) -> Fact<Vec<Network>> {
+pub(crate) fn parse_networks(list: RawArtifact<'_>) -> Fact<Vec<Network>> {
     list.json().map(|answers: Vec<Answer>| {
         let mut networks: Vec<_> = answers
             .into_iter()
-            .map(|answer| network(inspected(list, answer)))
+            .map(|answer| convert_network(prefer_inspection(list, answer)))
             .collect();
         networks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         networks
@@ -119,18 +119,19 @@ pub(crate) fn networks(list: RawArtifact<'_>) -> Fact<Vec<Network>> {
 pub fn inspected_network(answer: &[u8]) -> Option<Network> {
     serde_json::from_str(&super::lossy(answer))
         .ok()
-        .map(network)
+        .map(convert_network)
 }
 
 /// The inspection of a network in place of its list entry, which lacks peers and services.
-fn inspected(list: RawArtifact<'_>, listed: Answer) -> Answer {
+fn prefer_inspection(list: RawArtifact<'_>, listed: Answer) -> Answer {
     let path = member(list.path, listed.id.as_str());
-    match list
+    let inspection = list
         .bundle
         .artifacts
         .get(&path)
-        .and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok())
-    {
+        .and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok());
+
+    match inspection {
         // Only an inspection has peers, and null there means that there are none.
         Some(Answer {
             peers: None,
@@ -148,23 +149,28 @@ fn inspected(list: RawArtifact<'_>, listed: Answer) -> Answer {
     }
 }
 
-fn network(answer: Answer) -> Network {
+fn convert_network(answer: Answer) -> Network {
     let bridge = bridge_name(&answer);
-    let vnis = vnis(&answer);
+    let vnis = parse_vnis(&answer);
+
     let mut endpoints = Vec::new();
     for (key, endpoint) in answer.containers {
         endpoints.push(non_empty(endpoint.name).unwrap_or(key));
     }
     endpoints.sort();
-    let (mut subnets, mut ip_ranges) = (Vec::new(), Vec::new());
+
+    let mut subnets = Vec::new();
+    let mut ip_ranges = Vec::new();
     for pool in answer.ipam.config {
         subnets.extend(non_empty(pool.subnet));
         ip_ranges.extend(non_empty(pool.ip_range));
     }
+
     let ingress = is_ingress(answer.ingress, &answer.name, &answer.driver);
     let peers = answer.peers.map(sorted_peers);
-    let overlay_peers = peers.is_some() && answer.driver == "overlay";
-    let records = overlay_peers.then(|| endpoint_records(&answer.services));
+    let is_inspected_overlay = peers.is_some() && answer.driver == "overlay";
+    let records = is_inspected_overlay.then(|| endpoint_records(&answer.services));
+
     Network {
         id: answer.id,
         name: answer.name,
@@ -179,8 +185,8 @@ fn network(answer: Answer) -> Network {
             .get("com.docker.network.driver.mtu")
             .and_then(|mtu| mtu.parse().ok()),
         stack: answer.labels.get("com.docker.stack.namespace").cloned(),
-        encrypted: encrypted(&answer.options),
-        masqueraded: bridge.is_some() && masqueraded(&answer.options),
+        encrypted: is_encrypted(&answer.options),
+        masqueraded: bridge.is_some() && is_masqueraded(&answer.options),
         bridge,
         created: answer.created.parse().ok(),
         ip_ranges,
@@ -208,13 +214,12 @@ fn non_empty(text: String) -> Option<String> {
 }
 
 fn sorted_peers(answers: Vec<PeerAnswer>) -> Vec<Peer> {
-    let parsed = |peer: PeerAnswer| {
-        Some(Peer {
-            addr: peer.ip.parse().ok()?,
-            name: peer.name,
-        })
-    };
-    let mut peers: Vec<_> = answers.into_iter().filter_map(parsed).collect();
+    let mut peers = Vec::new();
+    for PeerAnswer { name, ip } in answers {
+        if let Ok(addr) = ip.parse() {
+            peers.push(Peer { name, addr });
+        }
+    }
     peers.sort_by_key(|peer| peer.addr);
     peers
 }
@@ -230,7 +235,7 @@ fn bridge_name(answer: &Answer) -> Option<String> {
     })
 }
 
-fn vnis(answer: &Answer) -> Vec<u32> {
+fn parse_vnis(answer: &Answer) -> Vec<u32> {
     let Some(list) = answer
         .options
         .get("com.docker.network.driver.overlay.vxlanid_list")
@@ -258,43 +263,43 @@ fn virtual_server(service: &str, answer: &ServiceAnswer) -> Option<VirtualServer
 }
 
 fn endpoint_records(services: &BTreeMap<String, ServiceAnswer>) -> Vec<EndpointRecord> {
-    let record = |service: &str, task: &TaskAnswer| {
-        Some(EndpointRecord {
-            service: service.to_owned(),
-            name: task.name.clone(),
-            addr: task.addr.parse().ok()?,
-            host: task.info.get("Host IP").and_then(|addr| addr.parse().ok()),
-        })
-    };
-    let of_service = |(service, answer): (&String, &ServiceAnswer)| {
-        answer
-            .tasks
-            .iter()
-            .filter_map(|task| record(service, task))
-            .collect::<Vec<_>>()
-    };
-    let mut records: Vec<_> = services.iter().flat_map(of_service).collect();
+    let mut records = Vec::new();
+    for (service, answer) in services {
+        for task in &answer.tasks {
+            if let Ok(addr) = task.addr.parse() {
+                records.push(EndpointRecord {
+                    service: service.clone(),
+                    name: task.name.clone(),
+                    addr,
+                    host: task.info.get("Host IP").and_then(|addr| addr.parse().ok()),
+                });
+            }
+        }
+    }
     records.sort();
     records
 }
 
 fn mesh_ports(service: &str, ports: &[String]) -> Vec<MeshPort> {
-    let port = |text: &String| {
-        let (target, published) = text.strip_prefix("Target: ")?.split_once(", Publish: ")?;
-        let (target, published) = (target.parse().ok()?, published.parse().ok()?);
-        Some(MeshPort {
-            service: service.to_owned(),
-            published,
-            target,
-        })
-    };
-    let mut ports: Vec<_> = ports.iter().filter_map(port).collect();
+    let mut ports: Vec<_> = ports
+        .iter()
+        .filter_map(|text| parse_mesh_port(service, text))
+        .collect();
     ports.sort();
     ports
 }
 
+fn parse_mesh_port(service: &str, text: &str) -> Option<MeshPort> {
+    let (target, published) = text.strip_prefix("Target: ")?.split_once(", Publish: ")?;
+    Some(MeshPort {
+        service: service.to_owned(),
+        published: published.parse().ok()?,
+        target: target.parse().ok()?,
+    })
+}
+
 /// For the overlay driver the option without a value means yes.
-fn encrypted(options: &BTreeMap<String, String>) -> bool {
+fn is_encrypted(options: &BTreeMap<String, String>) -> bool {
     options.get("encrypted").is_some_and(|value| {
         !matches!(
             value.as_str(),
@@ -304,13 +309,13 @@ fn encrypted(options: &BTreeMap<String, String>) -> bool {
 }
 
 /// A bridge network is masqueraded unless an option changes that (libnetwork `drivers/bridge/bridge_linux.go`).
-fn masqueraded(options: &BTreeMap<String, String>) -> bool {
+fn is_masqueraded(options: &BTreeMap<String, String>) -> bool {
     let option = |name: &str| {
         options
             .get(&format!("com.docker.network.bridge.{name}"))
             .map(String::as_str)
     };
-    let off = |value: &str| matches!(value.to_lowercase().as_str(), "false" | "f" | "0");
-    !option("enable_ip_masquerade").is_some_and(off)
+    let is_off = |value: &str| matches!(value.to_lowercase().as_str(), "false" | "f" | "0");
+    !option("enable_ip_masquerade").is_some_and(is_off)
         && !matches!(option("gateway_mode_ipv4"), Some("routed" | "isolated"))
 }

@@ -67,8 +67,11 @@ impl Amount {
             let discrete = generic
                 .discrete_resource_spec
                 .as_ref()
-                .map(|it| (&it.kind, it.value));
-            let named = generic.named_resource_spec.as_ref().map(|it| (&it.kind, 1));
+                .map(|spec| (&spec.kind, spec.value));
+            let named = generic
+                .named_resource_spec
+                .as_ref()
+                .map(|spec| (&spec.kind, 1));
             for (kind, count) in discrete.into_iter().chain(named) {
                 let sum: &mut u64 = kinds.entry(kind.clone()).or_default();
                 *sum = sum.saturating_add(count);

@@ -8,55 +8,34 @@ mod wire;
 pub use logins::hidden;
 pub use overrides::stack_key;
 
-use super::values::{bare, stamp};
+use super::values::{parse_cidr_address, parse_timestamp};
 use crate::hidden::{Hidden, ValueFlaw};
 use crate::host::Protocol;
 use crate::service::{
     ConfigFile, Mount, Placement, Platform, PublishedPort, Service, UpdateConfig, UpdateStatus,
 };
-use changes::edits;
+use changes::LastUpdate;
 use std::collections::BTreeMap;
-use wire::{MountSpec, PlacementSpec, Port, PreviousSpec, Reference, ServiceAnswer, TaskTemplate};
+use wire::{Mode, MountSpec, PlacementSpec, Port, Reference, ServiceAnswer, TaskTemplate};
 
-pub(crate) fn services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
-    let mut services: Vec<_> = answers.into_iter().map(service).collect();
+pub(crate) fn parse_services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
+    let mut services: Vec<_> = answers.into_iter().map(convert_service).collect();
     services.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     services
 }
 
-fn service(answer: ServiceAnswer) -> Service {
-    let previous = answer.previous_spec;
-    let changed_parts = previous
-        .as_ref()
-        .map(|previous| answer.spec.parts_changed_since(previous));
-    let previous_template = previous
-        .as_ref()
-        .and_then(|previous| previous.template.digest);
+fn convert_service(mut answer: ServiceAnswer) -> Service {
+    let template: TaskTemplate =
+        serde_json::from_value(answer.spec.fields.task_template.take()).unwrap_or_default();
+    let last_update = match answer.previous_spec {
+        Some(previous) => LastUpdate::compare(previous, &answer.spec, &template),
+        None => LastUpdate::default(),
+    };
     let spec = answer.spec.fields;
-    let template: TaskTemplate = serde_json::from_value(spec.task_template).unwrap_or_default();
     let container = template.container_spec;
-    let edits = previous.as_ref().map(|previous| {
-        let PreviousSpec {
-            task_template: old,
-            labels,
-        } = &previous.fields;
-        edits(
-            old.container_spec.values(labels, &old.resources.limits),
-            container.values(&spec.labels, &template.resources.limits),
-        )
-    });
-    let previous = previous.map(|spec| spec.fields.task_template.container_spec);
-    let old_configs = previous
-        .as_ref()
-        .map(|old| &old.configs[..])
-        .unwrap_or_default();
-    let replaced_configs = replaced_configs(old_configs, &container.configs);
-    let changed = previous
-        .as_ref()
-        .map(|previous| container.changed_since(previous))
-        .unwrap_or_default();
 
-    let (mut networks, mut network_aliases) = (Vec::new(), Vec::new());
+    let mut networks = Vec::new();
+    let mut network_aliases = Vec::new();
     for attachment in template.networks.into_iter().chain(spec.networks) {
         for alias in attachment.aliases {
             network_aliases.push((attachment.target.clone(), alias));
@@ -64,12 +43,8 @@ fn service(answer: ServiceAnswer) -> Service {
         networks.push(attachment.target);
     }
     let virtual_ips = answer.endpoint.virtual_ips.into_iter();
-    let replicas = match (&spec.mode.replicated, &spec.mode.replicated_job) {
-        (Some(replicated), _) => Some(replicated.replicas.unwrap_or(1)),
-        (None, Some(job)) => Some(job.total_completions.unwrap_or(1)),
-        (None, None) => None,
-    };
-    let (env, duplicate_variables) = environment(&container.env);
+
+    let (env, duplicate_variables) = parse_environment(&container.env);
     let mut flaws = visible_flaws(&env, &spec.labels);
     flaws.extend(answer.hidden.flaws);
 
@@ -80,25 +55,31 @@ fn service(answer: ServiceAnswer) -> Service {
         },
         id: answer.id,
         overrides: container.overrides(&template.resources.limits),
-        previous_command: previous
-            .iter()
-            .flat_map(|old| old.command.iter().chain(&old.args))
-            .cloned()
-            .collect(),
-        edits: edits.unwrap_or_default(),
-        replaced_configs,
+        previous_command: last_update.previous_command,
+        edits: last_update.edits,
+        replaced_configs: last_update.replaced_configs,
         name: spec.name,
         image: container.image,
-        replicas,
+        replicas: desired_replicas(&spec.mode),
         hostname: container.hostname.filter(|name| !name.is_empty()),
         dnsrr: spec.endpoint_spec.mode == "dnsrr",
         vips: virtual_ips
-            .filter_map(|vip| Some((vip.network, bare(&vip.addr)?)))
+            .filter_map(|vip| Some((vip.network, parse_cidr_address(&vip.addr)?)))
             .collect(),
         networks,
         network_aliases,
-        ports: answer.endpoint.ports.into_iter().map(port).collect(),
-        wanted_ports: spec.endpoint_spec.ports.into_iter().map(port).collect(),
+        ports: answer
+            .endpoint
+            .ports
+            .into_iter()
+            .map(convert_port)
+            .collect(),
+        wanted_ports: spec
+            .endpoint_spec
+            .ports
+            .into_iter()
+            .map(convert_port)
+            .collect(),
         labels: spec.labels,
         container_labels: container.labels,
         job: spec.mode.replicated_job.is_some() || spec.mode.global_job.is_some(),
@@ -108,8 +89,8 @@ fn service(answer: ServiceAnswer) -> Service {
         health_test: container.healthcheck.test,
         env,
         duplicate_variables,
-        mounts: container.mounts.into_iter().map(mount).collect(),
-        placement: placement(template.placement),
+        mounts: container.mounts.into_iter().map(convert_mount).collect(),
+        placement: convert_placement(template.placement),
         log_cache_disabled: template
             .log_driver
             .as_ref()
@@ -121,13 +102,11 @@ fn service(answer: ServiceAnswer) -> Service {
         sysctls: container.sysctls,
         capabilities: container.capabilities,
         hosts: container.hosts,
-        previous_hostname: previous
-            .as_ref()
-            .and_then(|previous| previous.hostname.clone()),
-        previous_image: previous.map(|previous| previous.image),
-        changed,
-        changed_parts: changed_parts.unwrap_or_default(),
-        previous_template,
+        previous_hostname: last_update.previous_hostname,
+        previous_image: last_update.previous_image,
+        changed: last_update.changed,
+        changed_parts: last_update.changed_parts,
+        previous_template: last_update.previous_template,
         user: container.user,
         secrets: container
             .secrets
@@ -151,7 +130,7 @@ fn service(answer: ServiceAnswer) -> Service {
         update: answer.update_status.map(|update| UpdateStatus {
             state: update.state,
             message: update.message,
-            started: stamp(&update.started_at),
+            started: parse_timestamp(&update.started_at),
         }),
         update_config: UpdateConfig {
             parallelism: spec.update_config.parallelism,
@@ -161,25 +140,25 @@ fn service(answer: ServiceAnswer) -> Service {
         template: answer.spec.template.digest,
         unplaced_template: answer.spec.template.unplaced_digest(),
         stop_grace: container.stop_grace_period.map(seconds),
-        updated: stamp(&answer.updated_at),
+        updated: parse_timestamp(&answer.updated_at),
     }
 }
 
-/// The files of the configs that the last update has removed.
-fn replaced_configs(before: &[Reference], now: &[Reference]) -> Vec<ConfigFile> {
-    let is_gone = |old: &&Reference| now.iter().all(|config| config.name != old.name);
-    before
-        .iter()
-        .filter(is_gone)
-        .filter_map(config_file)
-        .collect()
+/// Returns `None` for a global service.
+fn desired_replicas(mode: &Mode) -> Option<u64> {
+    match (&mode.replicated, &mode.replicated_job) {
+        (Some(replicated), _) => Some(replicated.replicas.unwrap_or(1)),
+        (None, Some(job)) => Some(job.total_completions.unwrap_or(1)),
+        (None, None) => None,
+    }
 }
 
 /// The last value of each variable, and the names that are set more than once.
-fn environment(variables: &[String]) -> (BTreeMap<String, String>, Vec<String>) {
-    let (mut values, mut duplicates) = (BTreeMap::new(), Vec::new());
+fn parse_environment(variables: &[String]) -> (BTreeMap<String, String>, Vec<String>) {
+    let mut values = BTreeMap::new();
+    let mut duplicates = Vec::new();
     for variable in variables {
-        let (name, value) = named(variable);
+        let (name, value) = split_variable(variable);
         if values.contains_key(&name) {
             duplicates.push(name.clone());
         }
@@ -208,7 +187,7 @@ fn seconds(nanoseconds: i64) -> u64 {
     u64::try_from(nanoseconds / 1_000_000_000).unwrap_or(0)
 }
 
-fn port(port: Port) -> PublishedPort {
+fn convert_port(port: Port) -> PublishedPort {
     PublishedPort {
         protocol: match port.protocol.as_str() {
             "tcp" | "" => Some(Protocol::Tcp),
@@ -221,7 +200,7 @@ fn port(port: Port) -> PublishedPort {
     }
 }
 
-fn mount(mount: MountSpec) -> Mount {
+fn convert_mount(mount: MountSpec) -> Mount {
     let driver = mount.volume_options.driver_config;
     Mount {
         kind: mount.kind,
@@ -234,54 +213,53 @@ fn mount(mount: MountSpec) -> Mount {
     }
 }
 
-fn placement(spec: PlacementSpec) -> Placement {
+fn convert_placement(spec: PlacementSpec) -> Placement {
     Placement {
         constraints: spec.constraints,
         max_replicas: spec.max_replicas,
         spread_over: spec
             .preferences
             .into_iter()
-            .map(|it| it.spread.spread_descriptor)
+            .map(|preference| preference.spread.spread_descriptor)
             .collect(),
         platforms: spec.platforms.into_iter().map(Platform::from).collect(),
     }
 }
 
 /// `NAME=value`; a variable without a value is empty.
-fn named(variable: &str) -> (String, String) {
+fn split_variable(variable: &str) -> (String, String) {
     let (name, value) = variable.split_once('=').unwrap_or((variable, ""));
     (name.to_owned(), value.to_owned())
 }
 
-/// `None` for a config that is no file, such as a credential specification of Windows.
+/// Returns `None` for a config that is not a file, such as a Windows credential specification.
 fn config_file(Reference { name, file }: &Reference) -> Option<ConfigFile> {
-    let (name, uid, gid) = (name.clone(), file.uid.clone(), file.gid.clone());
-    let path = format!("/{}", file.name.trim_start_matches('/'));
-    (!file.name.is_empty()).then_some(ConfigFile {
-        name,
-        path,
-        uid,
-        gid,
+    if file.name.is_empty() {
+        return None;
+    }
+    Some(ConfigFile {
+        name: name.clone(),
+        path: format!("/{}", file.name.trim_start_matches('/')),
+        uid: file.uid.clone(),
+        gid: file.gid.clone(),
         mode: file.mode,
     })
 }
 
-/// The path of a secret is relative to `/run/secrets`, and that of a config to the root.
+/// The names of the files in `/run/secrets`. A secret's path is relative to that folder, and a config's to the root.
 fn secret_files(secrets: Vec<Reference>, configs: Vec<Reference>) -> Vec<String> {
     let in_folder = |path: &str| path.strip_prefix("/run/secrets/").map(str::to_owned);
-    let of_secret = |path: String| {
-        if path.starts_with('/') {
-            in_folder(&path)
+
+    let mut names = Vec::new();
+    for Reference { file, .. } in secrets {
+        if file.name.starts_with('/') {
+            names.extend(in_folder(&file.name));
         } else {
-            Some(path)
+            names.push(file.name);
         }
-    };
-    let of_configs = configs
-        .into_iter()
-        .filter_map(|config| in_folder(&config.file.name));
-    secrets
-        .into_iter()
-        .filter_map(|secret| of_secret(secret.file.name))
-        .chain(of_configs)
-        .collect()
+    }
+    for Reference { file, .. } in configs {
+        names.extend(in_folder(&file.name));
+    }
+    names
 }

@@ -46,7 +46,7 @@ impl<T: DeserializeOwned> TryFrom<Value> for Digested<T> {
     fn try_from(spec: Value) -> Result<Self, Self::Error> {
         let parts = PARTS.map(|(_, keys)| {
             let part = keys.iter().fold(&spec, |value, key| &value[key]);
-            is_set(part).then(|| meaning(part))
+            is_set(part).then(|| normalised_digest(part))
         });
         Ok(Self {
             parts,
@@ -59,24 +59,24 @@ impl<T: DeserializeOwned> TryFrom<Value> for Digested<T> {
 impl<T> Digested<T> {
     pub(super) fn parts_changed_since<P>(&self, previous: &Digested<P>) -> Vec<SpecPart> {
         (0..PARTS.len())
-            .filter(|at| self.parts[*at] != previous.parts[*at])
-            .map(|at| PARTS[at].0)
+            .filter(|index| self.parts[*index] != previous.parts[*index])
+            .map(|index| PARTS[index].0)
             .collect()
     }
 }
 
-/// A digest without what clients write differently: empty settings, and the order of lists.
-fn meaning(value: &Value) -> u64 {
+/// A digest that ignores empty settings and the order of lists, because clients differ in those.
+fn normalised_digest(value: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
     match value {
         Value::Object(entries) => {
             for (key, entry) in entries.iter().filter(|(_, entry)| is_set(entry)) {
-                (key, meaning(entry)).hash(&mut hasher);
+                (key, normalised_digest(entry)).hash(&mut hasher);
             }
         }
         Value::Array(items) => items
             .iter()
-            .map(meaning)
+            .map(normalised_digest)
             .fold(0, u64::wrapping_add)
             .hash(&mut hasher),
         scalar => scalar.hash(&mut hasher),

@@ -100,15 +100,22 @@ struct ManagerStatus {
     addr: String,
 }
 
-pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
-    // A node reports its hostname with its first session.
-    let name = |answer: &NodeAnswer| match answer.description.hostname.as_str() {
+pub(crate) fn parse_nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
+    let mut nodes: Vec<_> = answers.into_iter().map(convert_node).collect();
+    nodes.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+    nodes
+}
+
+fn convert_node(answer: NodeAnswer) -> Node {
+    // A node has no hostname until its first session with the managers.
+    let name = match answer.description.hostname.as_str() {
         "" => NodeName(answer.id.to_string()),
         _ => answer.description.hostname.clone(),
     };
-    let one = |answer: NodeAnswer| Node {
-        updated: super::values::stamp(&answer.updated_at),
-        name: name(&answer),
+
+    Node {
+        updated: super::values::parse_timestamp(&answer.updated_at),
+        name,
         id: answer.id,
         wants_manager: answer.spec.role == "manager",
         availability: answer.spec.availability.into(),
@@ -132,12 +139,9 @@ pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
             .engine
             .plugins
             .into_iter()
-            .map(|p| (p.kind, p.name))
+            .map(|plugin| (plugin.kind, plugin.name))
             .collect(),
-    };
-    let mut nodes: Vec<_> = answers.into_iter().map(one).collect();
-    nodes.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
-    nodes
+    }
 }
 
 #[derive(Deserialize)]
@@ -217,8 +221,8 @@ struct Encryption {
     autolock: bool,
 }
 
-pub(crate) fn cluster(answer: ClusterAnswer) -> Cluster {
-    let time = |at: Option<String>| at.and_then(|at| at.parse().ok());
+pub(crate) fn parse_cluster(answer: ClusterAnswer) -> Cluster {
+    let time = |text: Option<String>| text.and_then(|text| text.parse().ok());
     Cluster {
         id: answer.id,
         data_path_port: answer.data_path_port,
@@ -276,7 +280,7 @@ pub(crate) struct StateAnswer {
     join_in_progress: bool,
 }
 
-pub(crate) fn swarm_state(answer: StateAnswer) -> SwarmState {
+pub(crate) fn parse_swarm_state(answer: StateAnswer) -> SwarmState {
     SwarmState {
         advertise_addr: answer.advertise_addr,
         local_addr: answer.local_addr,

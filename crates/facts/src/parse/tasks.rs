@@ -2,7 +2,7 @@
 
 use super::or_default;
 use super::template::Template;
-use super::values::{bare, stamp};
+use super::values::{parse_cidr_address, parse_timestamp};
 use crate::service::{Task, TaskAttachment};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use serde::Deserialize;
@@ -86,8 +86,8 @@ struct TaskWords {
 static WORDS: LazyLock<TaskWords> =
     LazyLock::new(|| embedded(include_str!("../../words/tasks.toml")));
 
-/// Why a task does not run.
-fn error(status: &TaskStatus) -> String {
+/// Why a task does not run. Some reasons appear only in the status message.
+fn task_error(status: &TaskStatus) -> String {
     if status.err.is_empty() && WORDS.blocked.matches(&status.message) {
         status.message.clone()
     } else {
@@ -103,49 +103,51 @@ impl From<Attachment> for TaskAttachment {
             addresses: answer
                 .addresses
                 .iter()
-                .filter_map(|addr| bare(addr))
+                .filter_map(|addr| parse_cidr_address(addr))
                 .collect(),
         }
     }
 }
 
-pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
-    let one = |answer: TaskAnswer| {
-        let attachments: Vec<TaskAttachment> = answer
-            .networks_attachments
-            .into_iter()
-            .map(TaskAttachment::from)
-            .collect();
-        let error = error(&answer.status);
-        let container = answer
-            .status
-            .container_status
-            .filter(|it| !it.id.as_str().is_empty());
-        Task {
-            id: answer.id,
-            service: answer.service,
-            node: Some(answer.node).filter(|node| !node.as_str().is_empty()),
-            slot: answer.slot,
-            state: answer.status.state,
-            desired: answer.desired_state,
-            error,
-            message: answer.status.message,
-            exit_code: container.as_ref().map(|container| container.exit_code),
-            container: container.map(|container| container.id),
-            created: stamp(&answer.created_at),
-            since: stamp(&answer.status.timestamp),
-            unplaced_template: answer.spec.unplaced_digest(),
-            image: answer.spec.image,
-            reserved: answer.spec.reserved,
-            template: answer.spec.digest,
-            addresses: attachments
-                .iter()
-                .flat_map(|attachment| attachment.addresses.iter().copied())
-                .collect(),
-            attachments,
-        }
-    };
-    let mut tasks: Vec<_> = answers.into_iter().map(one).collect();
+pub(crate) fn parse_tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
+    let mut tasks: Vec<_> = answers.into_iter().map(convert_task).collect();
     tasks.sort_by(|a, b| a.id.cmp(&b.id));
     tasks
+}
+
+fn convert_task(answer: TaskAnswer) -> Task {
+    let attachments: Vec<TaskAttachment> = answer
+        .networks_attachments
+        .into_iter()
+        .map(TaskAttachment::from)
+        .collect();
+    let error = task_error(&answer.status);
+    let container = answer
+        .status
+        .container_status
+        .filter(|container| !container.id.as_str().is_empty());
+
+    Task {
+        id: answer.id,
+        service: answer.service,
+        node: Some(answer.node).filter(|node| !node.as_str().is_empty()),
+        slot: answer.slot,
+        state: answer.status.state,
+        desired: answer.desired_state,
+        error,
+        message: answer.status.message,
+        exit_code: container.as_ref().map(|container| container.exit_code),
+        container: container.map(|container| container.id),
+        created: parse_timestamp(&answer.created_at),
+        since: parse_timestamp(&answer.status.timestamp),
+        unplaced_template: answer.spec.unplaced_digest(),
+        image: answer.spec.image,
+        reserved: answer.spec.reserved,
+        template: answer.spec.digest,
+        addresses: attachments
+            .iter()
+            .flat_map(|attachment| attachment.addresses.iter().copied())
+            .collect(),
+        attachments,
+    }
 }

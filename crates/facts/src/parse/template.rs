@@ -1,5 +1,6 @@
-//! What stays of the specification of a task. Specifications are most of the text of a large swarm, so they are digested as they
-//! are read.
+//! Reduces a task specification to a digest and a few values.
+//!
+//! Specifications are most of the JSON of a large swarm, so they are hashed while they are deserialized, and never stored.
 
 use crate::service::Resources;
 use foldhash::quality::FixedState;
@@ -9,7 +10,7 @@ use std::hash::{BuildHasher, Hash};
 
 #[derive(Default)]
 pub(super) struct Template {
-    /// It does not depend on the order of keys. `None` for an empty specification.
+    /// Independent of the order of keys. `None` for an empty specification.
     pub(super) digest: Option<u64>,
     pub(super) image: String,
     pub(super) reserved: Resources,
@@ -18,6 +19,7 @@ pub(super) struct Template {
 }
 
 impl Template {
+    /// The digest without the placement. An object's digest is the sum over its entries, so one entry can be subtracted.
     pub(super) fn unplaced_digest(&self) -> Option<u64> {
         Some(self.digest?.wrapping_sub(self.placement))
     }
@@ -60,14 +62,14 @@ enum Place {
     Other,
 }
 
-/// Reads one JSON value to its digest.
+/// Deserializes one JSON value into its digest, and copies the few wanted values to `template`.
 struct Reader<'a> {
     place: Place,
     template: &'a mut Template,
 }
 
 impl Reader<'_> {
-    fn at(&mut self, place: Place) -> Reader<'_> {
+    fn child(&mut self, place: Place) -> Reader<'_> {
         Reader {
             place,
             template: self.template,
@@ -125,7 +127,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<u64, A::Error> {
         let mut digest = NO_ITEMS;
-        while let Some(item) = items.next_element_seed(self.at(Place::Other))? {
+        while let Some(item) = items.next_element_seed(self.child(Place::Other))? {
             digest = hash((digest, item));
         }
         Ok(digest)
@@ -133,7 +135,8 @@ impl<'de> Visitor<'de> for Reader<'_> {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<u64, A::Error> {
         let mut digest = EMPTY;
-        while let Some(key) = entries.next_key_seed(self.at(Place::Other))? {
+        while let Some(key) = entries.next_key_seed(self.child(Place::Other))? {
+            // Keys are reduced to digests too, so they are compared by hash.
             let place = match self.place {
                 Place::Top if key == hash("ContainerSpec") => Place::Container,
                 Place::Container if key == hash("Image") => Place::Image,
@@ -143,11 +146,12 @@ impl<'de> Visitor<'de> for Reader<'_> {
                 Place::Reservations if key == hash("NanoCPUs") => Place::ReservedCpus,
                 _ => Place::Other,
             };
-            let value = entries.next_value_seed(self.at(place))?;
+            let value = entries.next_value_seed(self.child(place))?;
+
             if self.place == Place::Top && key == hash("Placement") {
                 self.template.placement = hash((key, value));
             }
-            // The engine names the runtime in services alone.
+            // The engine names the runtime only in services, so it must not make a task differ from its service.
             if self.place != Place::Top || key != hash("Runtime") {
                 digest = digest.wrapping_add(hash((key, value)));
             }

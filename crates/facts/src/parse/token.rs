@@ -10,16 +10,17 @@ const SECRET_LENGTH: usize = 25;
 
 /// Parses a join token and drops its secret.
 pub fn token(text: &str) -> Token {
-    read(text).unwrap_or_else(|flaw| Token::Malformed { flaw })
+    parse_token(text).unwrap_or_else(|flaw| Token::Malformed { flaw })
 }
 
-fn read(text: &str) -> Result<Token, Flaw> {
+fn parse_token(text: &str) -> Result<Token, Flaw> {
     if text.is_empty() {
         return Err(Flaw::Empty);
     }
     if text.starts_with("SWMKEY-") {
         return Err(Flaw::UnlockKey);
     }
+
     let parts: Vec<&str> = text.split('-').collect();
     let (wants, fips) = match parts.as_slice() {
         ["SWMTKN", "1", ..] => (4, false),
@@ -35,6 +36,7 @@ fn read(text: &str) -> Result<Token, Flaw> {
             wants,
         });
     }
+
     for (part, text, wants) in [
         ("authority", digest, DIGEST_LENGTH),
         ("secret", secret, SECRET_LENGTH),
@@ -48,12 +50,13 @@ fn read(text: &str) -> Result<Token, Flaw> {
             });
         }
     }
-    let root_ca = hex(digest).ok_or(Flaw::NoDigest)?;
+
+    let root_ca = base36_to_hex(digest).ok_or(Flaw::NoDigest)?;
     Ok(Token::Valid { root_ca, fips })
 }
 
 /// A number of at most 256 bits, from base 36 to base 16.
-fn hex(text: &str) -> Option<String> {
+fn base36_to_hex(text: &str) -> Option<String> {
     let mut bytes = [0_u8; 32];
     for digit in text.chars() {
         let mut carry = digit.to_digit(36)?;
@@ -66,11 +69,13 @@ fn hex(text: &str) -> Option<String> {
             return None;
         }
     }
-    Some(bytes.iter().fold(String::new(), |mut hex, byte| {
+
+    let mut digits = String::new();
+    for byte in bytes {
         // Writing into a string does not fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    }))
+        let _ = write!(digits, "{byte:02x}");
+    }
+    Some(digits)
 }
 
 #[cfg(test)]
@@ -113,10 +118,10 @@ mod tests {
     #[test]
     fn base_36_becomes_base_16() {
         let text = |number: &str| format!("{number:0>50}");
-        assert_eq!(hex(&text("zz")), Some(format!("{:0>64}", "50f")));
-        assert_eq!(hex(&text("ZZ")), Some(format!("{:0>64}", "50f")));
-        assert_eq!(hex(&"z".repeat(50)), None, "more than 256 bits");
-        assert_eq!(hex("!"), None);
+        assert_eq!(base36_to_hex(&text("zz")), Some(format!("{:0>64}", "50f")));
+        assert_eq!(base36_to_hex(&text("ZZ")), Some(format!("{:0>64}", "50f")));
+        assert_eq!(base36_to_hex(&"z".repeat(50)), None, "more than 256 bits");
+        assert_eq!(base36_to_hex("!"), None);
     }
 
     #[test]

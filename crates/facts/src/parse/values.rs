@@ -16,13 +16,13 @@ pub(super) fn is_set(value: &Value) -> bool {
 }
 
 /// A time; Go writes the year 1 for "not set".
-pub(super) fn stamp(text: &str) -> Option<Timestamp> {
+pub(super) fn parse_timestamp(text: &str) -> Option<Timestamp> {
     text.parse()
         .ok()
         .filter(|at: &Timestamp| at.as_second() > 0)
 }
 
-/// The address of an address with a prefix length.
-pub(super) fn bare(cidr: &str) -> Option<IpAddr> {
+/// The address in `10.0.0.2/24`.
+pub(super) fn parse_cidr_address(cidr: &str) -> Option<IpAddr> {
     cidr.split('/').next()?.parse().ok()
 }

@@ -1,8 +1,8 @@
-//! Undoes what was done to text on its way: Go's quotes, rsyslog's octal escapes, a terminal's colours.
+//! Removes the escaping from log text: Go's quoting, rsyslog's octal escapes and terminal colours.
 
 use std::borrow::Cow;
 
-/// A value that stood in double quotes.
+/// A double-quoted value, with its escapes decoded.
 pub(super) struct Quoted<'a> {
     pub(super) value: Cow<'a, str>,
     /// What follows the closing quote.
@@ -11,58 +11,63 @@ pub(super) struct Quoted<'a> {
     pub(super) closed: bool,
 }
 
-/// Reads a value that Go's `%q` quoted, from behind its opening quote.
+/// Decodes a value that Go's `%q` quoted. `text` starts after the opening quote.
 pub(super) fn unquote(text: &str) -> Quoted<'_> {
     let bytes = text.as_bytes();
     let mut value = Vec::new();
-    // Everything before this is in `value` already.
-    let mut taken = 0;
-    let mut at = 0;
-    while let Some(next) = bytes[at..].iter().position(|b| matches!(b, b'"' | b'\\')) {
-        at += next;
-        if bytes[at] == b'"' {
+    // Everything before this offset is already in `value`.
+    let mut copied_until = 0;
+    let mut offset = 0;
+    while let Some(next) = bytes[offset..]
+        .iter()
+        .position(|b| matches!(b, b'"' | b'\\'))
+    {
+        offset += next;
+        if bytes[offset] == b'"' {
             return Quoted {
-                value: finish(text, value, taken, at),
-                rest: &text[at + 1..],
+                value: finish_value(text, value, copied_until, offset),
+                rest: &text[offset + 1..],
                 closed: true,
             };
         }
-        value.extend_from_slice(&bytes[taken..at]);
-        at += 1 + escaped(&text[at + 1..], &mut value);
-        taken = at;
+        value.extend_from_slice(&bytes[copied_until..offset]);
+        offset += 1 + decode_escape(&text[offset + 1..], &mut value);
+        copied_until = offset;
     }
+
     Quoted {
-        value: finish(text, value, taken, text.len()),
+        value: finish_value(text, value, copied_until, text.len()),
         rest: "",
         closed: false,
     }
 }
 
-fn finish(text: &str, mut value: Vec<u8>, taken: usize, end: usize) -> Cow<'_, str> {
-    if taken == 0 {
+/// Appends the rest of the value. A value without escapes is borrowed instead of copied.
+fn finish_value(text: &str, mut value: Vec<u8>, copied_until: usize, end: usize) -> Cow<'_, str> {
+    if copied_until == 0 {
         return Cow::Borrowed(&text[..end]);
     }
-    value.extend_from_slice(&text.as_bytes()[taken..end]);
+    value.extend_from_slice(&text.as_bytes()[copied_until..end]);
     Cow::Owned(match String::from_utf8(value) {
         Ok(value) => value,
         Err(broken) => String::from_utf8_lossy(broken.as_bytes()).into_owned(),
     })
 }
 
-/// Writes the character that the text behind a backslash stands for, and returns the length of that text.
-fn escaped(text: &str, into: &mut Vec<u8>) -> usize {
+/// Decodes the escape that follows a backslash, and returns its length.
+fn decode_escape(text: &str, into: &mut Vec<u8>) -> usize {
     let Some(kind) = text.chars().next() else {
         return 0;
     };
     let simple = match kind {
-        'a' => 7,
-        'b' => 8,
+        'a' => b'\x07',
+        'b' => b'\x08',
         't' => b'\t',
         'n' => b'\n',
-        'v' => 11,
-        'f' => 12,
+        'v' => b'\x0b',
+        'f' => b'\x0c',
         'r' => b'\r',
-        'x' | 'u' | 'U' => return numbered(text, into),
+        'x' | 'u' | 'U' => return decode_hex_escape(text, into),
         other => {
             into.extend_from_slice(other.encode_utf8(&mut [0; 4]).as_bytes());
             return other.len_utf8();
@@ -72,8 +77,8 @@ fn escaped(text: &str, into: &mut Vec<u8>) -> usize {
     1
 }
 
-/// `xNN` is a byte, for Go writes text that is not UTF-8 so; `uNNNN` and `UNNNNNNNN` are characters.
-fn numbered(text: &str, into: &mut Vec<u8>) -> usize {
+/// `xNN` is a raw byte, which Go writes for invalid UTF-8. `uNNNN` and `UNNNNNNNN` are characters.
+fn decode_hex_escape(text: &str, into: &mut Vec<u8>) -> usize {
     let digits = match text.as_bytes()[0] {
         b'x' => 2,
         b'u' => 4,
@@ -86,6 +91,7 @@ fn numbered(text: &str, into: &mut Vec<u8>) -> usize {
         into.push(text.as_bytes()[0]);
         return 1;
     };
+
     match u8::try_from(number) {
         Ok(byte) if digits == 2 => into.push(byte),
         _ => {
@@ -98,14 +104,14 @@ fn numbered(text: &str, into: &mut Vec<u8>) -> usize {
 
 /// Puts control characters back that rsyslog wrote as `#012` (`$EscapeControlCharactersOnReceive`).
 ///
-/// Other numbers stay: rsyslog escapes nothing else, and `#123` is more likely an issue.
-pub(super) fn controls(text: &str) -> Cow<'_, str> {
+/// Other numbers stay, because rsyslog escapes nothing else and `#123` is more likely an issue number.
+pub(super) fn unescape_controls(text: &str) -> Cow<'_, str> {
     let mut plain = String::new();
     let mut rest = text;
-    while let Some(at) = rest.find('#') {
-        let (before, from) = rest.split_at(at);
+    while let Some(offset) = rest.find('#') {
+        let (before, from) = rest.split_at(offset);
         plain.push_str(before);
-        match from.get(1..4).and_then(control) {
+        match from.get(1..4).and_then(parse_octal_control) {
             Some(char) => {
                 plain.push(char);
                 rest = &from[4..];
@@ -116,6 +122,7 @@ pub(super) fn controls(text: &str) -> Cow<'_, str> {
             }
         }
     }
+
     if plain.is_empty() {
         return Cow::Borrowed(text);
     }
@@ -123,7 +130,7 @@ pub(super) fn controls(text: &str) -> Cow<'_, str> {
     Cow::Owned(plain)
 }
 
-fn control(octal: &str) -> Option<char> {
+fn parse_octal_control(octal: &str) -> Option<char> {
     if !octal.bytes().all(|b| matches!(b, b'0'..=b'7')) {
         return None;
     }
@@ -131,12 +138,13 @@ fn control(octal: &str) -> Option<char> {
     char.is_ascii_control().then_some(char)
 }
 
-/// Takes a terminal's colours out.
+/// Removes ANSI colour sequences.
 pub fn without_colours(text: &str) -> Cow<'_, str> {
     const START: &str = "\u{1b}[";
     if !text.contains(START) {
         return Cow::Borrowed(text);
     }
+
     let mut parts = text.split(START);
     let mut plain = parts.next().unwrap_or("").to_owned();
     for part in parts {
@@ -191,13 +199,13 @@ mod tests {
 
     #[test]
     fn puts_back_control_characters_and_no_other() {
-        assert_eq!(controls("a#012b#011c#033[0m"), "a\nb\tc\u{1b}[0m");
-        assert_eq!(controls("#177"), "\u{7f}");
+        assert_eq!(unescape_controls("a#012b#011c#033[0m"), "a\nb\tc\u{1b}[0m");
+        assert_eq!(unescape_controls("#177"), "\u{7f}");
         assert_eq!(
-            controls("issue #123, #1, #999, ##, #é1, #"),
+            unescape_controls("issue #123, #1, #999, ##, #é1, #"),
             "issue #123, #1, #999, ##, #é1, #"
         );
-        assert!(matches!(controls("plain"), Cow::Borrowed(_)));
+        assert!(matches!(unescape_controls("plain"), Cow::Borrowed(_)));
     }
 
     #[test]

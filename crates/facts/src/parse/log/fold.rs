@@ -1,4 +1,4 @@
-//! Shortens a long log: of lines that are alike only some are kept, with the number of the others.
+//! Shortens a long log by replacing most of a series of similar lines with their count.
 
 use super::kinds::Kinds;
 use super::syslog::{self, Outer};
@@ -62,7 +62,7 @@ struct Series {
 impl Folder {
     /// Adds the lines that [`select`](super::select()) takes from a piece of a log.
     pub fn add(&mut self, piece: &[u8]) {
-        select::relevant(piece, |line| self.add_line(line));
+        select::for_each_relevant_line(piece, |line| self.add_line(line));
     }
 
     /// Estimates how many bytes of lines are stored.
@@ -77,19 +77,19 @@ impl Folder {
         }
         self.kept.sort_by_key(|line| line.offset);
         for line in &self.kept {
-            select::add(&line.text, into);
+            select::append_line(&line.text, into);
         }
     }
 
     fn add_line(&mut self, text: &[u8]) {
         let offset = self.bytes_read;
         self.bytes_read += text.len();
-        let kind = match self.kinds.known(text) {
+        let kind = match self.kinds.find_by_shape(text) {
             Some(kind) => kind,
             None if memmem::find(text, REPETITION_MARK).is_some() => {
                 return self.keep_repetition(offset, text);
             }
-            None => self.kinds.number(text),
+            None => self.kinds.find_or_insert(text),
         };
         if kind == self.open.len() {
             self.open.push(Series::default());
@@ -133,6 +133,7 @@ impl Series {
     /// Adds a line, and returns by how many bytes the series has grown.
     fn push(&mut self, offset: usize, text: &[u8]) -> usize {
         if self.head.len() <= KEPT_AT_EACH_END || !self.is_foldable {
+            // Only the line right after the kept ones can carry the count, so that line decides for the series.
             self.is_foldable = self.head.len() == KEPT_AT_EACH_END && with_count(text, 2).is_some();
             self.head.push(StoredLine {
                 offset,
@@ -140,6 +141,8 @@ impl Series {
             });
             return text.len();
         }
+
+        // A full tail drops its oldest line.
         if self.tail.len() == KEPT_AT_EACH_END
             && let Some(mut oldest) = self.tail.pop_front()
         {
@@ -189,17 +192,19 @@ fn with_count(line: &[u8], times: u32) -> Option<String> {
     let line = std::str::from_utf8(line)
         .ok()?
         .trim_end_matches(['\n', '\r']);
-    let message = match Outer::open(line) {
+    let message = match Outer::parse(line) {
         Some(outer) => outer.text,
         None if logrus::is_logrus(line) && !line.starts_with('{') => line,
         None => return None,
     };
+
     let header = line.strip_suffix(message)?;
     let folded = format!("{header}message repeated {times} times: [ {message}]\n");
     // Without a syslog header the parser knows the engine by earlier lines, so this one cannot be tried alone.
     if header.is_empty() {
         return Some(folded);
     }
+
     let reading = Reading {
         written: Timestamp::UNIX_EPOCH,
         offset_seconds: 0,

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-/// A record of the journal, as far as it is wanted.
+/// The fields of a journal record that are used.
 #[derive(Debug, Default, Deserialize)]
 pub(super) struct Record {
     #[serde(default, rename = "MESSAGE", deserialize_with = "present")]
@@ -26,7 +26,7 @@ pub(super) struct Record {
     container: Value,
 }
 
-/// Keeps a `null` apart from nothing.
+/// Deserializes `null` as `Some(Null)`, so that it differs from a missing field.
 fn present<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Option<Value>, D::Error> {
     Value::deserialize(from).map(Some)
 }
@@ -39,39 +39,35 @@ pub(super) enum Message {
     TooLong,
 }
 
-/// Whether a line is a record of the journal; the engine's own may be JSON too.
+/// Whether a line is a journal record, as opposed to the engine's own JSON.
 pub(super) fn is_record(line: &str) -> bool {
     line.starts_with('{')
         && (line.contains("\"__REALTIME_TIMESTAMP\"") || line.contains("\"MESSAGE\""))
 }
 
-/// The test of [`super::is_relevant`] for records, without reading them whole.
+/// [`super::is_relevant`] for records, without parsing them.
 pub(super) fn is_relevant(line: &str) -> bool {
-    // Containers that log to journald carry the unit and command of the engine, and only this sets them
-    // apart. Within a message the quotes would have backslashes.
+    // Containers that log to journald carry the engine's unit and command, and only this key sets them apart.
+    // The same text inside a message does not match, because its quotes are escaped there.
     if line.contains("\"CONTAINER_ID\":") {
         return false;
     }
-    match plain(line, "\"SYSLOG_IDENTIFIER\":\"") {
-        Some("kernel" | "systemd" | "root" | "journal") | None => true,
-        Some(tag)
-            if ["rsyslogd", "systemd-journal", "("]
-                .iter()
-                .any(|start| tag.starts_with(start)) =>
-        {
-            true
-        }
-        Some(tag) => relevance(tag, "").is_some(),
-    }
+
+    let Some(tag) = find_simple_string(line, "\"SYSLOG_IDENTIFIER\":\"") else {
+        return true;
+    };
+    let depends_on_message = matches!(tag, "kernel" | "systemd" | "root" | "journal")
+        || ["rsyslogd", "systemd-journal", "("]
+            .iter()
+            .any(|prefix| tag.starts_with(prefix));
+    depends_on_message || relevance(tag, "").is_some()
 }
 
-/// The value of a key, where it is a string without escapes.
-fn plain<'a>(line: &'a str, key: &str) -> Option<&'a str> {
-    let value = line.split_once(key)?.1;
-    value
-        .split_once('"')
-        .map(|(value, _)| value)
-        .filter(|value| !value.contains('\\'))
+/// The value of a key, if it is a string without escapes.
+fn find_simple_string<'a>(line: &'a str, key: &str) -> Option<&'a str> {
+    let (_, rest) = line.split_once(key)?;
+    let (value, _) = rest.split_once('"')?;
+    (!value.contains('\\')).then_some(value)
 }
 
 impl Record {
@@ -84,36 +80,36 @@ impl Record {
     pub(super) fn message(&self) -> Option<Message> {
         match self.message.as_ref()? {
             Value::Null => Some(Message::TooLong),
-            other => text(other).map(Message::Text),
+            other => field_text(other).map(Message::Text),
         }
     }
 
     pub(super) fn at(&self) -> Option<Timestamp> {
-        Timestamp::from_microsecond(text(&self.micros)?.parse().ok()?).ok()
+        Timestamp::from_microsecond(field_text(&self.micros)?.parse().ok()?).ok()
     }
 
     pub(super) fn host(&self) -> Option<String> {
-        text(&self.host)
+        field_text(&self.host)
     }
 
     pub(super) fn tag(&self) -> String {
-        text(&self.identifier)
-            .or_else(|| text(&self.command))
+        field_text(&self.identifier)
+            .or_else(|| field_text(&self.command))
             .unwrap_or_default()
     }
 
     pub(super) fn pid(&self) -> Option<u32> {
-        text(&self.pid)?.parse().ok()
+        field_text(&self.pid)?.parse().ok()
     }
 
-    /// Whether journald broke the message off here. It also breaks at the end of a stream.
+    /// Whether journald split the message because of its length. `_LINE_BREAK` is also set at the end of a stream.
     pub(super) fn is_cut(&self) -> bool {
-        text(&self.line_break).is_some_and(|why| why == "line-max")
+        field_text(&self.line_break).is_some_and(|why| why == "line-max")
     }
 }
 
-/// A field's text: a string, the bytes of one that is not UTF-8, or the first of many.
-fn text(value: &Value) -> Option<String> {
+/// A field is a string, an array of bytes if it is not UTF-8, or an array of strings, of which the first is used.
+fn field_text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Array(values) if values.first().is_some_and(Value::is_u64) => {

@@ -1,7 +1,7 @@
-//! Which lines of a log are alike: they differ only in times, identifiers and long numbers.
+//! Groups log lines into kinds: lines of one kind differ only in times, identifiers and long numbers.
 //!
-//! Addresses, names and short numbers such as exit codes count: lines that differ in them are no repetitions. The
-//! counters in the statistics of gossip do not count, because no check reads them.
+//! Lines that differ in an address, a name or a short number such as an exit code are of different kinds. The counters in
+//! gossip statistics are ignored, because no check reads them.
 
 use foldhash::HashMap;
 use foldhash::fast::FixedState;
@@ -10,74 +10,78 @@ use std::hash::{BuildHasher, Hasher};
 use std::ops::Range;
 
 /// The most shapes that a line is compared with.
-const SHAPES: usize = 16;
+const MAX_SHAPES: usize = 16;
 
 /// How many bytes of a line are compared at once.
-const WORD: usize = size_of::<u64>();
+const CHUNK_BYTES: usize = size_of::<u64>();
 
 /// Numbers the kinds of lines, from 0.
 #[derive(Default)]
 pub(super) struct Kinds {
+    /// The number of each kind, by the hash of its fixed parts.
     numbers: HashMap<u64, usize>,
     /// The kinds that came more than once, by the length of the line.
     shapes: HashMap<usize, Vec<Shape>>,
 }
 
-/// A line with holes where it varies. Comparing with it takes a fraction of the time of finding the holes.
+/// A line with its varying parts masked out. Comparing a line with a shape is much faster than finding its varying parts.
 struct Shape {
-    /// Without those that are all hole.
-    words: Vec<Word>,
+    /// The chunks that have at least one fixed byte.
+    chunks: Vec<Chunk>,
     number: usize,
 }
 
-/// Some bytes of a shape.
-struct Word {
-    at: usize,
-    /// All ones for a byte that counts, else 0.
+struct Chunk {
+    offset: usize,
+    /// All ones for each fixed byte, and zero for each varying byte.
     mask: u64,
-    masked: u64,
+    expected: u64,
 }
 
 impl Shape {
-    /// `None` for a line that is shorter than a word.
-    fn find(line: &[u8], number: usize) -> Option<Self> {
-        let last = line.len().checked_sub(WORD)?;
-        let mut holes = vec![u8::MAX; line.len()];
-        varying(line, |word| holes[word].fill(0));
+    /// Returns `None` if the line is shorter than a chunk.
+    fn from_line(line: &[u8], number: usize) -> Option<Self> {
+        let last_offset = line.len().checked_sub(CHUNK_BYTES)?;
+        let mut line_mask = vec![u8::MAX; line.len()];
+        for_each_varying_part(line, |range| line_mask[range].fill(0));
+
         // Lines begin alike, so the comparison starts at their end.
-        let places = (0..last).step_by(WORD).chain([last]).rev();
-        let words = places.filter_map(|at| {
-            let mask = word(&holes, at).filter(|mask| *mask != 0)?;
-            Some(Word {
-                at,
-                mask,
-                masked: word(line, at)? & mask,
-            })
-        });
-        Some(Self {
-            words: words.collect(),
-            number,
-        })
+        let mut chunks = Vec::new();
+        for offset in (0..last_offset)
+            .step_by(CHUNK_BYTES)
+            .chain([last_offset])
+            .rev()
+        {
+            let mask = read_chunk(&line_mask, offset)?;
+            if mask != 0 {
+                chunks.push(Chunk {
+                    offset,
+                    mask,
+                    expected: read_chunk(line, offset)? & mask,
+                });
+            }
+        }
+        Some(Self { chunks, number })
     }
 
     fn fits(&self, line: &[u8]) -> bool {
-        self.words
-            .iter()
-            .all(|it| word(line, it.at).is_some_and(|bytes| bytes & it.mask == it.masked))
+        self.chunks.iter().all(|chunk| {
+            read_chunk(line, chunk.offset).is_some_and(|bytes| bytes & chunk.mask == chunk.expected)
+        })
     }
 }
 
-fn word(bytes: &[u8], at: usize) -> Option<u64> {
+fn read_chunk(bytes: &[u8], offset: usize) -> Option<u64> {
     bytes
-        .get(at..)?
+        .get(offset..)?
         .first_chunk()
         .copied()
         .map(u64::from_ne_bytes)
 }
 
 impl Kinds {
-    /// The number of a line that has the shape of earlier ones.
-    pub(super) fn known(&self, line: &[u8]) -> Option<usize> {
+    /// The fast path: the kind of a line that has the shape of earlier lines.
+    pub(super) fn find_by_shape(&self, line: &[u8]) -> Option<usize> {
         self.shapes
             .get(&line.len())?
             .iter()
@@ -85,34 +89,51 @@ impl Kinds {
             .map(|shape| shape.number)
     }
 
-    /// The number of any line.
-    pub(super) fn number(&mut self, line: &[u8]) -> usize {
-        let (mut kind, mut hashed) = (FixedState::default().build_hasher(), 0);
-        varying(line, |word| {
-            kind.write(&line[hashed..word.start]);
-            hashed = word.end;
-        });
-        kind.write(&line[hashed..]);
-        let next = self.numbers.len();
-        let number = *self.numbers.entry(kind.finish()).or_insert(next);
+    /// The slow path: the kind of any line. A new kind gets the next number.
+    pub(super) fn find_or_insert(&mut self, line: &[u8]) -> usize {
+        let next_number = self.numbers.len();
+        let number = *self
+            .numbers
+            .entry(hash_fixed_parts(line))
+            .or_insert(next_number);
+
+        let is_repeated = number < next_number;
         let shapes = self.shapes.entry(line.len()).or_default();
-        if number < next && shapes.len() < SHAPES {
-            shapes.extend(Shape::find(line, number));
+        if is_repeated && shapes.len() < MAX_SHAPES {
+            shapes.extend(Shape::from_line(line, number));
         }
         number
     }
 }
 
-/// What a byte adds to the counts of digits, letters, points and colons of a word, 16 bits each; 0 for a byte that ends the word.
-/// With a table, the digits and letters of an identifier cause no branch that the processor has to guess.
+fn hash_fixed_parts(line: &[u8]) -> u64 {
+    let mut hasher = FixedState::default().build_hasher();
+    let mut hashed_until = 0;
+    for_each_varying_part(line, |range| {
+        hasher.write(&line[hashed_until..range.start]);
+        hashed_until = range.end;
+    });
+    hasher.write(&line[hashed_until..]);
+    hasher.finish()
+}
+
+// One `u64` holds four 16-bit counters for the bytes of a word. Digits are counted in the lowest bits.
+const LETTERS_SHIFT: u32 = 16;
+const DOTS_SHIFT: u32 = 32;
+const COLONS_SHIFT: u32 = 48;
+
+/// The amount that each byte adds to the counters, or 0 if the byte ends a word.
+///
+/// A table avoids branches, which the processor would mispredict in random identifiers.
 static CLASSES: [u64; 256] = {
-    let (mut classes, mut byte) = ([0; 256], 0);
+    let mut classes = [0; 256];
+    let mut byte = 0;
     while byte < classes.len() {
         classes[byte] = match byte as u8 {
             b'0'..=b'9' => 1,
-            b'a'..=b'z' | b'A'..=b'Z' | b'-' | b'_' => 1 << 16,
-            b'.' => 1 << 32,
-            b':' => 1 << 48,
+            b'a'..=b'z' | b'A'..=b'Z' | b'-' | b'_' => 1 << LETTERS_SHIFT,
+            b'.' => 1 << DOTS_SHIFT,
+            b':' => 1 << COLONS_SHIFT,
             _ => 0,
         };
         byte += 1;
@@ -121,49 +142,55 @@ static CLASSES: [u64; 256] = {
 };
 
 /// Finds the times, identifiers, long numbers and counters of a line.
-fn varying(line: &[u8], mut found: impl FnMut(Range<usize>)) {
-    let counters = counters(line);
-    varying_words(&line[..counters.unwrap_or(line.len())], &mut found);
+fn for_each_varying_part(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
+    let counters = find_gossip_counters(line);
+    for_each_varying_word(&line[..counters.unwrap_or(line.len())], &mut visit);
     if let Some(start) = counters {
-        found(start..line.len());
+        visit(start..line.len());
     }
 }
 
 /// Where the counters begin in `NetworkDB stats node1(3a5f0c2b7d11) - netID:... leaving:false netPeers:3 entries:212 Queue qLen:0
 /// netMsg/s:4`. The number of peers stands before them.
-fn counters(line: &[u8]) -> Option<usize> {
+fn find_gossip_counters(line: &[u8]) -> Option<usize> {
     const ENTRIES: &[u8] = b" entries:";
     let start = memmem::find(line, b"NetworkDB stats ")?;
     Some(start + memmem::find(&line[start..], ENTRIES)? + ENTRIES.len())
 }
 
-fn varying_words(line: &[u8], mut found: impl FnMut(Range<usize>)) {
+fn for_each_varying_word(line: &[u8], mut visit: impl FnMut(Range<usize>)) {
     let class = |byte: &u8| CLASSES[usize::from(*byte)];
-    let mut at = 0;
-    // A word without a digit always counts.
-    while let Some(digit) = line[at..].iter().position(u8::is_ascii_digit) {
-        let start = line[at..at + digit]
+    let mut offset = 0;
+    // A word without a digit never varies, so skip to the word around the next digit.
+    while let Some(digit) = line[offset..].iter().position(u8::is_ascii_digit) {
+        let start = line[offset..offset + digit]
             .iter()
             .rposition(|byte| class(byte) == 0)
-            .map_or(at, |end| at + end + 1);
+            .map_or(offset, |end| offset + end + 1);
+
         let mut counts = 0_u64;
-        at = start;
+        offset = start;
         for class in line[start..]
             .iter()
             .map(class)
             .take_while(|class| *class != 0)
         {
             counts = counts.wrapping_add(class);
-            at += 1;
+            offset += 1;
         }
-        let (digits, letters, points) =
-            (counts as u16, (counts >> 16) as u16, (counts >> 32) as u16);
-        let length = at - start;
-        let is_address = letters == 0 && points == 3;
-        let is_time = length == 8 && letters == 0 && digits == 6;
-        let is_long = length >= 12 || letters == 0 && digits >= 4;
-        if !is_address && (is_long || is_time) {
-            found(start..at);
+        if is_varying_word(counts, offset - start) {
+            visit(start..offset);
         }
     }
+}
+
+fn is_varying_word(counts: u64, length: usize) -> bool {
+    let digits = counts as u16;
+    let letters = (counts >> LETTERS_SHIFT) as u16;
+    let dots = (counts >> DOTS_SHIFT) as u16;
+
+    let is_address = letters == 0 && dots == 3;
+    let is_identifier = length >= 12;
+    let is_time_or_long_number = letters == 0 && digits >= 4;
+    !is_address && (is_identifier || is_time_or_long_number)
 }

@@ -1,6 +1,6 @@
 //! The inner layer: a line of the engine in the formats of logrus.
 
-use super::escape::{controls, unquote, without_colours};
+use super::escape::{unescape_controls, unquote, without_colours};
 use super::stamp::rfc3339;
 use crate::log::Level;
 use jiff::Timestamp;
@@ -24,7 +24,11 @@ pub(super) struct Inner {
 /// switched off (`TextFormatter.Format`).
 pub(super) fn is_logrus(text: &str) -> bool {
     let text = text.trim_start();
-    text.starts_with("time=\"") || text.starts_with("level=") || is_json(text)
+    is_text(text) || is_json(text)
+}
+
+fn is_text(text: &str) -> bool {
+    text.starts_with("time=\"") || text.starts_with("level=")
 }
 
 fn is_json(text: &str) -> bool {
@@ -33,42 +37,43 @@ fn is_json(text: &str) -> bool {
 
 /// Whether the text is a logrus line in terminal format.
 pub(super) fn is_terminal(text: &str) -> bool {
-    Inner::of_terminal(&without_colours(&controls(text))).is_some()
+    Inner::parse_terminal(&without_colours(&unescape_controls(text))).is_some()
 }
 
 impl Inner {
     /// Reads a message of the engine or of containerd in any format.
     pub(super) fn read(whole: &str) -> Self {
         let text = whole.trim_start();
-        if text.starts_with("time=\"") || text.starts_with("level=") {
-            return Self::of_text(text);
+        if is_text(text) {
+            return Self::parse_text(text);
         }
         if is_json(text) {
-            return Self::of_json(text).unwrap_or_else(|| Self {
+            return Self::parse_json(text).unwrap_or_else(|| Self {
                 truncated: true,
                 ..Self::plain(text)
             });
         }
-        Self::of_terminal(&without_colours(&controls(text))).unwrap_or_else(|| Self::plain(whole))
+        Self::parse_terminal(&without_colours(&unescape_controls(text)))
+            .unwrap_or_else(|| Self::plain(whole))
     }
 
     /// The whole text as the message.
     pub(super) fn plain(text: &str) -> Self {
         Self {
-            message: controls(text).trim_end().to_owned(),
+            message: unescape_controls(text).trim_end().to_owned(),
             ..Self::default()
         }
     }
 
     /// `time="…" level=info msg="…" key=value`.
-    fn of_text(text: &str) -> Self {
+    fn parse_text(text: &str) -> Self {
         let mut inner = Self::default();
-        inner.truncated = pairs(text, |key, value| inner.take(key, value));
+        inner.truncated = for_each_pair(text, |key, value| inner.set_field(key, value));
         inner
     }
 
     /// `INFO[0001] message   key=value`, or with the time between the brackets.
-    fn of_terminal(text: &str) -> Option<Self> {
+    fn parse_terminal(text: &str) -> Option<Self> {
         let level = match text.get(..5)? {
             "TRAC[" => Level::Trace,
             "DEBU[" => Level::Debug,
@@ -79,6 +84,7 @@ impl Inner {
             "PANI[" => Level::Panic,
             _ => return None,
         };
+
         let (time, text) = text[5..].split_once(']')?;
         let (message, fields) = text.split_at(message_end(text));
         let mut inner = Self {
@@ -87,36 +93,38 @@ impl Inner {
             message: message.trim().to_owned(),
             ..Self::default()
         };
-        inner.truncated = pairs(fields, |key, value| {
+        inner.truncated = for_each_pair(fields, |key, value| {
             inner.fields.insert(key.to_owned(), value.into_owned());
         });
         Some(inner)
     }
 
     /// `{"level":"info","msg":"…","time":"…"}`, written since 25.0 with `log-format: json`.
-    fn of_json(text: &str) -> Option<Self> {
+    fn parse_json(text: &str) -> Option<Self> {
         let mut inner = Self::default();
         for (key, value) in serde_json::from_str::<Map<String, Value>>(text).ok()? {
             let value = match value {
                 Value::String(value) => value,
                 other => other.to_string(),
             };
-            inner.take(&key, Cow::Owned(value));
+            inner.set_field(&key, Cow::Owned(value));
         }
         Some(inner)
     }
 
-    fn take(&mut self, key: &str, value: Cow<'_, str>) {
+    fn set_field(&mut self, key: &str, value: Cow<'_, str>) {
         match key {
             "time" => self.at = rfc3339(&value),
-            "level" => self.level = level(&value),
+            "level" => self.level = parse_level(&value),
             "msg" => self.message = value.into_owned(),
-            _ => drop(self.fields.insert(key.to_owned(), value.into_owned())),
+            _ => {
+                self.fields.insert(key.to_owned(), value.into_owned());
+            }
         }
     }
 }
 
-fn level(name: &str) -> Level {
+fn parse_level(name: &str) -> Level {
     match name {
         "trace" => Level::Trace,
         "debug" => Level::Debug,
@@ -130,35 +138,33 @@ fn level(name: &str) -> Level {
 }
 
 /// Passes each pair of `key=value key="value"` to `take`; returns whether the last one is truncated.
-fn pairs<'a>(text: &'a str, mut take: impl FnMut(&'a str, Cow<'a, str>)) -> bool {
+fn for_each_pair<'a>(text: &'a str, mut take: impl FnMut(&'a str, Cow<'a, str>)) -> bool {
     let mut rest = text.trim_start_matches(' ');
     while !rest.is_empty() {
-        rest = match pair_start(rest) {
-            Some((key, value)) => match value.strip_prefix('"') {
-                Some(quoted) => {
-                    let quoted = unquote(quoted);
-                    take(key, quoted.value);
-                    if !quoted.closed {
-                        return true;
-                    }
-                    quoted.rest
+        if let Some((key, value)) = split_key(rest) {
+            if let Some(quoted) = value.strip_prefix('"') {
+                let quoted = unquote(quoted);
+                take(key, quoted.value);
+                if !quoted.closed {
+                    return true;
                 }
-                None => {
-                    let (value, rest) = value.split_at(bare_end(value));
-                    take(key, Cow::Borrowed(value.trim_end()));
-                    rest
-                }
-            },
-            // Not logrus: another writer interleaved.
-            None => rest.find(' ').map_or("", |space| &rest[space..]),
+                rest = quoted.rest;
+            } else {
+                let (value, after) = value.split_at(unquoted_value_end(value));
+                take(key, Cow::Borrowed(value.trim_end()));
+                rest = after;
+            }
+        } else {
+            // Skip a word that another writer has interleaved.
+            rest = rest.find(' ').map_or("", |space| &rest[space..]);
         }
-        .trim_start_matches(' ');
+        rest = rest.trim_start_matches(' ');
     }
     false
 }
 
 /// The key of a `key=value` and everything after the `=`.
-fn pair_start(text: &str) -> Option<(&str, &str)> {
+fn split_key(text: &str) -> Option<(&str, &str)> {
     let end = text
         .bytes()
         .position(|b| !(b.is_ascii_alphanumeric() || b"._-/@".contains(&b)))?;
@@ -171,12 +177,12 @@ fn pair_start(text: &str) -> Option<(&str, &str)> {
 
 /// The end of an unquoted value: before the next key. Logrus of 17.03 quotes only strings and errors, so a struct contains
 /// spaces.
-fn bare_end(text: &str) -> usize {
+fn unquoted_value_end(text: &str) -> usize {
     let mut from = 0;
     while let Some(space) = text[from..].find(' ') {
         let space = from + space;
         let next = text[space..].trim_start_matches(' ');
-        if next.is_empty() || pair_start(next).is_some() {
+        if next.is_empty() || split_key(next).is_some() {
             return space;
         }
         from = text.len() - next.len();
@@ -190,7 +196,7 @@ fn message_end(text: &str) -> usize {
     while let Some(gap) = text[from..].find("  ") {
         let gap = from + gap;
         let next = text[gap..].trim_start_matches(' ');
-        if pair_start(next).is_some() {
+        if split_key(next).is_some() {
             return gap;
         }
         from = text.len() - next.len();

@@ -1,4 +1,4 @@
-//! Long logs of every form, made up from a seed: the reader has to find in them just what was put there.
+//! Tests the reader with long generated logs in every format. It must find exactly the engine lines that were planted.
 
 use super::{LineFilter, Reading, read, select};
 use crate::log::{Level, Line, Program};
@@ -8,7 +8,7 @@ use swarm_fuzz::Mutator;
 /// When the first line is written; the lines are a second apart.
 const BEGINNING: i64 = 1_785_600_000;
 
-/// A line of an engine as it was put in.
+/// An engine line that the reader is expected to find.
 struct Planted {
     number: u32,
     second: i64,
@@ -17,40 +17,41 @@ struct Planted {
     repeated: u32,
 }
 
-/// A log, and what of it an engine wrote.
-struct Long {
+struct GeneratedLog {
     text: String,
     planted: Vec<Planted>,
 }
 
-impl Long {
-    /// As many lines as it takes to fill so many bytes, of which one in so many is an engine's.
+impl GeneratedLog {
+    /// Generates a log of at least `bytes` bytes, in which about one line in `one_in` is from the engine.
     fn new(seed: u64, bytes: usize, one_in: usize) -> Self {
         let mut dice = Mutator::new(seed);
-        let mut long = Self {
+        let mut log = Self {
             text: String::new(),
             planted: Vec::new(),
         };
-        let (mut number, mut second) = (0, BEGINNING);
-        while long.text.len() < bytes {
+        let mut number = 0;
+        let mut second = BEGINNING;
+        while log.text.len() < bytes {
             number += 1;
             second += 1;
             if dice.below(one_in) == 0 {
-                long.engine(&mut dice, &mut number, second);
+                log.add_engine_line(&mut dice, &mut number, second);
             } else {
-                long.other(&mut dice, second);
+                log.add_other_line(&mut dice, second);
             }
         }
-        long
+        log
     }
 
-    fn engine(&mut self, dice: &mut Mutator, number: &mut u32, second: i64) {
+    fn add_engine_line(&mut self, dice: &mut Mutator, number: &mut u32, second: i64) {
         let peer = format!("192.0.2.{}", dice.below(250));
         let (level, word, short) = [
             (Level::Error, "error", "ERRO"),
             (Level::Warning, "warning", "WARN"),
             (Level::Info, "info", "INFO"),
         ][dice.below(3)];
+
         let message = match dice.below(4) {
             0 => format!(
                 "Failed to join memberlist [{peer}] on retry: 1 error occurred:\n\t* \"{peer}\"\n"
@@ -59,6 +60,7 @@ impl Long {
             2 => format!("memberlist: Suspect é{number} has failed, no acks received"),
             _ => format!("Initializing Libnetwork Agent Remote-addr-list=[{peer}]"),
         };
+
         let inner = match dice.below(4) {
             0 => format!(
                 r#"{{"level":"{word}","msg":{},"time":"{}"}}"#,
@@ -80,11 +82,27 @@ impl Long {
                 stamp(second, "%Y-%m-%dT%H:%M:%S.000000000Z")
             ),
         };
+
         let message = if inner.starts_with(short) {
             one_line(&message)
         } else {
             message
         };
+
+        let (line, repeated) = Self::wrap_in_outer_layer(dice, &inner, second);
+        self.planted.push(Planted {
+            number: *number,
+            second,
+            level,
+            message,
+            repeated,
+        });
+        *number += line.matches('\n').count() as u32;
+        writeln!(self.text, "{line}").unwrap();
+    }
+
+    /// Picks a syslog or journal format. Returns the text, and how many messages it stands for.
+    fn wrap_in_outer_layer(dice: &mut Mutator, inner: &str, second: i64) -> (String, u32) {
         let tag = ["dockerd", "dockerd-current", "docker", "docker.dockerd"][dice.below(4)];
         let mut repeated = 1;
         let line = match dice.below(10) {
@@ -128,19 +146,11 @@ impl Long {
                 format!("{stamp} h {tag}[12]: {inner}\n{stamp} h last message repeated 2 times")
             }
         };
-        self.planted.push(Planted {
-            number: *number,
-            second,
-            level,
-            message,
-            repeated,
-        });
-        *number += line.matches('\n').count() as u32;
-        writeln!(self.text, "{line}").unwrap();
+        (line, repeated)
     }
 
-    /// What stands around the engine's lines, some of which looks like them.
-    fn other(&mut self, dice: &mut Mutator, second: i64) {
+    /// Adds a line of another program. Some of these resemble engine lines.
+    fn add_other_line(&mut self, dice: &mut Mutator, second: i64) {
         let at = stamp(second, "%b %e %H:%M:%S");
         let inner = "time=\"2026-08-02T10:11:12Z\" level=error msg=\"agent: session failed\"";
         let line = match dice.below(8) {
@@ -161,8 +171,8 @@ impl Long {
         writeln!(self.text, "{line}").unwrap();
     }
 
-    /// Holds what was read against what was put in; line numbers only where all lines were read.
-    fn is(&self, lines: &[Line], numbered: bool) {
+    /// Compares the lines that were read with the planted ones. Line numbers match only if the log was not filtered.
+    fn assert_matches(&self, lines: &[Line], numbered: bool) {
         assert_eq!(lines.len(), self.planted.len());
         for (line, planted) in lines.iter().zip(&self.planted) {
             let seen = (
@@ -196,14 +206,14 @@ fn stamp(second: i64, form: &str) -> String {
         .to_string()
 }
 
-/// On a terminal a message is written as it is, so one of several lines is no line of a log.
+/// The terminal format does not escape line breaks, so its messages must not have any.
 fn one_line(message: &str) -> String {
     message.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn reading(long: &Long) -> Reading {
+fn reading(log: &GeneratedLog) -> Reading {
     let written =
-        jiff::Timestamp::from_second(BEGINNING + long.text.lines().count() as i64).unwrap();
+        jiff::Timestamp::from_second(BEGINNING + log.text.lines().count() as i64).unwrap();
     Reading {
         written,
         offset_seconds: 0,
@@ -221,20 +231,22 @@ fn filtered(text: &str) -> String {
 #[test]
 fn finds_in_a_long_log_just_what_was_put_there() {
     for (seed, one_in) in [(1, 2), (2, 10), (3, 100)] {
-        let long = Long::new(seed, 300_000, one_in);
-        assert!(long.planted.len() > 5);
-        long.is(&read("messages", &long.text, &reading(&long)).lines, true);
-        // A collector keeps these lines alone, and no more than these.
-        let kept = filtered(&long.text);
-        long.is(&read("messages", &kept, &reading(&long)).lines, false);
-        let twice = long
+        let log = GeneratedLog::new(seed, 300_000, one_in);
+        assert!(log.planted.len() > 5);
+        log.assert_matches(&read("messages", &log.text, &reading(&log)).lines, true);
+
+        // The filter keeps exactly the planted lines, and their `last message repeated` lines.
+        let kept = filtered(&log.text);
+        log.assert_matches(&read("messages", &kept, &reading(&log)).lines, false);
+        let twice = log
             .planted
             .iter()
             .filter(|planted| planted.repeated == 3)
             .count();
-        assert_eq!(kept.lines().count(), long.planted.len() + twice);
+        assert_eq!(kept.lines().count(), log.planted.len() + twice);
+
         let mut selected = Vec::new();
-        select(long.text.as_bytes(), &mut selected);
+        select(log.text.as_bytes(), &mut selected);
         assert_eq!(String::from_utf8(selected).unwrap(), kept);
     }
 }

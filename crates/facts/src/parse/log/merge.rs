@@ -4,21 +4,22 @@ use crate::log::{Line, Log, LostLines, Program};
 use jiff::Timestamp;
 use std::collections::{BTreeMap, HashMap};
 
-/// Joins logs into one in the order of time.
+/// Merges logs in chronological order.
 ///
-/// A line without a time stays after the one before it. So does, within its second, a line whose time has whole seconds
-/// only: a crash has only the collector's stamp, while lines before it have the engine's nine digits. A line read through
-/// two files, as with journald and rsyslog side by side, is kept once; a line that one file has twice is kept twice.
+/// A line without a time stays after its predecessor. So does a line with a whole-second timestamp in the same second, because
+/// a crash has only syslog's timestamp, while the lines before it have the engine's nanoseconds.
+///
+/// A line that two files have, as with journald and rsyslog side by side, is kept once. A line that one file has twice is kept twice.
 pub fn merge(logs: Vec<Log>) -> Log {
     let (lines, lost) = logs.into_iter().map(|log| (log.lines, log.lost)).unzip();
     Log {
-        lines: joined(lines, by_line),
-        lost: joined(lost, by_lost),
+        lines: merge_items(lines, line_key),
+        lost: merge_items(lost, lost_lines_key),
         ..Log::default()
     }
 }
 
-/// The parts by which items of two files are the same.
+/// The parts that identify an item across files.
 struct Key<'a> {
     at: Option<Timestamp>,
     program: Option<Program>,
@@ -27,7 +28,7 @@ struct Key<'a> {
     fields: Option<&'a BTreeMap<String, String>>,
 }
 
-fn by_line(line: &Line) -> Key<'_> {
+fn line_key(line: &Line) -> Key<'_> {
     let Line {
         at, program, pid, ..
     } = *line;
@@ -40,7 +41,7 @@ fn by_line(line: &Line) -> Key<'_> {
     }
 }
 
-fn by_lost(lost: &LostLines) -> Key<'_> {
+fn lost_lines_key(lost: &LostLines) -> Key<'_> {
     Key {
         at: lost.at,
         program: lost.program,
@@ -51,19 +52,19 @@ fn by_lost(lost: &LostLines) -> Key<'_> {
 }
 
 impl Key<'_> {
-    /// Not every file keeps the pid.
-    fn is(&self, other: &Self) -> bool {
+    /// Compares two items with the same program and text. Not every file keeps the pid.
+    fn is_same_event(&self, other: &Self) -> bool {
         let same_time = self.at.is_some() && self.at == other.at;
         let same_process = self.pid.is_none() || other.pid.is_none() || self.pid == other.pid;
         same_time && same_process && self.fields == other.fields
     }
 }
 
-/// The items with the same text that are kept.
+/// The kept items with the same time, program and text.
 #[derive(Default)]
-struct Alike<'a> {
+struct SameText<'a> {
     kept: Vec<Kept<'a>>,
-    /// For each log, how many of the first ones it is known to contain: a log may have the same line very often.
+    /// For each log, how many leading items it already contains. Skipping those keeps a very frequent line from taking quadratic time.
     known: HashMap<usize, usize>,
 }
 
@@ -74,31 +75,70 @@ struct Kept<'a> {
     sources: Vec<usize>,
 }
 
-fn joined<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
+impl<'a> SameText<'a> {
+    /// Records an item from the log `source`. Returns `false` if it is a copy of an item from another log.
+    fn insert(&mut self, key: Key<'a>, source: usize) -> bool {
+        let skipped = self.known.entry(source).or_default();
+        *skipped += self.kept[*skipped..]
+            .iter()
+            .take_while(|kept| kept.sources.contains(&source))
+            .count();
+
+        // An item without a time is never a copy.
+        if key.at.is_some() {
+            for kept in &mut self.kept[*skipped..] {
+                if !kept.sources.contains(&source) && key.is_same_event(&kept.key) {
+                    kept.sources.push(source);
+                    return false;
+                }
+            }
+        }
+        self.kept.push(Kept {
+            key,
+            sources: vec![source],
+        });
+        true
+    }
+}
+
+struct Entry<T> {
+    sort_time: Timestamp,
+    /// The index of the item's log.
+    source: usize,
+    item: T,
+}
+
+fn merge_items<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
     let mut items = Vec::with_capacity(logs.iter().map(Vec::len).sum());
     for (source, log) in logs.into_iter().enumerate() {
-        let mut last = log
+        let mut last_time = log
             .iter()
             .find_map(|item| key(item).at)
             .unwrap_or(Timestamp::MIN);
         for item in log {
-            last = key(&item)
-                .at
-                .filter(|at| !is_within(last, *at))
-                .unwrap_or(last);
-            items.push((last, source, item));
+            if let Some(at) = key(&item).at
+                && !is_within(last_time, at)
+            {
+                last_time = at;
+            }
+            items.push(Entry {
+                sort_time: last_time,
+                source,
+                item,
+            });
         }
     }
-    items.sort_by_key(|(at, ..)| *at);
+    items.sort_by_key(|entry| entry.sort_time);
+
     let mut is_copy = Vec::with_capacity(items.len());
-    for moment in items.chunk_by(|(a, ..), (b, ..)| a == b) {
+    for moment in items.chunk_by(|a, b| a.sort_time == b.sort_time) {
         mark_copies(moment, key, &mut is_copy);
     }
     items
         .into_iter()
         .zip(is_copy)
         .filter(|(_, is_copy)| !is_copy)
-        .map(|((.., item), _)| item)
+        .map(|(entry, _)| entry.item)
         .collect()
 }
 
@@ -109,35 +149,18 @@ fn is_within(fine: Timestamp, coarse: Timestamp) -> bool {
 
 /// Marks each item that another log contains too. One log may contain the same line twice on purpose, so an item is a
 /// copy only if another log contains it as often.
-fn mark_copies<T>(
-    moment: &[(Timestamp, usize, T)],
-    key: for<'a> fn(&'a T) -> Key<'a>,
-    is_copy: &mut Vec<bool>,
-) {
+fn mark_copies<T>(moment: &[Entry<T>], key: for<'a> fn(&'a T) -> Key<'a>, is_copy: &mut Vec<bool>) {
     if moment.len() == 1 {
-        return is_copy.push(false);
+        is_copy.push(false);
+        return;
     }
-    let mut kept: HashMap<(Option<Program>, &str), Alike<'_>> = HashMap::new();
-    for (_, source, item) in moment {
-        let item = key(item);
-        let Alike { kept, known } = kept.entry((item.program, item.text)).or_default();
-        let known = known.entry(*source).or_default();
-        *known += kept[*known..]
-            .iter()
-            .take_while(|kept| kept.sources.contains(source))
-            .count();
-        let mut others = kept[*known..].iter_mut();
-        let is_same = |kept: &&mut Kept<'_>| !kept.sources.contains(source) && item.is(&kept.key);
-        // Without a time it is the same as no other.
-        let first = item.at.and_then(|_| others.find(is_same));
-        is_copy.push(first.is_some());
-        match first {
-            Some(kept) => kept.sources.push(*source),
-            None => kept.push(Kept {
-                key: item,
-                sources: vec![*source],
-            }),
-        }
+
+    let mut groups: HashMap<(Option<Program>, &str), SameText<'_>> = HashMap::new();
+    for entry in moment {
+        let key = key(&entry.item);
+        let group = groups.entry((key.program, key.text)).or_default();
+        let is_new = group.insert(key, entry.source);
+        is_copy.push(!is_new);
     }
 }
 

@@ -40,7 +40,7 @@ pub fn is_relevant(line: &str) -> bool {
     if journal::is_record(line) {
         return journal::is_relevant(line);
     }
-    Outer::open(line)
+    Outer::parse(line)
         .is_none_or(|outer| outer.repeats().is_some() || relevance(outer.tag, outer.text).is_some())
 }
 

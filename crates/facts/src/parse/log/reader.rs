@@ -1,6 +1,6 @@
 //! Reads a file of log lines.
 
-use super::escape::controls;
+use super::escape::unescape_controls;
 use super::journal::{self, Message, Record};
 use super::logrus::{self, Inner};
 use super::relevance::{Relevance, begins_crash, lost_count, relevance};
@@ -9,7 +9,7 @@ use super::syslog::{self, Outer, unfolded};
 use crate::log::{Line, Log, LostLines, Program};
 use jiff::Timestamp;
 
-/// Properties of a log file beside its text.
+/// What is needed to date the lines of a log file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Reading {
     /// When the file was last written; dates the lines without a year. Now, if unknown.
@@ -25,23 +25,23 @@ pub struct Reading {
 ///
 /// The lines keep the order of the file. Lines of other programs and lines that cannot be parsed are left out.
 pub fn read(file: &str, text: &str, reading: &Reading) -> Log {
-    let mut page = Page {
+    let mut reader = FileReader {
         file,
         items: Vec::new(),
         last: None,
         engine_owns_file: false,
     };
     for (line, number) in text.lines().zip(1..) {
-        page.line(number, syslog::trimmed(line));
+        reader.add_line(number, syslog::trimmed(line));
     }
-    page.dated(reading)
+    reader.finish(reading)
 }
 
 /// A file that is being read.
-struct Page<'a> {
+struct FileReader<'a> {
     file: &'a str,
     items: Vec<(Option<Stamp>, Item)>,
-    /// The line before this one, if it was kept.
+    /// The index in `items` of the previous line, if that line was kept.
     last: Option<usize>,
     /// Whether an engine writes to the file directly, so that any line may be its own.
     engine_owns_file: bool,
@@ -58,50 +58,50 @@ struct Origin<'a> {
     stamp: Option<Stamp>,
     host: Option<&'a str>,
     pid: Option<u32>,
+    /// Whether the outer layer has cut off the end of the message.
+    is_cut: bool,
 }
 
-impl Page<'_> {
-    fn line(&mut self, number: u32, line: &str) {
+impl FileReader<'_> {
+    fn add_line(&mut self, number: u32, line: &str) {
         if line.is_empty() || syslog::is_separator(line) {
             return;
         }
+
         let last = self.last.take();
         if journal::is_record(line) {
             if journal::is_relevant(line) {
-                self.record(number, line);
+                self.add_journal_record(number, line);
             }
-        } else if let Some(outer) = Outer::open(line) {
+        } else if let Some(outer) = Outer::parse(line) {
             self.engine_owns_file = false;
             match outer.repeats() {
-                Some(times) => self.repeat(last, times),
-                None => self.outer(number, &outer),
+                Some(times) => self.add_repetitions(last, times),
+                None => self.add_syslog_line(number, &outer),
             }
         } else {
-            self.bare(number, line);
+            self.add_bare_line(number, line);
         }
     }
 
     /// A line with an outer layer of syslog or `journalctl`.
-    fn outer(&mut self, number: u32, outer: &Outer<'_>) {
+    fn add_syslog_line(&mut self, number: u32, outer: &Outer<'_>) {
         let Some(relevance) = relevance(outer.tag, outer.text) else {
             return;
         };
         let stamp = Stamp::parse(outer.stamp);
-        self.message(
-            Origin {
-                number,
-                stamp,
-                host: outer.host,
-                pid: outer.pid,
-            },
-            relevance,
-            outer.text,
-            false,
-        );
+        let origin = Origin {
+            number,
+            stamp,
+            host: outer.host,
+            pid: outer.pid,
+            is_cut: false,
+        };
+        self.add_message(origin, relevance, outer.text);
     }
 
     /// A line of `journalctl -o json`.
-    fn record(&mut self, number: u32, line: &str) {
+    fn add_journal_record(&mut self, number: u32, line: &str) {
         let Some(record) = Record::read(line) else {
             return;
         };
@@ -111,16 +111,18 @@ impl Page<'_> {
             stamp: record.at().map(Stamp::Exact),
             host: host.as_deref(),
             pid: record.pid(),
+            is_cut: record.is_cut(),
         };
+
         match record.message() {
             Some(Message::Text(text)) => {
                 if let Some(relevance) = relevance(&record.tag(), &text) {
-                    self.message(origin, relevance, &text, record.is_cut());
+                    self.add_message(origin, relevance, &text);
                 }
             }
             Some(Message::TooLong) => {
                 if let Some(Relevance::Line(program)) = relevance(&record.tag(), "") {
-                    self.lost(
+                    self.add_lost_lines(
                         origin,
                         Some(program),
                         Some(1),
@@ -133,38 +135,44 @@ impl Page<'_> {
     }
 
     /// A line without an outer layer, or with an unknown one.
-    fn bare(&mut self, number: u32, line: &str) {
+    fn add_bare_line(&mut self, number: u32, line: &str) {
         let origin = Origin {
             number,
             stamp: None,
             host: None,
             pid: None,
+            is_cut: false,
         };
         let engine = Relevance::Line(Program::Engine);
         if logrus::is_logrus(line) || logrus::is_terminal(line) || begins_crash(line) {
             self.engine_owns_file = true;
         }
+
         if self.engine_owns_file {
-            self.message(origin, engine, line, false);
+            self.add_message(origin, engine, line);
         } else if let Some(at) = line.find("time=\"")
             && line[..at].contains("docker")
             && line[at..].contains("\" level=")
         {
-            self.message(origin, engine, &line[at..], false);
+            self.add_message(origin, engine, &line[at..]);
         }
     }
 
-    fn message(&mut self, origin: Origin<'_>, relevance: Relevance, text: &str, is_cut: bool) {
+    fn add_message(&mut self, origin: Origin<'_>, relevance: Relevance, text: &str) {
         let program = match relevance {
             Relevance::Line(program) => program,
-            Relevance::Lost(program) => return self.lost(origin, program, lost_count(text), text),
+            Relevance::Lost(program) => {
+                return self.add_lost_lines(origin, program, lost_count(text), text);
+            }
         };
+
         let (repeated, text) = unfolded(text);
         let inner = match program {
             Program::Kernel => Inner::plain(without_uptime(text)),
             Program::Systemd => Inner::plain(text),
             Program::Engine | Program::Containerd => Inner::read(text),
         };
+
         self.last = Some(self.items.len());
         self.items.push((
             origin.stamp,
@@ -179,19 +187,19 @@ impl Page<'_> {
                 message: inner.message,
                 fields: inner.fields,
                 repeated,
-                truncated: inner.truncated || is_cut,
+                truncated: inner.truncated || origin.is_cut,
             }),
         ));
     }
 
-    fn lost(
+    fn add_lost_lines(
         &mut self,
         origin: Origin<'_>,
         program: Option<Program>,
         count: Option<u64>,
         text: &str,
     ) {
-        let text = controls(text).trim_end().to_owned();
+        let text = unescape_controls(text).trim_end().to_owned();
         let lost = LostLines {
             file: self.file.to_owned(),
             number: origin.number,
@@ -203,31 +211,30 @@ impl Page<'_> {
         self.items.push((origin.stamp, Item::LostLines(lost)));
     }
 
-    fn repeat(&mut self, last: Option<usize>, times: u32) {
-        if let Some(Item::Line(line)) = last
-            .and_then(|last| self.items.get_mut(last))
-            .map(|(_, item)| item)
+    fn add_repetitions(&mut self, last: Option<usize>, times: u32) {
+        if let Some(index) = last
+            && let Some((_, Item::Line(line))) = self.items.get_mut(index)
         {
             line.repeated = line.repeated.saturating_add(times);
         }
         self.last = last;
     }
 
-    /// The log with a time for every line.
-    fn dated(mut self, reading: &Reading) -> Log {
+    /// Dates the lines, and drops those before `reading.since`.
+    fn finish(mut self, reading: &Reading) -> Log {
         let mut calendar = Calendar::new(reading.written, reading.offset_seconds);
         for (stamp, item) in self.items.iter_mut().rev() {
-            let at = item.at();
-            *at = calendar.settle(*stamp, *at);
+            let at = item.time_mut();
+            *at = calendar.resolve(*stamp, *at);
         }
+
         let mut log = Log::default();
         // A line without a time is as old as the one before.
         let mut last = None;
         for (_, mut item) in self.items {
-            last = item.at().or(last);
-            if last
-                .zip(reading.since)
-                .is_some_and(|(at, since)| at < since)
+            last = item.time_mut().or(last);
+            if let (Some(at), Some(since)) = (last, reading.since)
+                && at < since
             {
                 continue;
             }
@@ -241,7 +248,7 @@ impl Page<'_> {
 }
 
 impl Item {
-    fn at(&mut self) -> &mut Option<Timestamp> {
+    fn time_mut(&mut self) -> &mut Option<Timestamp> {
         match self {
             Self::Line(line) => &mut line.at,
             Self::LostLines(lost) => &mut lost.at,
@@ -251,10 +258,13 @@ impl Item {
 
 /// The kernel's message without the `[12345.678901] ` that klogd leaves before it.
 fn without_uptime(text: &str) -> &str {
-    let uptime = |text: &str| text.bytes().all(|b| matches!(b, b'0'..=b'9' | b'.' | b' '));
-    let rest = text
-        .strip_prefix('[')
-        .and_then(|text| text.split_once("] "));
-    rest.filter(|(before, _)| uptime(before))
-        .map_or(text, |(_, message)| message)
+    if let Some(rest) = text.strip_prefix('[')
+        && let Some((uptime, message)) = rest.split_once("] ")
+        && uptime
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'.' | b' '))
+    {
+        return message;
+    }
+    text
 }

@@ -30,15 +30,18 @@ static WORDS: LazyLock<HostWords> =
 pub(super) enum Relevance {
     /// A line of this program.
     Line(Program),
-    /// A sign that lines are missing: of this program, or of any.
+    /// A notice that lines are missing. `None` if they may be from any program.
     Lost(Option<Program>),
 }
 
 /// The relevance of a line, if it has any.
 pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
+    if !may_be_relevant(tag.as_bytes()) {
+        return None;
+    }
+
     let line = |program| Some(Relevance::Line(program));
     match tag {
-        _ if !may_be_relevant(tag.as_bytes()) => None,
         "dockerd" | "docker" | "dockerd-current" | "docker-current" | "docker.dockerd"
         | "docker.service" => line(Program::Engine),
         "containerd" | "docker-containerd" | "docker-containerd-current" | "containerd.service" => {
@@ -53,7 +56,7 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
         "systemd" | "init.scope" if WORDS.unit.matches(text) || is_failed_mount(text) => {
             line(Program::Systemd)
         }
-        // From version 254 on the process that becomes the program logs as `(dockerd)`.
+        // Since systemd 254, the process that is about to become dockerd logs as `(dockerd)`.
         _ if tag.starts_with('(') && WORDS.unit.matches(text) => line(Program::Systemd),
         // `logger` without a tag: an engine may be piped into it, and so may other programs.
         "root" if logrus::is_logrus(unfolded(text).1) => line(Program::Engine),
@@ -66,7 +69,7 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
     }
 }
 
-/// Whether a tag that begins with these bytes can be one of a relevant line. Most lines of a host end here, unread.
+/// A quick test on the first bytes of a tag, which rules out most lines of a host's log.
 pub(super) fn may_be_relevant(tag: &[u8]) -> bool {
     matches!(
         tag,
@@ -83,7 +86,7 @@ pub(super) fn may_be_relevant(tag: &[u8]) -> bool {
 }
 
 /// Every relevant line has one of these words, in its tag or its text.
-pub(super) fn searched() -> impl Iterator<Item = &'static str> {
+pub(super) fn keywords() -> impl Iterator<Item = &'static str> {
     let rows = [&WORDS.searched]
         .into_iter()
         .chain(&WORDS.kernel)
@@ -96,16 +99,18 @@ pub(super) fn begins_crash(line: &str) -> bool {
     WORDS.crash.matches(line)
 }
 
-/// The lines without those that earlier runs made the engine write. The last of them stays: it shows until when the engine wrote.
+/// Removes the lines that the engine logged because of our own earlier runs. The last such line stays, because it shows how
+/// recently the engine was logging.
 pub fn without_echoes(lines: Vec<u8>) -> Vec<u8> {
     let finders: Vec<_> = WORDS.echo.words().map(Finder::new).collect();
     let has_echo = |text: &[u8]| finders.iter().any(|finder| finder.find(text).is_some());
     if !has_echo(&lines) {
         return lines;
     }
+
     let lines: Vec<_> = select::lines(&lines).collect();
-    let (earlier, rest) =
-        lines.split_at(lines.iter().rposition(|line| has_echo(line)).unwrap_or(0));
+    let last_echo = lines.iter().rposition(|line| has_echo(line)).unwrap_or(0);
+    let (earlier, rest) = lines.split_at(last_echo);
     let kept: Vec<_> = earlier
         .iter()
         .filter(|line| !has_echo(line))
@@ -125,16 +130,16 @@ fn journald_lost(text: &str) -> Option<Relevance> {
     Row::first(&WORDS.journald_lost, text).map(|row| Relevance::Lost(row.kind))
 }
 
-/// The number of lines that a sign of missing lines gives.
+/// The number in a notice such as `Suppressed 12 messages`.
 pub(super) fn lost_count(text: &str) -> Option<u64> {
-    let mut last = None;
+    let mut number = None;
     for word in text.split_ascii_whitespace() {
         if word.starts_with("messages") || word.starts_with("callbacks") {
-            return last;
+            return number;
         }
-        // The word between is `kernel` at most.
+        // In `Missed 12 kernel messages`, a word stands between the number and `messages`.
         if word != "kernel" {
-            last = word.parse().ok();
+            number = word.parse().ok();
         }
     }
     None
@@ -256,7 +261,7 @@ mod tests {
     #[test]
     fn names_every_unit_by_one_of_the_words() {
         for unit in WORDS.unit.words() {
-            assert!(searched().any(|word| unit.contains(word)), "{unit}");
+            assert!(keywords().any(|word| unit.contains(word)), "{unit}");
         }
     }
 
@@ -299,7 +304,7 @@ mod tests {
     #[test]
     fn keeps_the_samples_of_whole_lines_of_losses_and_of_crashes() {
         for line in &WORDS.searched.samples {
-            let outer = crate::parse::log::syslog::Outer::open(line).unwrap();
+            let outer = crate::parse::log::syslog::Outer::parse(line).unwrap();
             assert!(relevance(outer.tag, outer.text).is_some(), "{line}");
         }
         for text in &WORDS.rsyslog_lost.samples {

@@ -1,6 +1,6 @@
-//! The lines of a large log that can be used, found by their words: the rest of the log is never split into lines.
+//! Selects the relevant lines of a large log by searching for keywords, so that most of the log is never split into lines.
 
-use super::relevance::{may_be_relevant, relevance, searched};
+use super::relevance::{keywords, may_be_relevant, relevance};
 use super::syslog::{self, Outer};
 use super::{LineFilter, Reading, journal, logrus, stamp};
 use crate::parse::lossy;
@@ -9,75 +9,92 @@ use jiff::Timestamp;
 use memchr::{memchr, memrchr};
 use std::sync::LazyLock;
 
-/// Every line behind an outer layer that can be used has one of these. `None` on processors without the instructions for it.
-static SEARCH: LazyLock<Option<Searcher>> = LazyLock::new(|| Searcher::new(searched()));
+/// Finds the keywords, of which every relevant syslog line has one. `None` if the processor lacks the SIMD instructions.
+static SEARCH: LazyLock<Option<Searcher>> = LazyLock::new(|| Searcher::new(keywords()));
 
 /// How many lines tell whether a piece of a log has outer layers.
-const SAMPLE: usize = 20;
+const SAMPLE_LINES: usize = 20;
 
-/// After so many lines of other programs, the next relevant one is searched by its words and no longer line by line.
-const NEAR: usize = 16;
+/// After this many irrelevant lines in a row, scanning goes back from single lines to the keyword search.
+const MAX_IRRELEVANT_LINES: usize = 16;
 
 /// Adds the lines of a piece of a log that [`read`](super::read) can use. The piece has to consist of whole lines.
 pub fn select(piece: &[u8], into: &mut Vec<u8>) {
-    relevant(piece, |line| add(line, into));
+    for_each_relevant_line(piece, |line| append_line(line, into));
 }
 
-/// Finds those lines.
-pub(super) fn relevant(piece: &[u8], mut found: impl FnMut(&[u8])) {
-    let search = if has_outer_layers(piece) {
-        SEARCH.as_ref()
+/// Calls `visit` for each line that [`select`] takes.
+pub(super) fn for_each_relevant_line(piece: &[u8], visit: impl FnMut(&[u8])) {
+    if has_outer_layers(piece)
+        && let Some(search) = SEARCH.as_ref()
+    {
+        scan_by_keywords(piece, search, visit);
     } else {
-        None
-    };
-    let Some(search) = search else {
-        let mut filter = LineFilter::default();
-        // An engine that writes to the file itself begins nearly each line like this.
-        let mut takes = |line: &[u8]| {
-            if line.starts_with(b"time=\"") {
-                filter.takes_engine_line()
-            } else {
-                filter.takes(&lossy(line))
-            }
+        scan_every_line(piece, visit);
+    }
+}
+
+fn scan_every_line(piece: &[u8], mut visit: impl FnMut(&[u8])) {
+    let mut filter = LineFilter::default();
+    for line in lines(piece) {
+        // An engine that writes to the file itself begins nearly every line like this.
+        let is_relevant = if line.starts_with(b"time=\"") {
+            filter.takes_engine_line()
+        } else {
+            filter.takes(&lossy(line))
         };
-        return lines(piece).filter(|line| takes(line)).for_each(found);
-    };
-    let (mut at, mut engine) = (0, Head::default());
-    while let Some(word) = search.find_in(piece, (at..piece.len()).into()) {
-        let start = memrchr(b'\n', &piece[at..word.start()]).map_or(at, |end| at + end + 1);
-        at = start;
-        // What follows a line may be a part of it: a crash, or how often it was repeated.
-        let (mut follows, mut others) = (true, 0);
-        for line in lines(&piece[start..]) {
+        if is_relevant {
+            visit(line);
+        }
+    }
+}
+
+/// Jumps to the next line with a keyword, and reads on from there while relevant lines keep coming.
+fn scan_by_keywords(piece: &[u8], search: &Searcher, mut visit: impl FnMut(&[u8])) {
+    let mut offset = 0;
+    let mut engine = EnginePrefix::default();
+    while let Some(keyword) = search.find_in(piece, (offset..piece.len()).into()) {
+        if let Some(line_break) = memrchr(b'\n', &piece[offset..keyword.start()]) {
+            offset += line_break + 1;
+        }
+
+        let mut irrelevant_lines = 0;
+        for line in lines(&piece[offset..]) {
+            // A line of unknown origin may continue the previous one, so it matters only after a relevant line.
             let sender = engine.sender(line);
-            if others > NEAR || sender == Sender::Unknown && !follows {
+            if irrelevant_lines > MAX_IRRELEVANT_LINES
+                || (sender == Sender::Unknown && irrelevant_lines > 0)
+            {
                 break;
             }
-            at += line.len();
-            follows = match sender {
+            offset += line.len();
+
+            let is_relevant = match sender {
                 Sender::Engine => true,
                 Sender::Irrelevant => false,
                 Sender::Other if search.find(line).is_none() => false,
                 Sender::Other | Sender::Unknown => super::is_relevant(&lossy(line)),
             };
-            others = if follows { 0 } else { others + 1 };
-            if follows {
-                if sender != Sender::Engine {
-                    engine = Head::parse(line).unwrap_or(engine);
-                }
-                found(line);
+            if !is_relevant {
+                irrelevant_lines += 1;
+                continue;
             }
+
+            irrelevant_lines = 0;
+            if sender != Sender::Engine {
+                engine = EnginePrefix::parse(line).unwrap_or(engine);
+            }
+            visit(line);
         }
     }
 }
 
-/// How a line of the engine began. The next lines are told apart by it, without parsing them.
+/// The prefix of the last engine line. Comparing with it classifies the next lines without parsing them.
 #[derive(Clone, Copy, Default)]
-struct Head<'a> {
+struct EnginePrefix<'a> {
     /// The part of the stamp that changes once an hour at most.
     date: [u8; 10],
-    /// Where the stamp ends.
-    stamp: usize,
+    stamp_length: usize,
     /// From there to the tag: ` node1 `. Empty before the first line of the engine.
     host: &'a [u8],
     /// From the stamp to the message: ` node1 dockerd[42]: `.
@@ -96,20 +113,21 @@ enum Sender {
     Unknown,
 }
 
-impl<'a> Head<'a> {
+impl<'a> EnginePrefix<'a> {
     fn parse(line: &'a [u8]) -> Option<Self> {
         let text = std::str::from_utf8(line).ok()?;
-        let outer =
-            Outer::open(text).filter(|it| !it.text.is_empty() && text.starts_with(it.stamp))?;
-        // Only such a program is relevant whatever it says.
+        let outer = Outer::parse(text)
+            .filter(|outer| !outer.text.is_empty() && text.starts_with(outer.stamp))?;
+        // Only a program that is relevant regardless of its message can serve as the reference.
         relevance(outer.tag, "")?;
-        let stamp = outer.stamp.len();
-        let sender = text.get(stamp..text.len() - outer.text.len())?;
+
+        let stamp_length = outer.stamp.len();
+        let sender = text.get(stamp_length..text.len() - outer.text.len())?;
         let host_and_tag = sender.as_bytes();
         let host = &host_and_tag[..sender.rfind(outer.tag)?];
         Some(Self {
-            date: *line[..stamp].first_chunk()?,
-            stamp,
+            date: *line[..stamp_length].first_chunk()?,
+            stamp_length,
             host,
             host_and_tag,
         })
@@ -119,17 +137,20 @@ impl<'a> Head<'a> {
         if self.host.is_empty() || line.first_chunk() != Some(&self.date) {
             return Sender::Unknown;
         }
-        let rest = line.get(self.stamp..).unwrap_or_default();
+        let rest = line.get(self.stamp_length..).unwrap_or_default();
         if rest.starts_with(self.host_and_tag) {
             return Sender::Engine;
         }
+
+        // This may be `last message repeated N times`. The test of the last byte is a shortcut.
         let text = line.trim_ascii_end();
         if matches!(text, [.., b's' | b'e'])
             && (text.ends_with(b" times") || text.ends_with(b" time"))
         {
             return Sender::Unknown;
         }
-        // Without a host in the engine's lines, what stands there may be the host of another line.
+
+        // If the engine's lines have no host, the supposed tag may be the host of this line.
         match rest.strip_prefix(self.host) {
             Some(tag @ [b'!'..=b'~', ..]) if !may_be_relevant(tag) && self.host.len() > 1 => {
                 Sender::Irrelevant
@@ -139,13 +160,14 @@ impl<'a> Head<'a> {
     }
 }
 
-/// When a line was written, whichever program wrote it; `None` for one that does not tell.
+/// The time of a line from any program, if the line has one.
 pub fn written(line: &str, reading: &Reading) -> Option<Timestamp> {
     let line = syslog::trimmed(line);
     if journal::is_record(line) {
         return journal::Record::read(line)?.at();
     }
-    let (outer, inner) = match Outer::open(line) {
+
+    let (outer, inner) = match Outer::parse(line) {
         Some(outer) if outer.repeats().is_some() => return None,
         // The engine's own time is the better one.
         Some(outer) if relevance(outer.tag, outer.text).is_some() => (
@@ -156,13 +178,14 @@ pub fn written(line: &str, reading: &Reading) -> Option<Timestamp> {
         None if logrus::is_logrus(line) => (None, logrus::Inner::read(line).at),
         None => return None,
     };
-    stamp::Calendar::new(reading.written, reading.offset_seconds).settle(outer, inner)
+    stamp::Calendar::new(reading.written, reading.offset_seconds).resolve(outer, inner)
 }
 
 fn has_outer_layers(piece: &[u8]) -> bool {
-    let (mut with, mut without) = (0, 0);
-    for line in lines(piece).take(SAMPLE) {
-        match Outer::open(syslog::trimmed(&lossy(line))) {
+    let mut with = 0;
+    let mut without = 0;
+    for line in lines(piece).take(SAMPLE_LINES) {
+        match Outer::parse(syslog::trimmed(&lossy(line))) {
             Some(_) => with += 1,
             None => without += 1,
         }
@@ -170,7 +193,7 @@ fn has_outer_layers(piece: &[u8]) -> bool {
     with >= without
 }
 
-/// The lines with their ends.
+/// Splits into lines, each including its line break.
 pub(super) fn lines(mut piece: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let length = memchr(b'\n', piece).map_or(piece.len(), |end| end + 1);
@@ -180,13 +203,13 @@ pub(super) fn lines(mut piece: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// A host that lost power leaves zeros where lines were that never reached the disk.
-fn zeros(line: &[u8]) -> usize {
+/// After a power loss, a log has zeros in place of the lines that never reached the disk.
+fn leading_zeros(line: &[u8]) -> usize {
     line.iter().take_while(|b| **b == 0).count()
 }
 
-pub(super) fn add(line: &[u8], into: &mut Vec<u8>) {
-    into.extend_from_slice(&line[zeros(line)..]);
+pub(super) fn append_line(line: &[u8], into: &mut Vec<u8>) {
+    into.extend_from_slice(&line[leading_zeros(line)..]);
     if line.last() != Some(&b'\n') {
         into.push(b'\n');
     }

@@ -1,6 +1,6 @@
-//! Stamps of the outer and inner layers; a year and a zone are added where they are missing.
+//! Parses the timestamps of log lines, and infers a missing year or time zone.
 
-use jiff::civil::DateTime;
+use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
 use std::ops::Range;
@@ -41,6 +41,7 @@ fn split_localised(line: &str) -> Option<(&str, &str)> {
         .filter(|rest| rest.starts_with(|first: char| first.is_ascii_digit()));
     let line = padded.unwrap_or(line);
     let bytes = line.as_bytes();
+
     let month = bytes
         .iter()
         .take(LONGEST_MONTH + 1)
@@ -49,15 +50,15 @@ fn split_localised(line: &str) -> Option<(&str, &str)> {
         .get(..month)?
         .iter()
         .any(|b| b.is_ascii_alphabetic() || !b.is_ascii());
+
     let day = skip_spaces(bytes, month);
     let after = word_end(bytes, day);
     let is_day =
         (1..=2).contains(&(after - day)) && bytes.get(day..after)?.iter().all(u8::is_ascii_digit);
     let time = skip_spaces(bytes, after);
-    if !is_name || !is_day {
+    if !is_name || !is_day || !starts_with_time(bytes.get(time..)?) {
         return None;
     }
-    shaped(bytes.get(time..)?, b"00:00:00", usize::MAX)?;
     let end = word_end(bytes, time);
     Some((line.get(..end)?, line.get(end + 1..).unwrap_or("")))
 }
@@ -65,26 +66,41 @@ fn split_localised(line: &str) -> Option<(&str, &str)> {
 fn split_english(line: &str) -> Option<(&str, &str)> {
     let bytes = line.as_bytes();
     let end = match bytes.first()? {
+        // `2026-08-02T10:11:12+02:00`
         b'0'..=b'9' if bytes.get(4) == Some(&b'-') => {
-            shaped(bytes, b"0000-00-00 00:00:00", 10)?;
-            word_end(bytes, 19)
+            if !starts_with_date_and_time(bytes) {
+                return None;
+            }
+            word_end(bytes, "2026-08-02T10:11:12".len())
         }
+        // `1785658272.123456`
         b'0'..=b'9' => {
             let dot = bytes.iter().position(|b| !b.is_ascii_digit())?;
             let end = word_end(bytes, dot);
             let fraction = bytes.get(dot + 1..end)?;
-            (dot >= 9 && bytes[dot] == b'.' && fraction.iter().all(u8::is_ascii_digit))
-                .then_some(end)?
+            let is_unix_time =
+                dot >= 9 && bytes[dot] == b'.' && fraction.iter().all(u8::is_ascii_digit);
+            if !is_unix_time {
+                return None;
+            }
+            end
         }
-        b'A'..=b'Z' if is_one_of(MONTHS, bytes) => {
+        // `Aug  2 10:11:12`
+        b'A'..=b'Z' if starts_with_name(MONTHS, bytes) => {
             let day = skip_spaces(bytes, 3);
             let time = skip_spaces(bytes, word_end(bytes, day));
-            shaped(bytes.get(time..)?, b"00:00:00", usize::MAX)?;
+            if !starts_with_time(bytes.get(time..)?) {
+                return None;
+            }
             word_end(bytes, time)
         }
-        b'A'..=b'Z' if is_one_of(WEEKDAYS, bytes) => {
-            shaped(bytes.get(4..)?, b"0000-00-00 00:00:00", 10)?;
-            word_end(bytes, word_end(bytes, 23) + 1)
+        // `Sun 2026-08-02 10:11:12 CEST`
+        b'A'..=b'Z' if starts_with_name(WEEKDAYS, bytes) => {
+            if !starts_with_date_and_time(bytes.get(4..)?) {
+                return None;
+            }
+            let zone = word_end(bytes, "Sun 2026-08-02 10:11:12".len()) + 1;
+            word_end(bytes, zone)
         }
         _ => return None,
     };
@@ -96,90 +112,78 @@ impl Stamp {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let bytes = text.as_bytes();
         match bytes.first()? {
-            b'0'..=b'9' if bytes.get(4) == Some(&b'-') => dated(text),
+            b'0'..=b'9' if bytes.get(4) == Some(&b'-') => parse_date_and_time(text),
             b'0'..=b'9' => {
                 let (seconds, fraction) = text.split_once('.')?;
-                let nanos = i32::try_from(nanoseconds(fraction)?.0).ok()?;
+                let (nanos, _) = parse_fraction(fraction);
                 Timestamp::new(seconds.parse().ok()?, nanos)
                     .ok()
                     .map(Self::Exact)
             }
-            _ if is_one_of(MONTHS, bytes) => {
+            _ if starts_with_name(MONTHS, bytes) => {
                 let month = 1 + MONTHS.chunks(3).position(|m| bytes.starts_with(m))?;
                 let mut words = text.split(' ').skip(1).filter(|w| !w.is_empty());
                 let day = words.next()?.parse().ok()?;
-                let (time, _) = clock(words.next()?)?;
-                Some(Self::Yearless(at(
-                    LEAP_YEAR,
-                    i8::try_from(month).ok()?,
-                    day,
-                    time,
-                )?))
+                let (time, _) = parse_time(words.next()?)?;
+                let date = Date::new(LEAP_YEAR, i8::try_from(month).ok()?, day).ok()?;
+                Some(Self::Yearless(date.to_datetime(time)))
             }
-            _ => dated(text.get(4..)?),
+            // Skip the weekday.
+            _ => parse_date_and_time(text.get(4..)?),
         }
     }
 }
 
 /// The time of an engine's line, which is RFC 3339.
 pub(super) fn rfc3339(text: &str) -> Option<Timestamp> {
-    match dated(text)? {
+    match parse_date_and_time(text)? {
         Stamp::Exact(at) => Some(at),
         _ => None,
     }
 }
 
 /// `2026-08-02T10:11:12.123456+02:00`, with or without its fraction and its zone.
-fn dated(text: &str) -> Option<Stamp> {
-    let number = |range: Range<usize>| text.get(range)?.parse::<i16>().ok();
-    let small = |range| i8::try_from(number(range)?).ok();
-    let (time, zone) = clock(text.get(11..)?)?;
-    let civil = at(number(0..4)?, small(5..7)?, small(8..10)?, time)?;
-    match offset(zone.trim_start()) {
+fn parse_date_and_time(text: &str) -> Option<Stamp> {
+    let year = text.get(0..4)?.parse().ok()?;
+    let month = text.get(5..7)?.parse().ok()?;
+    let day = text.get(8..10)?.parse().ok()?;
+    let (time, zone) = parse_time(text.get(11..)?)?;
+
+    let civil = Date::new(year, month, day).ok()?.to_datetime(time);
+    match parse_offset(zone.trim_start()) {
         Some(offset) => offset.to_timestamp(civil).ok().map(Stamp::Exact),
         None => Some(Stamp::Local(civil)),
     }
 }
 
-/// Hour, minute, second and nanosecond.
-type Time = (i8, i8, i8, i32);
-
 /// `10:11:12.123456`, and what follows it.
-fn clock(text: &str) -> Option<(Time, &str)> {
+fn parse_time(text: &str) -> Option<(Time, &str)> {
     let number = |range: Range<usize>| text.get(range)?.parse::<i8>().ok();
     let (nanos, rest) = match text.get(8..)?.strip_prefix(['.', ',']) {
-        Some(fraction) => nanoseconds(fraction)?,
+        Some(fraction) => parse_fraction(fraction),
         None => (0, text.get(8..)?),
     };
-    // A leap second is the 61st of its minute, for which jiff has no name.
+    // jiff cannot represent a leap second, so it counts as the second before.
     let second = number(6..8)?.min(59);
-    Some((
-        (
-            number(0..2)?,
-            number(3..5)?,
-            second,
-            i32::try_from(nanos).ok()?,
-        ),
-        rest,
-    ))
+    let time = Time::new(number(0..2)?, number(3..5)?, second, nanos).ok()?;
+    Some((time, rest))
 }
 
 /// The digits of a fraction as nanoseconds, and what follows them.
-fn nanoseconds(text: &str) -> Option<(u32, &str)> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let nanos = (0..9).fold(0, |nanos, at| {
-        let digit = if at < digits {
-            text.as_bytes()[at] - b'0'
-        } else {
-            0
-        };
-        nanos * 10 + u32::from(digit)
-    });
-    Some((nanos, text.get(digits..)?))
+fn parse_fraction(text: &str) -> (i32, &str) {
+    let length = text.bytes().take_while(u8::is_ascii_digit).count();
+    let (digits, rest) = text.split_at(length);
+
+    let mut nanos = 0;
+    for place in 0..9 {
+        let digit = digits.as_bytes().get(place).map_or(0, |digit| digit - b'0');
+        nanos = nanos * 10 + i32::from(digit);
+    }
+    (nanos, rest)
 }
 
-/// `Z`, `+02:00`, `+0200`; of the abbreviations only the two that mean one thing everywhere.
-fn offset(zone: &str) -> Option<Offset> {
+/// Parses `Z`, `+02:00` or `+0200`. Of the abbreviations, only UTC and GMT are unambiguous.
+fn parse_offset(zone: &str) -> Option<Offset> {
     if matches!(zone, "Z" | "UTC" | "GMT") {
         return Some(Offset::UTC);
     }
@@ -198,25 +202,30 @@ fn offset(zone: &str) -> Option<Offset> {
     Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()
 }
 
-fn at(year: i16, month: i8, day: i8, (hour, minute, second, nanos): Time) -> Option<DateTime> {
-    DateTime::new(year, month, day, hour, minute, second, nanos).ok()
+fn starts_with_time(bytes: &[u8]) -> bool {
+    starts_with_pattern(bytes, b"00:00:00")
 }
 
-/// Whether the text has the digits and marks of the pattern; at `free` a `T` may stand for the mark.
-fn shaped(bytes: &[u8], pattern: &[u8], free: usize) -> Option<()> {
-    let text = bytes.get(..pattern.len())?;
-    let fits = text
+fn starts_with_date_and_time(bytes: &[u8]) -> bool {
+    starts_with_pattern(bytes, b"0000-00-00 00:00:00")
+}
+
+/// In the pattern, `0` matches any digit, and a space also matches `T`.
+fn starts_with_pattern(bytes: &[u8], pattern: &[u8]) -> bool {
+    let Some(start) = bytes.get(..pattern.len()) else {
+        return false;
+    };
+    start
         .iter()
         .zip(pattern)
-        .enumerate()
-        .all(|(index, (byte, wanted))| match wanted {
+        .all(|(byte, wanted)| match wanted {
             b'0' => byte.is_ascii_digit(),
-            _ => byte == wanted || (index == free && *byte == b'T'),
-        });
-    fits.then_some(())
+            b' ' => matches!(byte, b' ' | b'T'),
+            _ => byte == wanted,
+        })
 }
 
-fn is_one_of(names: &[u8], bytes: &[u8]) -> bool {
+fn starts_with_name(names: &[u8], bytes: &[u8]) -> bool {
     bytes.get(3) == Some(&b' ')
         && bytes
             .first_chunk::<3>()
@@ -239,11 +248,10 @@ fn skip_spaces(bytes: &[u8], from: usize) -> usize {
         .map_or(bytes.len(), |at| from + at)
 }
 
-/// Gives stamps their year and zone, taking a file's lines from the last to the first.
+/// Infers the year and zone of timestamps. It must get a file's lines from the last to the first.
 ///
-/// The file was written after its last line, and every line before the one that follows it: so each line
-/// gets the latest year that does not put it after what follows. An engine's line tells the time twice,
-/// once by the clock of the log and once with year and zone, and so sets both right for the lines before.
+/// Each line gets the latest year that does not put it after the following line, or after the file's modification time.
+/// An engine line has both the log's timestamp and its own complete one, so it corrects year and zone for the lines before it.
 pub(super) struct Calendar {
     /// The time of the line that follows.
     next: Timestamp,
@@ -263,7 +271,7 @@ impl Calendar {
     }
 
     /// The time of a line from the stamps of its outer and inner layers.
-    pub(super) fn settle(
+    pub(super) fn resolve(
         &mut self,
         outer: Option<Stamp>,
         inner: Option<Timestamp>,
@@ -277,14 +285,14 @@ impl Calendar {
             }
             (None, Some(Stamp::Exact(at))) => at,
             (None, Some(Stamp::Local(civil))) => self.offset.to_timestamp(civil).ok()?,
-            (None, Some(Stamp::Yearless(civil))) => self.latest(civil)?,
+            (None, Some(Stamp::Yearless(civil))) => self.in_latest_possible_year(civil)?,
             (None, None) => return None,
         };
         self.next = at;
         Some(at)
     }
 
-    fn latest(&self, civil: DateTime) -> Option<Timestamp> {
+    fn in_latest_possible_year(&self, civil: DateTime) -> Option<Timestamp> {
         let latest = self.next.as_second() + MAX_DISORDER.as_secs();
         let year = self.offset.to_datetime(self.next).year() + 1;
         // A 29 February has to go back to a leap year, which can be eight years off.
@@ -295,7 +303,7 @@ impl Calendar {
     }
 }
 
-/// The zone of the log's clock, if it and the engine's clock agree.
+/// Derives the log's time zone from the two timestamps of an engine line.
 fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
     const QUARTER_HOUR_SECONDS: i64 = 900;
     let utc = Offset::UTC.to_datetime(inner);
@@ -312,11 +320,13 @@ fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
             },
         )?,
     };
-    let apart = Offset::UTC.to_timestamp(civil).ok()?.as_second() - inner.as_second();
-    let rounded =
-        (apart + QUARTER_HOUR_SECONDS / 2).div_euclid(QUARTER_HOUR_SECONDS) * QUARTER_HOUR_SECONDS;
-    // More than moments apart, the line was held up on its way and tells nothing about zones.
-    if (apart - rounded).abs() > 5 || rounded.abs() > 14 * 3600 {
+
+    let difference = Offset::UTC.to_timestamp(civil).ok()?.as_second() - inner.as_second();
+    let rounded = (difference + QUARTER_HOUR_SECONDS / 2).div_euclid(QUARTER_HOUR_SECONDS)
+        * QUARTER_HOUR_SECONDS;
+
+    // If the difference is not a plausible zone offset, the line was delayed on its way to the log.
+    if (difference - rounded).abs() > 5 || rounded.abs() > 14 * 3600 {
         return None;
     }
     Offset::from_seconds(i32::try_from(rounded).ok()?).ok()
@@ -417,7 +427,7 @@ mod tests {
         let mut calendar = Calendar::new(written.parse().unwrap(), 0);
         let settle = |stamp: &&str| {
             calendar
-                .settle(Stamp::parse(stamp), None)
+                .resolve(Stamp::parse(stamp), None)
                 .unwrap()
                 .to_string()
         };
@@ -473,18 +483,18 @@ mod tests {
     #[test]
     fn learns_year_and_zone_from_a_line_that_tells_both() {
         let mut calendar = Calendar::new("2026-08-02T00:00:00Z".parse().unwrap(), 0);
-        calendar.settle(
+        calendar.resolve(
             Stamp::parse("Mar 17 02:27:48"),
             "2017-03-17T06:27:48.6Z".parse().ok(),
         );
-        let before = calendar.settle(Stamp::parse("Mar 17 02:27:47"), None);
+        let before = calendar.resolve(Stamp::parse("Mar 17 02:27:47"), None);
         assert_eq!(before.unwrap().to_string(), "2017-03-17T06:27:47Z");
     }
 
     #[test]
     fn learns_no_zone_from_a_line_that_came_late() {
         let mut calendar = Calendar::new("2026-08-02T00:00:00Z".parse().unwrap(), 7200);
-        calendar.settle(
+        calendar.resolve(
             Stamp::parse("Aug  1 10:04:00"),
             "2026-08-01T08:00:00Z".parse().ok(),
         );

@@ -8,7 +8,7 @@ pub(super) struct Outer<'a> {
     /// The unparsed stamp, for [`stamp::Stamp::parse`].
     pub(super) stamp: &'a str,
     pub(super) host: Option<&'a str>,
-    /// The program's name, empty where there is none.
+    /// The program's name, empty if there is none.
     pub(super) tag: &'a str,
     pub(super) pid: Option<u32>,
     pub(super) text: &'a str,
@@ -27,39 +27,43 @@ pub(super) fn is_separator(line: &str) -> bool {
 
 /// Whether the line only reports repetitions of the line before it.
 pub(super) fn repeats_last(line: &str) -> bool {
-    Outer::open(trimmed(line)).is_some_and(|outer| outer.repeats().is_some())
+    Outer::parse(trimmed(line)).is_some_and(|outer| outer.repeats().is_some())
 }
 
 impl<'a> Outer<'a> {
     /// Parses a line in any format of syslog or `journalctl -o short*`.
-    pub(super) fn open(line: &'a str) -> Option<Self> {
-        if let Some(line) = line.strip_prefix('[') {
-            return Self::ring_buffer(line);
+    pub(super) fn parse(line: &'a str) -> Option<Self> {
+        if let Some(rest) = line.strip_prefix('[') {
+            return Self::parse_dmesg(rest);
         }
-        let line = match line.strip_prefix('<') {
-            Some(line) => {
-                let (priority, line) = line.split_once('>')?;
-                if priority.is_empty() || priority.len() > 3 {
-                    return None;
-                }
-                match line.strip_prefix("1 ") {
-                    Some(line) => return Self::rfc5424(line),
-                    None => line,
-                }
-            }
-            None => line,
+        let Some(rest) = line.strip_prefix('<') else {
+            return Self::parse_traditional(line);
         };
+
+        let (priority, rest) = rest.split_once('>')?;
+        if priority.is_empty() || priority.len() > 3 {
+            return None;
+        }
+        match rest.strip_prefix("1 ") {
+            Some(rest) => Self::parse_rfc5424(rest),
+            None => Self::parse_traditional(rest),
+        }
+    }
+
+    /// `Aug  2 10:11:12 host dockerd[1234]: text`, with any kind of timestamp.
+    fn parse_traditional(line: &'a str) -> Option<Self> {
         let Some((stamp, rest)) = stamp::split(line) else {
-            return Self::unstamped(line);
+            return Self::parse_unstamped(line);
         };
+
         // A hostname that was deleted from the line leaves two spaces.
         let rest = rest.trim_start_matches(' ');
         let end = rest.bytes().position(|b| b == b' ').unwrap_or(rest.len());
         // `journalctl --no-hostname` omits the host, and no host ends in a colon.
         if rest[..end].ends_with(':') {
-            return Some(Self::tagged(stamp, None, rest));
+            return Some(Self::parse_tagged(stamp, None, rest));
         }
-        Some(Self::tagged(
+        Some(Self::parse_tagged(
             stamp,
             Some(&rest[..end]),
             without_priority(rest[end..].trim_start_matches(' ')),
@@ -67,17 +71,17 @@ impl<'a> Outer<'a> {
     }
 
     /// `dockerd[1234]: text`: stamp and host were cut off before the log was sent.
-    fn unstamped(line: &'a str) -> Option<Self> {
+    fn parse_unstamped(line: &'a str) -> Option<Self> {
         let is_tagged = ["dockerd[", "containerd[", "systemd["]
             .iter()
             .any(|tag| line.starts_with(tag));
         is_tagged
-            .then(|| Self::tagged("", None, line))
+            .then(|| Self::parse_tagged("", None, line))
             .filter(|outer| outer.pid.is_some())
     }
 
     /// `dockerd[1234]: text` or `dockerd: text`.
-    fn tagged(stamp: &'a str, host: Option<&'a str>, rest: &'a str) -> Self {
+    fn parse_tagged(stamp: &'a str, host: Option<&'a str>, rest: &'a str) -> Self {
         let untagged = Self {
             stamp,
             host,
@@ -88,6 +92,7 @@ impl<'a> Outer<'a> {
         let Some(end) = rest.bytes().position(|b| matches!(b, b'[' | b':' | b' ')) else {
             return untagged;
         };
+
         let (tag, after) = rest.split_at(end);
         let (pid, text) = match after.as_bytes()[0] {
             b':' => (None, &after[1..]),
@@ -95,7 +100,8 @@ impl<'a> Outer<'a> {
                 let Some(end) = after.bytes().position(|b| b == b']') else {
                     return untagged;
                 };
-                let (pid, text) = (&after[1..end], &after[end + 1..]);
+                let pid = &after[1..end];
+                let text = &after[end + 1..];
                 (pid.parse().ok(), text.strip_prefix(':').unwrap_or(text))
             }
             _ => return untagged,
@@ -109,11 +115,15 @@ impl<'a> Outer<'a> {
     }
 
     /// `2026-08-02T10:11:12.123456+02:00 host dockerd 1234 - - text`, after the version.
-    fn rfc5424(line: &'a str) -> Option<Self> {
+    fn parse_rfc5424(line: &'a str) -> Option<Self> {
         let mut words = line.splitn(6, ' ');
-        let mut word = || words.next();
-        let (stamp, host, tag, pid, _id, rest) =
-            (word()?, word()?, word()?, word()?, word()?, word()?);
+        let stamp = words.next()?;
+        let host = words.next()?;
+        let tag = words.next()?;
+        let pid = words.next()?;
+        let _message_id = words.next()?;
+        let rest = words.next()?;
+
         let text = structured_data_end(rest).and_then(|end| rest.get(end..))?;
         Some(Self {
             stamp,
@@ -128,7 +138,7 @@ impl<'a> Outer<'a> {
     }
 
     /// `12345.678901] text` or `Sun Aug  2 10:11:12 2026] text`: the format of `dmesg`, after the bracket.
-    fn ring_buffer(line: &'a str) -> Option<Self> {
+    fn parse_dmesg(line: &'a str) -> Option<Self> {
         let (stamp, text) = line.split_once("] ")?;
         let since_boot = !stamp.is_empty()
             && stamp
@@ -148,7 +158,7 @@ impl<'a> Outer<'a> {
         })
     }
 
-    /// The repetitions of the line before, where this line reports nothing else.
+    /// The count in `last message repeated N times`.
     pub(super) fn repeats(&self) -> Option<u32> {
         if !self.tag.is_empty() {
             return None;
@@ -163,17 +173,13 @@ fn without_priority(text: &str) -> &str {
     const LEVELS: [&str; 10] = [
         "emerg", "panic", "alert", "crit", "err", "warn", "warning", "notice", "info", "debug",
     ];
-    let Some((word, rest)) = text.split_once(' ') else {
-        return text;
-    };
-    if word
-        .split_once('.')
-        .is_some_and(|(_, level)| LEVELS.contains(&level))
+    if let Some((word, rest)) = text.split_once(' ')
+        && let Some((_, level)) = word.split_once('.')
+        && LEVELS.contains(&level)
     {
-        rest
-    } else {
-        text
+        return rest;
     }
+    text
 }
 
 /// `-` or `[id name="value"]…`, in which `\]` closes nothing (RFC 5424, 6.3).
@@ -182,36 +188,34 @@ fn structured_data_end(text: &str) -> Option<usize> {
     if bytes.first() == Some(&b'-') {
         return Some(1);
     }
-    let mut at = 0;
+
+    let mut offset = 0;
     let mut quoted = false;
-    while bytes.get(at) == Some(&b'[') {
+    while bytes.get(offset) == Some(&b'[') {
         loop {
-            at += 1;
-            match bytes.get(at)? {
-                b'\\' => at += 1,
+            offset += 1;
+            match bytes.get(offset)? {
+                b'\\' => offset += 1,
                 b'"' => quoted = !quoted,
                 b']' if !quoted => break,
                 _ => {}
             }
         }
-        at += 1;
+        offset += 1;
     }
-    (at > 0).then_some(at)
+    (offset > 0).then_some(offset)
 }
 
 /// Unfolds rsyslog's `message repeated 5 times: [ text]`.
 pub(super) fn unfolded(text: &str) -> (u32, &str) {
-    let folded = || {
-        let (times, text) = text
-            .trim_start()
-            .strip_prefix("message repeated ")?
-            .split_once(" times: [")?;
-        Some((
-            times.parse().ok()?,
-            text.strip_suffix(']').unwrap_or(text).trim_start(),
-        ))
-    };
-    folded().unwrap_or((1, text))
+    if let Some(rest) = text.trim_start().strip_prefix("message repeated ")
+        && let Some((times, message)) = rest.split_once(" times: [")
+        && let Ok(times) = times.parse()
+    {
+        let message = message.strip_suffix(']').unwrap_or(message);
+        return (times, message.trim_start());
+    }
+    (1, text)
 }
 
 #[cfg(test)]
@@ -219,7 +223,7 @@ mod tests {
     use super::*;
 
     fn parts(line: &str) -> (Option<&str>, &str, Option<u32>, &str) {
-        let outer = Outer::open(line).unwrap();
+        let outer = Outer::parse(line).unwrap();
         (outer.host, outer.tag, outer.pid, outer.text)
     }
 
@@ -254,7 +258,7 @@ mod tests {
         let line = "<30>1 2026-08-02T10:11:12.1+02:00 - dockerd - ID47 [a@1 b=\"x\\]]\\\"\"][c d=\"\"] \u{feff}a [b]";
         assert_eq!(parts(line), (None, "dockerd", None, "a [b]"));
         assert_eq!(
-            Outer::open(r#"<30>1 2026-08-02T10:11:12.1+02:00 h dockerd 12 - [a b="x] a"#),
+            Outer::parse(r#"<30>1 2026-08-02T10:11:12.1+02:00 h dockerd 12 - [a b="x] a"#),
             None
         );
     }
@@ -269,7 +273,7 @@ mod tests {
             parts("dockerd[12]: a: b"),
             (None, "dockerd", Some(12), "a: b")
         );
-        assert_eq!(Outer::open("dockerd[x] a"), None);
+        assert_eq!(Outer::parse("dockerd[x] a"), None);
     }
 
     #[test]
@@ -287,7 +291,7 @@ mod tests {
             (None, "kernel", None, "IPVS: x")
         );
         assert_eq!(
-            Outer::open("[signal SIGSEGV: segmentation violation code=0x1] x"),
+            Outer::parse("[signal SIGSEGV: segmentation violation code=0x1] x"),
             None
         );
     }
@@ -302,7 +306,7 @@ mod tests {
             "INFO[0001] x",
             "goroutine 1 [x]:",
         ] {
-            assert_eq!(Outer::open(line), None, "{line}");
+            assert_eq!(Outer::parse(line), None, "{line}");
         }
     }
 

@@ -1,44 +1,94 @@
-//! What the last update of a service changed, by its two specifications.
+//! Compares a service's specification with the previous one, to find what the last update changed.
 
-use super::named;
-use super::wire::{ContainerSpec, MountSpec, Reference};
+use super::wire::{ContainerSpec, MountSpec, PreviousSpec, Reference, Spec, TaskTemplate};
+use super::{config_file, split_variable};
 use crate::parse::resources::Amount;
-use crate::service::{Changed, Edit};
+use crate::parse::spec_parts::Digested;
+use crate::service::{Changed, ConfigFile, Edit, SpecPart};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-pub(super) fn edits(
-    mut before: BTreeMap<String, String>,
-    now: BTreeMap<String, String>,
-) -> Vec<Edit> {
-    let set = now.into_iter().map(|(name, new)| Edit {
-        old: before.remove(&name),
-        new: Some(new),
+/// The fields of a [`crate::service::Service`] that describe its last update.
+#[derive(Default)]
+pub(super) struct LastUpdate {
+    pub(super) changed: Vec<Changed>,
+    pub(super) changed_parts: Vec<SpecPart>,
+    pub(super) edits: Vec<Edit>,
+    pub(super) replaced_configs: Vec<ConfigFile>,
+    pub(super) previous_command: Vec<String>,
+    pub(super) previous_hostname: Option<String>,
+    pub(super) previous_image: Option<String>,
+    pub(super) previous_template: Option<u64>,
+}
+
+impl LastUpdate {
+    pub(super) fn compare(
+        previous: Digested<PreviousSpec>,
+        current: &Digested<Spec>,
+        template: &TaskTemplate,
+    ) -> Self {
+        let changed_parts = current.parts_changed_since(&previous);
+        let old_template = previous.fields.task_template;
+        let old = old_template.container_spec;
+        let new = &template.container_spec;
+        let old_values =
+            old.displayed_values(&previous.fields.labels, &old_template.resources.limits);
+        let new_values = new.displayed_values(&current.fields.labels, &template.resources.limits);
+
+        Self {
+            changed: new.changed_since(&old),
+            changed_parts,
+            edits: diff_values(old_values, new_values),
+            replaced_configs: removed_configs(&old.configs, &new.configs),
+            previous_command: [old.command, old.args].concat(),
+            previous_hostname: old.hostname,
+            previous_image: Some(old.image),
+            previous_template: previous.template.digest,
+        }
+    }
+}
+
+/// Lists the removed values first, and then the added and changed ones.
+fn diff_values(mut before: BTreeMap<String, String>, now: BTreeMap<String, String>) -> Vec<Edit> {
+    let mut added_or_changed = Vec::new();
+    for (name, new) in now {
+        let old = before.remove(&name);
+        if old.as_ref() != Some(&new) {
+            added_or_changed.push(Edit {
+                name,
+                old,
+                new: Some(new),
+            });
+        }
+    }
+
+    let removed = before.into_iter().map(|(name, old)| Edit {
         name,
+        old: Some(old),
+        new: None,
     });
-    let set: Vec<Edit> = set.filter(|edit| edit.old != edit.new).collect();
+    removed.chain(added_or_changed).collect()
+}
+
+fn removed_configs(before: &[Reference], now: &[Reference]) -> Vec<ConfigFile> {
     before
-        .into_iter()
-        .map(|(name, old)| Edit {
-            name,
-            old: Some(old),
-            new: None,
-        })
-        .chain(set)
+        .iter()
+        .filter(|old| now.iter().all(|config| config.name != old.name))
+        .filter_map(config_file)
         .collect()
 }
 
 impl ContainerSpec {
     /// The settings whose values are worth showing.
-    pub(super) fn values(
+    fn displayed_values(
         &self,
         labels: &BTreeMap<String, String>,
         limits: &Amount,
     ) -> BTreeMap<String, String> {
         let mut values = labels.clone();
         values.retain(|name, _| !name.starts_with("com.docker."));
-        values.extend(self.env.iter().map(|variable| named(variable)));
+        values.extend(self.env.iter().map(|variable| split_variable(variable)));
         values.insert(
             "image".to_owned(),
             self.image.split('@').next().unwrap_or_default().to_owned(),
@@ -47,51 +97,19 @@ impl ContainerSpec {
         values
     }
 
-    pub(super) fn changed_since(&self, previous: &Self) -> Vec<Changed> {
-        let (now, before) = (self.settings(), previous.settings());
+    fn changed_since(&self, previous: &Self) -> Vec<Changed> {
+        let now = self.compared_settings();
+        let before = previous.compared_settings();
         let changed: BTreeSet<_> = now
             .symmetric_difference(&before)
-            .map(|(what, _)| what.clone())
+            .map(|(setting, _)| setting.clone())
             .collect();
         changed.into_iter().collect()
     }
 
     /// The settings that a program depends on, each with its value.
-    fn settings(&self) -> BTreeSet<(Changed, String)> {
-        let variables = self
-            .env
-            .iter()
-            .map(|it| named(it))
-            .map(|(name, value)| (Changed::Variable(name), value));
-        let file = |folder: &str, Reference { name, file }: &Reference| {
-            let path = Path::new(folder).join(&file.name).display().to_string();
-            (
-                Changed::File(path),
-                format!("{name} {}:{} {}", file.uid, file.gid, file.mode),
-            )
-        };
-        let secrets = self
-            .secrets
-            .iter()
-            .map(|secret| file("/run/secrets", secret));
-        let configs = self.configs.iter().map(|config| file("/", config));
-        let mount = |mount: &MountSpec| {
-            let (driver, size) = (
-                &mount.volume_options.driver_config,
-                mount.tmpfs_options.size_bytes,
-            );
-            let settings = json!([
-                mount.kind,
-                mount.source,
-                mount.read_only,
-                driver.name,
-                driver.options,
-                size
-            ]);
-            (Changed::File(mount.target.clone()), settings.to_string())
-        };
-        let mounts = self.mounts.iter().map(mount);
-        let others = [
+    fn compared_settings(&self) -> BTreeSet<(Changed, String)> {
+        let mut settings = BTreeSet::from([
             (Changed::Image, self.image.clone()),
             (
                 Changed::Command,
@@ -102,16 +120,41 @@ impl ContainerSpec {
                 Changed::HealthCheck,
                 json!([self.healthcheck.test, self.healthcheck.timing]).to_string(),
             ),
-        ];
-        let rest = self
-            .other_settings()
-            .map(|(key, value)| (Changed::Setting(key.to_owned()), value.to_string()));
-        variables
-            .chain(secrets)
-            .chain(configs)
-            .chain(mounts)
-            .chain(others)
-            .chain(rest)
-            .collect()
+        ]);
+
+        for variable in &self.env {
+            let (name, value) = split_variable(variable);
+            settings.insert((Changed::Variable(name), value));
+        }
+        settings.extend(
+            self.secrets
+                .iter()
+                .map(|secret| file_setting("/run/secrets", secret)),
+        );
+        settings.extend(self.configs.iter().map(|config| file_setting("/", config)));
+        settings.extend(self.mounts.iter().map(mount_setting));
+        for (key, value) in self.other_settings() {
+            settings.insert((Changed::Setting(key.to_owned()), value.to_string()));
+        }
+        settings
     }
+}
+
+fn file_setting(folder: &str, Reference { name, file }: &Reference) -> (Changed, String) {
+    let path = Path::new(folder).join(&file.name).display().to_string();
+    let value = format!("{name} {}:{} {}", file.uid, file.gid, file.mode);
+    (Changed::File(path), value)
+}
+
+fn mount_setting(mount: &MountSpec) -> (Changed, String) {
+    let driver = &mount.volume_options.driver_config;
+    let value = json!([
+        mount.kind,
+        mount.source,
+        mount.read_only,
+        driver.name,
+        driver.options,
+        mount.tmpfs_options.size_bytes
+    ]);
+    (Changed::File(mount.target.clone()), value.to_string())
 }

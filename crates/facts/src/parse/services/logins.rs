@@ -1,45 +1,45 @@
-//! Notes which passwords are equal or have changed, while they can still be read.
+//! Notes which passwords are equal or have changed, before redaction removes them.
 
 use super::wire::ServiceAnswer;
-use super::{named, service};
+use super::{convert_service, split_variable};
 use crate::hidden::{Hidden, password_in};
-use crate::service::Service;
 use std::collections::BTreeMap;
 
-/// What has to be noted about each service in the engine's list before its secrets are taken out.
+/// Takes the notes for each service in the unredacted response to `GET /services`.
 pub fn hidden(list: &str) -> Vec<Hidden> {
-    let mut numbers: BTreeMap<String, usize> = BTreeMap::new();
-    let note = |mut answer: ServiceAnswer| {
-        let before = answer
-            .previous_spec
-            .take()
-            .map(|spec| spec.fields.task_template.container_spec.env);
-        let before: BTreeMap<_, _> = before
-            .iter()
-            .flatten()
-            .map(|variable| named(variable))
-            .collect();
-        let Service {
-            env, mut hidden, ..
-        } = service(answer);
-        for (name, password) in env
-            .iter()
-            .filter_map(|(name, value)| Some((name, password_in(name, value)?)))
-        {
-            let next = numbers.len();
-            hidden.logins.push((
-                name.clone(),
-                *numbers.entry(password.to_owned()).or_insert(next),
-            ));
-            hidden.login_changed |= before
-                .get(name)
-                .is_some_and(|old| password_in(name, old) != Some(password));
-        }
-        hidden
-    };
-    serde_json::from_str::<Vec<ServiceAnswer>>(list)
-        .unwrap_or_default()
+    let answers: Vec<ServiceAnswer> = serde_json::from_str(list).unwrap_or_default();
+    let mut password_ids = BTreeMap::new();
+    answers
         .into_iter()
-        .map(note)
+        .map(|answer| note_passwords(answer, &mut password_ids))
         .collect()
+}
+
+/// `password_ids` gives equal passwords the same number in all services.
+fn note_passwords(mut answer: ServiceAnswer, password_ids: &mut BTreeMap<String, usize>) -> Hidden {
+    let previous = answer.previous_spec.take().unwrap_or_default();
+    let previous_variables = previous.fields.task_template.container_spec.env;
+    let previous_env: BTreeMap<_, _> = previous_variables
+        .iter()
+        .map(|variable| split_variable(variable))
+        .collect();
+
+    let service = convert_service(answer);
+    let mut hidden = service.hidden;
+    for (name, value) in &service.env {
+        let Some(password) = password_in(name, value) else {
+            continue;
+        };
+
+        let next_id = password_ids.len();
+        let id = *password_ids.entry(password.to_owned()).or_insert(next_id);
+        hidden.logins.push((name.clone(), id));
+
+        if let Some(old) = previous_env.get(name)
+            && password_in(name, old) != Some(password)
+        {
+            hidden.login_changed = true;
+        }
+    }
+    hidden
 }

@@ -28,7 +28,7 @@ const STACK_KEYS: [(&str, &str); 14] = [
 pub fn stack_key(key: &str) -> Option<&'static str> {
     STACK_KEYS
         .iter()
-        .find(|(own, _)| *own == key)
+        .find(|(in_spec, _)| *in_spec == key)
         .map(|(_, in_stack)| *in_stack)
 }
 
@@ -41,8 +41,8 @@ impl ContainerSpec {
                 Some("ulimits") => {
                     for ulimit in value.as_array().into_iter().flatten() {
                         values.insert(
-                            format!("ulimits.{}", text(&ulimit["Name"])),
-                            text(&ulimit["Soft"]),
+                            format!("ulimits.{}", format_value(&ulimit["Name"])),
+                            format_value(&ulimit["Soft"]),
                         );
                     }
                 }
@@ -52,16 +52,17 @@ impl ContainerSpec {
                         ("Search", "dns_search"),
                         ("Options", "dns_opt"),
                     ] {
-                        values.insert(key.to_owned(), text(&value[part]));
+                        values.insert(key.to_owned(), format_value(&value[part]));
                     }
                 }
                 Some(key) if value != "default" => {
-                    values.insert(key.to_owned(), text(&value));
+                    values.insert(key.to_owned(), format_value(&value));
                 }
                 _ => {}
             }
         }
         values.insert("user".to_owned(), self.user.clone());
+
         for (name, amount, unit) in [
             ("cpus", limits.nano_cpus as f64 / 1e9, ""),
             ("memory", (limits.memory_bytes >> 20) as f64, "M"),
@@ -71,11 +72,12 @@ impl ContainerSpec {
                 values.insert(format!("limits.{name}"), format!("{amount}{unit}"));
             }
         }
+
         values.retain(|_, value| !value.is_empty());
         values
     }
 
-    /// All that is set besides the image, the command, the user, the health check, variables and files.
+    /// The settings other than the image, the command, the user, the health check, variables and files.
     pub(super) fn other_settings(&self) -> impl Iterator<Item = (&str, Value)> {
         let typed = [
             ("CapabilityAdd", json!(self.capabilities)),
@@ -84,25 +86,25 @@ impl ContainerSpec {
             ("ReadOnly", json!(self.read_only)),
             ("Sysctls", json!(self.sysctls)),
         ];
-        let all = self
+        let settings = self
             .rest
             .iter()
             .map(|(key, value)| (key.as_str(), value.clone()))
             .chain(typed);
         // `Withheld` is a mark of bundles, not a setting.
-        all.filter(|(key, value)| *key != "Withheld" && is_set(value))
+        settings.filter(|(key, value)| *key != "Withheld" && is_set(value))
     }
 }
 
-fn text(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(text) => text.clone(),
-        Value::Array(items) => Vec::from_iter(items.iter().map(text)).join(","),
+        Value::String(string) => string.clone(),
+        Value::Array(items) => Vec::from_iter(items.iter().map(format_value)).join(","),
         Value::Object(entries) => Vec::from_iter(
             entries
                 .iter()
-                .map(|(key, value)| format!("{key}={}", text(value))),
+                .map(|(key, value)| format!("{key}={}", format_value(value))),
         )
         .join(","),
         other => other.to_string(),

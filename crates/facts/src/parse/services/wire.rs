@@ -1,4 +1,4 @@
-//! The JSON of a service, as far as it is read.
+//! The parts of a service's JSON that are read, with the structure of the engine's API.
 
 use crate::hidden::Hidden;
 use crate::parse::or_default;
@@ -338,7 +338,7 @@ pub(super) struct Port {
 }
 
 impl HealthCheck {
-    /// The start period and all retries, in seconds. Docker takes a zero for its default.
+    /// The duration of the start period and all retries, in seconds. Docker treats 0 as the default.
     pub(super) fn deadline(&self) -> i64 {
         let number = |key: &str| self.timing.get(key)?.as_i64().filter(|value| *value > 0);
         let seconds = |key: &str, default: i64| {

@@ -1,47 +1,38 @@
-//! Secrets that YAML cuts in two: without quotes, `: ` makes a mapping of a list entry and ` #` begins a comment. Neither half
-//! looks like a secret by itself.
+//! Redacts secrets that YAML cuts in two, so that neither half looks like a secret.
+//!
+//! Without quotes, `: ` turns a list entry into a mapping, and ` #` begins a comment.
 
 use super::redact::MARK;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use std::borrow::Cow;
+use std::ops::Range;
 use swarm_redaction::redact;
 
-/// The text without such secrets. An entry that YAML reads as a mapping stays one, because docker refuses it.
+/// Redacts such secrets. An entry that YAML reads as a mapping stays one, so that docker's refusal can still be reported.
 pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
-    let byte = super::yaml::byte_offsets(text);
-    let (mut clean, mut copied) = (String::new(), 0);
+    let byte_offset = super::yaml::byte_offsets(text);
+    let mut clean = String::new();
+    let mut copied = 0;
+
     let mut events = Parser::new_from_str(text).map_while(Result::ok).peekable();
     while let Some((event, span)) = events.next() {
         let Event::Scalar(value, ScalarStyle::Plain, ..) = event else {
             continue;
         };
-        let (start, end) = (byte(span.start.index()), byte(span.end.index()));
+        let start = byte_offset(span.start.index());
+        let end = byte_offset(span.end.index());
+        // Skip a scalar that was already replaced, or that differs from its source text.
         if start < copied || text.get(start..end) != Some(&value) {
             continue;
         }
-        let (before, after) = (text[..start].trim_end(), &text[end..]);
-        let is_key = after.starts_with(": ") && value.contains(['=', ' ', ':']);
-        let line = || text[start..].lines().next().unwrap_or_default();
-        let replaced = if is_key && before.ends_with('-') {
-            mapping(line()).zip(Some(line()))
-        } else if is_key && before.ends_with(['[', ',']) {
-            // In brackets, the entry ends with the value of this key.
-            let entry = events
-                .peek()
-                .and_then(|(_, next)| text.get(start..byte(next.end.index())));
-            entry
-                .filter(|entry| !entry.contains('\n'))
-                .and_then(|entry| mapping(entry).zip(Some(entry)))
-        } else if after.trim_start_matches(' ').starts_with('#') {
-            commented(&value, line()).zip(Some(line()))
-        } else {
-            None
-        };
-        if let Some((replacement, original)) = replaced {
+
+        let next_end = events.peek().map(|(_, next)| byte_offset(next.end.index()));
+        if let Some((original, replacement)) = find_cut_secret(text, start..end, next_end) {
             clean.extend([&text[copied..start], &replacement]);
             copied = start + original.len();
         }
     }
+
     if copied == 0 {
         Cow::Borrowed(text)
     } else {
@@ -49,34 +40,69 @@ pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// What comes before the first secret of the entry as a key, and the mark as its value.
-fn mapping(entry: &str) -> Option<String> {
-    // A password in a login has neither a space nor a colon.
+/// If a cut secret begins in this scalar, returns the text to replace and its replacement. `next_end` is the end of the next YAML event.
+fn find_cut_secret(
+    text: &str,
+    scalar: Range<usize>,
+    next_end: Option<usize>,
+) -> Option<(&str, String)> {
+    let Range { start, end } = scalar;
+    let before = text[..start].trim_end();
+    let value = &text[start..end];
+    let after = &text[end..];
+    let rest_of_line = || text[start..].lines().next().unwrap_or_default();
+    let is_accidental_key = after.starts_with(": ") && value.contains(['=', ' ', ':']);
+
+    if is_accidental_key && before.ends_with('-') {
+        let entry = rest_of_line();
+        Some((entry, redact_mapping_entry(entry)?))
+    } else if is_accidental_key && before.ends_with(['[', ',']) {
+        // In brackets, the entry ends with the value of this key.
+        let entry = text
+            .get(start..next_end?)
+            .filter(|entry| !entry.contains('\n'))?;
+        Some((entry, redact_mapping_entry(entry)?))
+    } else if after.trim_start_matches(' ').starts_with('#') {
+        let line = rest_of_line();
+        Some((line, redact_with_comment(value, line)?))
+    } else {
+        None
+    }
+}
+
+/// Rewrites an entry that has a secret as `"TEXT BEFORE THE SECRET***": "***"`.
+fn redact_mapping_entry(entry: &str) -> Option<String> {
+    // Redaction recognises no password with a space or a colon in a login, so also try the entry without them.
     let readings = [
         entry.to_owned(),
         entry.replace(": ", ":"),
         entry.replace(": ", ""),
     ];
-    let secret_at = |entry: &String| {
-        let clean = redact(entry);
-        if clean != *entry {
-            clean.find(MARK)
-        } else {
-            None
-        }
-    };
-    let at = readings.iter().filter_map(secret_at).min()?;
+    let secret_start = readings
+        .iter()
+        .filter_map(|reading| first_secret_offset(reading))
+        .min()?;
+
     let key = entry.split(": ").next()?;
-    let key = if at < key.len() {
-        format!("{}{MARK}", key.get(..at).unwrap_or_default())
+    let key = if secret_start < key.len() {
+        format!("{}{MARK}", key.get(..secret_start).unwrap_or_default())
     } else {
         key.to_owned()
     };
     Some(format!("{}: \"{MARK}\"", serde_json::Value::from(key)))
 }
 
-/// The value with its comment in quotes, where only both together show that a secret begins in the value.
-fn commented(value: &str, line: &str) -> Option<String> {
+fn first_secret_offset(text: &str) -> Option<usize> {
+    let clean = redact(text);
+    if clean == text {
+        None
+    } else {
+        clean.find(MARK)
+    }
+}
+
+/// Redacts and quotes a value together with its comment, if only the whole line shows that a secret begins in the value.
+fn redact_with_comment(value: &str, line: &str) -> Option<String> {
     let clean = redact(line);
     let is_cut = !clean.starts_with(value) && redact(value) == value;
     is_cut.then(|| serde_json::Value::from(clean.as_ref()).to_string())

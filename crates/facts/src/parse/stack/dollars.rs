@@ -1,10 +1,12 @@
-//! Keeps what docker makes of each `$` in a secret, so that the redacted file has the faults of the original.
+//! Preserves the effect of each `$` in a redacted secret.
+//!
+//! Docker takes a `$` in a password for a variable, or refuses it. Checks see only the redacted file, so that file needs the same faults.
 
-use super::interpolate::{Piece, Reference, is_refused, name_length, pieces};
+use super::interpolate::{Piece, Reference, is_refused, name_length, split_pieces};
 use super::redact::MARK;
 use crate::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 
-/// How password hashes begin behind their first `$`.
+/// The prefixes of password hashes, after their first `$`.
 const HASHES: [&str; 9] = [
     "apr1$",
     "2a$",
@@ -20,15 +22,19 @@ const HASHES: [&str; 9] = [
 /// Whether a variable has a value in the shell that deploys.
 pub(super) type IsSet<'a> = &'a dyn Fn(&str) -> bool;
 
-/// A mark in place of the value. References to variables stay, because the checks ask whether they are set.
+/// Replaces a value with the mark. References to variables stay, because checks ask whether they are set.
 pub(super) fn masked(value: &str) -> String {
-    let pieces = pieces(value);
+    let pieces = split_pieces(value);
     let mut clean = String::new();
     for piece in &pieces {
         match piece {
-            Piece::Variable(it) if it.braced => clean.push_str(&braced(it)),
-            Piece::Variable(it)
-                if pieces.len() == 1 && it.operator.is_empty() && is_name(it.name) =>
+            Piece::Variable(reference) if reference.braced => {
+                clean.push_str(&format_masked(reference))
+            }
+            Piece::Variable(reference)
+                if pieces.len() == 1
+                    && reference.operator.is_empty()
+                    && looks_like_variable_name(reference.name) =>
             {
                 return value.to_owned();
             }
@@ -39,28 +45,36 @@ pub(super) fn masked(value: &str) -> String {
     clean
 }
 
-/// Whether it is spelled as variables are; a password that begins with `$` mixes the cases.
-fn is_name(name: &str) -> bool {
+/// Variable names use one letter case, whereas a password that begins with `$` tends to mix them.
+fn looks_like_variable_name(name: &str) -> bool {
     name == name.to_uppercase() || name == name.to_lowercase()
 }
 
-/// The reference without its default or message.
-fn braced(it: &Reference<'_>) -> String {
-    let operand = if it.operand.is_empty() { "" } else { MARK };
-    format!("${{{}{}{operand}}}", name(it), it.operator)
+/// Formats a reference in braces, with its default or error message masked.
+fn format_masked(reference: &Reference<'_>) -> String {
+    let operand = if reference.operand.is_empty() {
+        ""
+    } else {
+        MARK
+    };
+    format!(
+        "${{{}{}{operand}}}",
+        variable_name(reference),
+        reference.operator
+    )
 }
 
-/// Docker splits `${A:?no-value}` at the hyphen, which leaves more than a name.
-fn name<'a>(it: &Reference<'a>) -> &'a str {
-    &it.name[..name_length(it.name)]
+/// Docker splits `${A:?no-value}` at the hyphen, so the parsed name may have more text after it.
+fn variable_name<'a>(reference: &Reference<'a>) -> &'a str {
+    &reference.name[..name_length(reference.name)]
 }
 
 fn references<'a>(pieces: &[Piece<'a>]) -> Vec<Reference<'a>> {
     pieces
         .iter()
         .filter_map(|piece| {
-            if let Piece::Variable(it) = piece {
-                Some(*it)
+            if let Piece::Variable(reference) = piece {
+                Some(*reference)
             } else {
                 None
             }
@@ -68,56 +82,58 @@ fn references<'a>(pieces: &[Piece<'a>]) -> Vec<Reference<'a>> {
         .collect()
 }
 
-/// The clean text, with what redaction took away: a reference in braces, a `$` that docker refuses, and a variable that stands
-/// for the parts of the secret that docker takes for variables.
-pub(super) fn restored(value: &str, clean: String, is_set: IsSet<'_>) -> String {
+fn has_variable(references: &[Reference<'_>], wanted: &Reference<'_>) -> bool {
+    references
+        .iter()
+        .any(|other| variable_name(other) == variable_name(wanted))
+}
+
+/// Adds back to the redacted text `clean` what docker would have found in `value`: references to unset variables, a `$` that it
+/// refuses, or a placeholder variable for the parts of the secret that it takes for variables.
+pub(super) fn restore_dollars(value: &str, clean: String, is_set: IsSet<'_>) -> String {
     if clean == value || !value.contains('$') {
         return clean;
     }
-    let original = pieces(value);
-    let wanted = references(&original);
-    let has =
-        |all: &[Reference<'_>], it: &Reference<'_>| all.iter().any(|other| name(other) == name(it));
-    // Half of a `$$`, or the first part of a hash, may be left.
-    let left = pieces(&clean);
-    let is_damaged =
-        left.contains(&Piece::Wrong) || references(&left).iter().any(|it| !has(&wanted, it));
-    let clean = match hash(&clean).filter(|at| clean[*at..].contains(MARK)) {
-        Some(at) => format!(
-            "{}{}",
-            &clean[..at],
-            &clean[clean.rfind(MARK).unwrap_or(at)..]
-        ),
-        None if is_damaged => clean.replace('$', ""),
-        None => clean,
-    };
-    let kept = references(&pieces(&clean));
-    let (mut added, mut is_cut) = (String::new(), original.contains(&Piece::Wrong));
-    for (at, piece) in original.iter().enumerate() {
-        // One that has a value needs no check, and its value must not get into the text.
-        let Piece::Variable(it) = piece else { continue };
-        if has(&kept, it) || is_set(name(it)) || it.braced && it.operator.ends_with('-') {
+
+    let original = split_pieces(value);
+    let original_references = references(&original);
+    let has_hash = find_unescaped_hash(value).is_some();
+    let clean = remove_leftover_dollars(clean, &original_references);
+    let kept = references(&split_pieces(&clean));
+
+    let mut added = String::new();
+    let mut is_secret_mangled = original.contains(&Piece::InvalidDollar);
+    for (index, piece) in original.iter().enumerate() {
+        let Piece::Variable(reference) = piece else {
+            continue;
+        };
+        // A variable that has a value needs no check, and its value must not get into the text.
+        let has_default = reference.braced && reference.operator.ends_with('-');
+        if has_variable(&kept, reference) || is_set(variable_name(reference)) || has_default {
             continue;
         }
-        let begins_value = matches!(original[..at].last(), Some(Piece::Text(text)) if text.ends_with(['=', ':', ' ']));
-        if it.braced
-            || begins_value && it.operator.is_empty() && is_name(it.name) && hash(value).is_none()
-        {
-            added.push_str(&braced(it))
+
+        if reference.braced || (!has_hash && looks_intended(reference, &original[..index])) {
+            added.push_str(&format_masked(reference));
         } else {
-            is_cut = true
+            is_secret_mangled = true;
         }
     }
+
+    // Docker leaves a hash alone if it is the default inside `${...}`.
+    let has_unbraced_variable = original_references
+        .iter()
+        .any(|reference| !reference.braced);
     let mut end = "";
-    // Docker leaves a hash alone that is the default of a variable.
-    if hash(value).is_some() && (is_cut || wanted.iter().any(|it| !it.braced)) {
+    if has_hash && (is_secret_mangled || has_unbraced_variable) {
         added.push_str(&format!("${{{SINGLE_DOLLAR_HASH}}}"));
     } else if is_refused(&original) {
         end = "$";
-    } else if is_cut {
+    } else if is_secret_mangled {
         added.push_str(&format!("${{{SINGLE_DOLLAR_SECRET}}}"));
     }
-    // Behind the last mark, unless that is the default of a variable.
+
+    // Insert after the last mark, unless that mark is the default of a variable.
     match clean
         .rsplit_once(MARK)
         .filter(|(_, after)| !after.starts_with('}'))
@@ -127,10 +143,42 @@ pub(super) fn restored(value: &str, clean: String, is_set: IsSet<'_>) -> String 
     }
 }
 
-/// Where a password hash begins whose `$` is not doubled.
-fn hash(text: &str) -> Option<usize> {
-    let begins = |at: &usize| {
-        !text[..*at].ends_with('$') && HASHES.iter().any(|kind| text[at + 1..].starts_with(kind))
+/// Redaction may leave the first part of a hash, or half of a `$$`, which docker would read as a new variable.
+fn remove_leftover_dollars(clean: String, original: &[Reference<'_>]) -> String {
+    if let Some(hash_start) = find_unescaped_hash(&clean)
+        && let Some(last_mark) = clean.rfind(MARK)
+        && last_mark >= hash_start
+    {
+        return format!("{}{}", &clean[..hash_start], &clean[last_mark..]);
+    }
+
+    let remaining = split_pieces(&clean);
+    let has_new_variable = references(&remaining)
+        .iter()
+        .any(|reference| !has_variable(original, reference));
+    if has_new_variable || remaining.contains(&Piece::InvalidDollar) {
+        clean.replace('$', "")
+    } else {
+        clean
+    }
+}
+
+/// Whether a `$NAME` without braces seems to be meant as a variable, as in `PASSWORD=$PW`.
+fn looks_intended(reference: &Reference<'_>, preceding: &[Piece<'_>]) -> bool {
+    let begins_value =
+        matches!(preceding, [.., Piece::Text(text)] if text.ends_with(['=', ':', ' ']));
+    begins_value && reference.operator.is_empty() && looks_like_variable_name(reference.name)
+}
+
+/// The offset of a password hash whose `$` is not doubled.
+fn find_unescaped_hash(text: &str) -> Option<usize> {
+    let begins = |offset: &usize| {
+        !text[..*offset].ends_with('$')
+            && HASHES
+                .iter()
+                .any(|kind| text[offset + 1..].starts_with(kind))
     };
-    text.match_indices('$').map(|(at, _)| at).find(begins)
+    text.match_indices('$')
+        .map(|(offset, _)| offset)
+        .find(begins)
 }

@@ -1,4 +1,4 @@
-//! Whole files, against what `docker stack config` of 28.2 accepts and refuses.
+//! Tests with whole files that `docker stack config` 28.2 accepts or refuses.
 
 use super::{compose, redact, yaml};
 use std::collections::BTreeMap;
@@ -24,13 +24,14 @@ fn files(kind: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Why the file is refused; empty where it is accepted.
+/// Why the file is refused; empty if it is accepted.
 fn refusals(text: &str) -> Vec<String> {
     let variables = BTreeMap::from([("EMAIL".to_owned(), Some("a@example.com".to_owned()))]);
     let compose = match compose(text, &variables) {
         Ok(compose) => compose,
         Err(fault) => return vec![format!("line {}: {}", fault.line, fault.what)],
     };
+
     let version = compose
         .version
         .as_ref()
@@ -44,11 +45,12 @@ fn refusals(text: &str) -> Vec<String> {
     let Some(minor) = minor else {
         return vec![format!("version {version}")];
     };
+
     let newer = compose
         .since
         .iter()
-        .filter(|it| it.value.0 > minor)
-        .map(|it| it.value.1.clone());
+        .filter(|feature| feature.value.0 > minor)
+        .map(|feature| feature.value.1.clone());
     let faults = compose.faults.iter().map(|fault| fault.what.clone());
     newer
         .chain(faults)
@@ -82,7 +84,7 @@ fn what_docker_refuses_is_refused() {
     }
 }
 
-/// Cuts and doubles lines: whatever comes of it, nothing panics, and what was YAML stays YAML.
+/// Removes lines and truncates files. Redaction must not panic, and valid YAML must stay valid.
 #[test]
 fn a_damaged_file_is_redacted_without_a_panic() {
     for (_, text) in files("accepted") {
@@ -91,7 +93,7 @@ fn a_damaged_file_is_redacted_without_a_panic() {
             let damaged: Vec<&str> = lines
                 .iter()
                 .enumerate()
-                .filter(|(at, _)| *at != cut)
+                .filter(|(index, _)| *index != cut)
                 .map(|(_, line)| *line)
                 .collect();
             let damaged = damaged.join("\n");

@@ -10,7 +10,7 @@ pub(super) enum Piece<'a> {
     Text(&'a str),
     Variable(Reference<'a>),
     /// A `$` that no name follows.
-    Wrong,
+    InvalidDollar,
 }
 
 /// `$NAME`, or `${NAME:-operand}`.
@@ -26,52 +26,55 @@ pub(super) struct Reference<'a> {
 ///
 /// Docker's template has a quirk that is kept here. A default belongs to a variable without braces, too, and reaches
 /// to the next `}` or the end: of `$TAG-alpine` only the tag remains.
-pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
+pub(super) fn split_pieces(text: &str) -> Vec<Piece<'_>> {
     let mut pieces = Vec::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
         pieces.push(Piece::Text(before));
-        let (piece, after) = match (after.strip_prefix('$'), expression(after)) {
-            (Some(literal), _) => (Piece::Text("$"), literal),
-            (None, Some((expression, behind))) => {
-                let (name, operator, operand) = parts(expression);
-                (
-                    Piece::Variable(Reference {
-                        name,
-                        operator,
-                        operand,
-                        braced: after.starts_with('{'),
-                    }),
-                    behind,
-                )
-            }
-            (None, None) => (Piece::Wrong, after),
-        };
+        let (piece, remainder) = parse_dollar(after);
         pieces.push(piece);
-        rest = after;
+        rest = remainder;
     }
     pieces.push(Piece::Text(rest));
     pieces.retain(|piece| *piece != Piece::Text(""));
     pieces
 }
 
-/// Whether docker refuses the value. It forgets a wrong `$`, with the `$` itself, once another variable follows.
+/// Parses the text after a `$`, and returns the piece and the remaining text.
+fn parse_dollar(text: &str) -> (Piece<'_>, &str) {
+    if let Some(rest) = text.strip_prefix('$') {
+        return (Piece::Text("$"), rest);
+    }
+    let Some((expression, rest)) = split_expression(text) else {
+        return (Piece::InvalidDollar, text);
+    };
+
+    let (name, operator, operand) = split_at_operator(expression);
+    let reference = Reference {
+        name,
+        operator,
+        operand,
+        braced: text.starts_with('{'),
+    };
+    (Piece::Variable(reference), rest)
+}
+
+/// Whether docker refuses the value. Docker silently drops an invalid `$` if a variable follows it.
 pub(super) fn is_refused(pieces: &[Piece<'_>]) -> bool {
     pieces
         .iter()
         .rfind(|piece| !matches!(piece, Piece::Text(_)))
-        == Some(&Piece::Wrong)
+        == Some(&Piece::InvalidDollar)
 }
 
-/// The text with its variables replaced; what is not set and has no default is empty, as docker takes it.
-/// Each variable met is added to `met`.
+/// Replaces the variables in a text, and adds each to `used_variables`. As in docker, an unset variable without a default is empty.
 pub(super) fn interpolate(
     text: &str,
     line: u32,
     values: &BTreeMap<String, Option<String>>,
-    met: &mut Vec<Variable>,
+    used_variables: &mut Vec<Variable>,
 ) -> Result<String, String> {
-    let pieces = pieces(text);
+    let pieces = split_pieces(text);
     if is_refused(&pieces) {
         if text
             .rsplit_once("${")
@@ -83,27 +86,29 @@ pub(super) fn interpolate(
             "{text:?} has a $ that starts no variable; write $$ for a dollar sign"
         ));
     }
+
     let mut out = String::with_capacity(text.len());
-    for (at, piece) in pieces.iter().enumerate() {
+    for (index, piece) in pieces.iter().enumerate() {
         match *piece {
             Piece::Text(text) => out.push_str(text),
-            Piece::Wrong => {}
+            Piece::InvalidDollar => {}
             Piece::Variable(Reference {
                 name,
                 operator,
                 operand,
                 ..
             }) => {
-                let (has_default, empty_is_unset) =
-                    (operator.ends_with('-'), operator.starts_with(':'));
-                met.push(Variable {
+                let has_default = operator.ends_with('-');
+                let empty_is_unset = operator.starts_with(':');
+                used_variables.push(Variable {
                     line,
                     name: name.to_owned(),
                     has_default,
                     required: operator.ends_with('?'),
                     empty_is_unset,
-                    is_prefix: at == 0 && pieces.len() > 1,
+                    is_prefix: index == 0 && pieces.len() > 1,
                 });
+
                 let value = values.get(name).and_then(Option::as_deref);
                 let value = value.filter(|value| !(empty_is_unset && value.is_empty()));
                 out.push_str(value.unwrap_or(if has_default { operand } else { "" }));
@@ -113,8 +118,8 @@ pub(super) fn interpolate(
     Ok(out)
 }
 
-/// The variable behind a `$`, with its default, and the text after it.
-fn expression(text: &str) -> Option<(&str, &str)> {
+/// Splits the text after a `$` into the variable with its default, and the rest.
+fn split_expression(text: &str) -> Option<(&str, &str)> {
     let braced = text.strip_prefix('{');
     let inner = braced.unwrap_or(text);
     let name = name_length(inner);
@@ -124,6 +129,7 @@ fn expression(text: &str) -> Option<(&str, &str)> {
     } else {
         name
     };
+
     let (expression, after) = inner.split_at(end);
     let after = if braced.is_some() {
         after.strip_prefix('}')?
@@ -133,8 +139,8 @@ fn expression(text: &str) -> Option<(&str, &str)> {
     (name > 0).then_some((expression, after))
 }
 
-/// The name, the operator and what follows it. The operators are tried in docker's order, wherever they stand.
-fn parts(expression: &str) -> (&str, &str, &str) {
+/// Splits into name, operator and operand. Like docker, this tries the operators in a fixed order, regardless of their position.
+fn split_at_operator(expression: &str) -> (&str, &str, &str) {
     [":-", "-", ":?", "?"]
         .into_iter()
         .find_map(|operator| {
@@ -145,11 +151,11 @@ fn parts(expression: &str) -> (&str, &str, &str) {
 }
 
 pub(super) fn name_length(text: &str) -> usize {
-    let of_name = |(at, char): (usize, char)| {
-        let letter = char.is_ascii_alphabetic() || char == '_';
-        !(letter || (at > 0 && char.is_ascii_digit()))
-    };
-    text.char_indices().position(of_name).unwrap_or(text.len())
+    if text.starts_with(|char: char| char.is_ascii_digit()) {
+        return 0;
+    }
+    text.find(|char: char| !char.is_ascii_alphanumeric() && char != '_')
+        .unwrap_or(text.len())
 }
 
 #[cfg(test)]

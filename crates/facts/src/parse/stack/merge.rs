@@ -2,42 +2,49 @@
 //!
 //! The rules are those that `docker stack config` of 28.2 and 29.7 shows. They differ from those of `docker compose`.
 
-use super::service::{mount, ports};
+use super::values::{parse_mount, parse_ports};
 use super::yaml::{Style, Yaml, YamlValue};
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem::take;
 
 /// Lays a later file over the earlier ones.
 pub(super) fn merge(base: &mut Yaml, over: Yaml) {
-    by_key(base, over, &|key, base, over| match key {
-        "services" => by_key(base, over, &|_, base, over| service(base, over)),
-        "networks" | "volumes" | "secrets" | "configs" => {
-            by_key(base, over, &|_, base, over| *base = over)
-        }
+    merge_by_key(base, over, &|key, base, over| match key {
+        "services" => merge_by_key(base, over, &|_, base, over| merge_service(base, over)),
+        "networks" | "volumes" | "secrets" | "configs" => replace_by_key(base, over),
         _ => {}
     });
 }
 
+fn replace_by_key(base: &mut Yaml, over: Yaml) {
+    merge_by_key(base, over, &|_, base, over| *base = over);
+}
+
 /// Adds the keys that are new, and combines the values of the others.
-fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
+fn merge_by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
     let YamlValue::Map(entries) = &mut base.kind else {
-        return *base = over;
+        *base = over;
+        return;
     };
     let YamlValue::Map(added) = over.kind else {
         return;
     };
-    let places: BTreeMap<String, usize> = entries
+
+    let positions: BTreeMap<String, usize> = entries
         .iter()
         .map(|entry| entry.0.clone())
         .zip(0..)
         .collect();
     for (key, line, value) in added {
-        match places.get(&key).and_then(|at| entries.get_mut(*at)) {
-            Some((_, own_line, own)) => {
+        match positions
+            .get(&key)
+            .and_then(|index| entries.get_mut(*index))
+        {
+            Some((_, key_line, base_value)) => {
                 let value_line = value.line;
-                combine(&key, own, value);
-                if own.line == value_line {
-                    *own_line = line;
+                combine(&key, base_value, value);
+                // If the later value has won, the key takes its line too.
+                if base_value.line == value_line {
+                    *key_line = line;
                 }
             }
             None => entries.push((key, line, value)),
@@ -45,79 +52,62 @@ fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) 
     }
 }
 
-fn service(base: &mut Yaml, over: Yaml) {
-    by_key(base, over, &setting);
-    // Docker keeps one entry for each published number, whatever its protocol, even where only one file has ports.
+fn merge_service(base: &mut Yaml, over: Yaml) {
+    merge_by_key(base, over, &merge_setting);
+
+    // Docker keeps one entry for each published number, whatever its protocol, even if only one file has ports.
     let YamlValue::Map(entries) = &mut base.kind else {
         return;
     };
     for (key, _, list) in entries {
         match key.as_str() {
-            "ports" => keep_last(list, |it| {
-                ports(it)
-                    .iter()
-                    .filter_map(|port| port.value.published)
-                    .collect()
-            }),
-            "volumes" => keep_last(list, |it| {
-                mount(it).map(|it| it.0.value.target).into_iter().collect()
-            }),
-            "secrets" | "configs" => keep_last(list, |it| {
-                it.get("source")
-                    .unwrap_or(it)
-                    .text()
-                    .map(str::to_owned)
-                    .into_iter()
-                    .collect()
-            }),
+            "ports" => keep_last(list, published_ports),
+            "volumes" => keep_last(list, mount_target),
+            "secrets" | "configs" => keep_last(list, source_name),
             _ => {}
         }
     }
 }
 
-/// One key of a service, at any depth.
-fn setting(key: &str, base: &mut Yaml, over: Yaml) {
+fn published_ports(entry: &Yaml) -> Vec<u16> {
+    parse_ports(entry)
+        .iter()
+        .filter_map(|port| port.value.published)
+        .collect()
+}
+
+fn mount_target(entry: &Yaml) -> Option<String> {
+    parse_mount(entry).map(|mount| mount.value.target)
+}
+
+fn source_name(entry: &Yaml) -> Option<String> {
+    entry
+        .get("source")
+        .unwrap_or(entry)
+        .text()
+        .map(str::to_owned)
+}
+
+/// Merges one key of a service, at any depth.
+fn merge_setting(key: &str, base: &mut Yaml, over: Yaml) {
     match key {
         _ if over.is_null() => {}
         "command" | "entrypoint" | "replicas" | "parallelism" => *base = over,
-        "ulimits" => by_key(base, over, &|_, base, over| *base = over),
+        "ulimits" => replace_by_key(base, over),
         "logging" if has_other_driver(base, &over) => *base = over,
         "networks" => {
             *base = as_map(base);
-            by_key(base, as_map(&over), &|_, base, over| {
+            merge_by_key(base, as_map(&over), &|_, base, over| {
                 if !over.is_null() {
                     *base = over;
                 }
             });
         }
-        "environment" | "labels" | "sysctls" => {
-            let (mut all, added) = (as_list(base, '='), as_list(&over, '='));
-            let name = |entry: &Yaml| {
-                entry
-                    .text()
-                    .unwrap_or_default()
-                    .split('=')
-                    .next()
-                    .map(str::to_owned)
-            };
-            let known: BTreeSet<_> = all.iter().map(name).collect();
-            // An empty value replaces none in the environment.
-            let has_value = |it: &Yaml| {
-                it.text()
-                    .and_then(|it| it.split_once('='))
-                    .is_some_and(|it| !it.1.is_empty())
-            };
-            all.extend(
-                added.into_iter().filter(|it| {
-                    key != "environment" || has_value(it) || !known.contains(&name(it))
-                }),
-            );
-            base.kind = YamlValue::List(all);
-            keep_last(base, |entry| name(entry).into_iter().collect());
-        }
+        "environment" => merge_environment(base, &over),
+        "labels" | "sysctls" => merge_assignments(base, as_list(&over, '=')),
         "dns" | "dns_search" | "env_file" | "extra_hosts" | "tmpfs" => append(base, &over),
         _ => match &over.kind {
-            YamlValue::Map(_) => by_key(base, over, &setting),
+            YamlValue::Map(_) => merge_by_key(base, over, &merge_setting),
             YamlValue::List(_) => append(base, &over),
             // Go cannot tell these from a key that is absent.
             YamlValue::Scalar(text, _) if matches!(text.as_str(), "" | "0" | "false") => {}
@@ -126,9 +116,43 @@ fn setting(key: &str, base: &mut Yaml, over: Yaml) {
     }
 }
 
+/// In the environment, an empty value does not replace an earlier one.
+fn merge_environment(base: &mut Yaml, over: &Yaml) {
+    let known: BTreeSet<_> = as_list(base, '=').iter().map(assigned_name).collect();
+    let mut added = as_list(over, '=');
+    added.retain(|entry| assigns_value(entry) || !known.contains(&assigned_name(entry)));
+    merge_assignments(base, added);
+}
+
+/// Adds `NAME=value` entries, each of which replaces an earlier one with the same name.
+fn merge_assignments(base: &mut Yaml, added: Vec<Yaml>) {
+    let mut entries = as_list(base, '=');
+    entries.extend(added);
+    base.kind = YamlValue::List(entries);
+    keep_last(base, assigned_name);
+}
+
+fn assigned_name(entry: &Yaml) -> Option<String> {
+    entry
+        .text()
+        .unwrap_or_default()
+        .split('=')
+        .next()
+        .map(str::to_owned)
+}
+
+fn assigns_value(entry: &Yaml) -> bool {
+    entry
+        .text()
+        .and_then(|text| text.split_once('='))
+        .is_some_and(|(_, value)| !value.is_empty())
+}
+
 fn has_other_driver(base: &Yaml, over: &Yaml) -> bool {
-    let drivers = [base, over].map(|logging| logging.get("driver").and_then(Yaml::text));
-    matches!(drivers, [Some(one), Some(other)] if one != other)
+    match (base.text_of("driver"), over.text_of("driver")) {
+        (Some(earlier), Some(later)) => earlier != later,
+        _ => false,
+    }
 }
 
 fn append(base: &mut Yaml, over: &Yaml) {
@@ -136,22 +160,19 @@ fn append(base: &mut Yaml, over: &Yaml) {
 }
 
 /// Removes each item that shares a key with a later one.
-fn keep_last<K: Ord>(list: &mut Yaml, keys: impl Fn(&Yaml) -> Vec<K>) {
+fn keep_last<Keys: IntoIterator<Item: Ord>>(list: &mut Yaml, keys_of: impl Fn(&Yaml) -> Keys) {
     let YamlValue::List(items) = &mut list.kind else {
         return;
     };
+
     let mut later = BTreeSet::new();
-    let mut is_last = |item: &Yaml| {
-        let keys = keys(item);
+    items.reverse();
+    items.retain(|item| {
+        let keys: Vec<_> = keys_of(item).into_iter().collect();
         let is_last = keys.iter().all(|key| !later.contains(key));
         later.extend(keys);
         is_last
-    };
-    *items = take(items)
-        .into_iter()
-        .rev()
-        .filter(|item| is_last(item))
-        .collect();
+    });
     items.reverse();
 }
 
@@ -173,21 +194,15 @@ fn as_list(yaml: &Yaml, between: char) -> Vec<Yaml> {
 
 /// A list of names as a mapping without values.
 fn as_map(yaml: &Yaml) -> Yaml {
-    let entry = |item: &Yaml| {
-        let nothing = Yaml {
-            line: item.line,
-            kind: YamlValue::Scalar(String::new(), Style::Plain),
-        };
-        Some((item.text()?.to_owned(), item.line, nothing))
-    };
-    let entries = yaml
-        .entries()
-        .iter()
-        .cloned()
-        .chain(yaml.items().iter().filter_map(entry));
+    let mut entries = yaml.entries().to_vec();
+    for item in yaml.items() {
+        if let Some(name) = item.text() {
+            entries.push((name.to_owned(), item.line, Yaml::null(item.line)));
+        }
+    }
     Yaml {
         line: yaml.line,
-        kind: YamlValue::Map(entries.collect()),
+        kind: YamlValue::Map(entries),
     }
 }
 

@@ -1,7 +1,6 @@
-//! What docker accepts in a compose file: its keys, the kinds of their values, and the version each came with.
+//! The schema of compose files: their keys, the types of the values, and the version that introduced each key.
 
-use super::refused_at;
-use super::service::size;
+use super::values::{is_redacted, parse_size};
 use super::yaml::{Style, Yaml, YamlValue};
 use crate::stack::{Refused, WithLine};
 use std::collections::BTreeSet;
@@ -10,7 +9,7 @@ use std::collections::BTreeSet;
 enum Shape {
     /// Anything.
     Any,
-    /// A text; a bare number or truth value is none.
+    /// A string. An unquoted number or boolean does not count.
     Text,
     /// A text such as `1m30s`.
     Duration,
@@ -36,11 +35,11 @@ enum Shape {
     Literal(&'static Shape),
     /// A text, or a list of texts.
     TextOrList,
-    /// A list of unique texts, or a mapping to texts, numbers and nothing.
+    /// A list of unique strings, or a mapping to strings, numbers and nulls.
     ListOrMap,
     /// A mapping with these keys alone.
     Map(&'static [Key]),
-    /// A mapping in which these keys are of their kinds; docker passes over others.
+    /// A mapping in which these keys have these shapes. Docker ignores any other key.
     OpenMap(&'static [Key]),
     /// A mapping with any keys, whose values are all of one kind.
     Named(&'static Shape),
@@ -54,13 +53,13 @@ enum Shape {
     TextOrNumberOrMap(&'static [Key]),
     /// A whole number, or a mapping with these keys, all of which are required.
     IntegerOrAll(&'static [Key]),
-    /// A text, or a mapping with these keys; other keys need the version with this second number.
+    /// A string, or a mapping with these keys. Other keys need this minor version.
     TextOrOpenMap(&'static [Key], u32),
-    /// Nothing, or a value of this kind.
+    /// Null, or a value of this shape.
     Maybe(&'static Shape),
 }
 
-/// A key, the second number of the version 3 that it came with, and the kind of its value.
+/// A key, the minor version of format 3 that introduced it, and the shape of its value.
 type Key = (&'static str, u32, Shape);
 
 use Shape::*;
@@ -316,12 +315,12 @@ const CONFIG: &[Key] = &[
     ("template_driver", 8, Text),
 ];
 
-/// What docker refuses of a file, and what it only takes from some version on.
+/// The result of validating a file.
 #[derive(Default)]
-pub(super) struct Judged {
+pub(super) struct Validation {
     /// What docker refuses in every version.
     pub(super) faults: Vec<Refused>,
-    /// What needs a version above 3.0: the second number of that version, and the key.
+    /// The keys that need a format above 3.0, each after its minor version.
     pub(super) since: Vec<WithLine<(u32, String)>>,
     /// What docker refuses from a major version on.
     pub(super) refused_from: Vec<WithLine<(u32, String)>>,
@@ -329,280 +328,307 @@ pub(super) struct Judged {
     pub(super) refused_before: Vec<WithLine<(u32, String)>>,
 }
 
-/// Compares a file with what docker accepts.
-pub(super) fn judge(root: &Yaml) -> Judged {
-    let mut judged = Judged::default();
-    map(root, root.line, ROOT, &[], &mut judged);
-    judged.faults.sort_by_key(|fault| fault.line);
-    judged.since.sort_by_key(|since| since.line);
-    judged
-}
+impl Validation {
+    pub(super) fn extend(&mut self, other: Self) {
+        self.faults.extend(other.faults);
+        self.since.extend(other.since);
+        self.refused_from.extend(other.refused_from);
+        self.refused_before.extend(other.refused_before);
+    }
 
-fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged) {
-    let YamlValue::Map(entries) = &value.kind else {
-        return refuse(line, path, "must be a mapping", out);
-    };
-    for (name, line, value) in entries {
-        let below = joined(path, name);
-        match keys.iter().find(|(key, ..)| key == name) {
-            Some((_, since, shape)) => {
-                if *since > 0 {
-                    out.since.push(WithLine {
-                        line: *line,
-                        value: (*since, name.clone()),
-                    });
-                }
-                check(value, *line, shape, &below, out);
-            }
-            // Extension fields are valid at the top and directly in a service, network, volume, secret or config.
-            None if name.starts_with("x-") && path.len() <= 2 => {
-                let since = if path.is_empty() { 4 } else { 7 };
-                out.since.push(WithLine {
-                    line: *line,
-                    value: (since, name.clone()),
-                });
-            }
-            None => refuse(*line, &below, "is not a known key", out),
+    fn refuse(&mut self, field: &Field<'_>, problem: &str) {
+        self.faults
+            .push(Refused::at_path(field.line, &field.path, problem));
+    }
+
+    fn require_version(&mut self, line: u32, minor: u32, key: &str) {
+        if minor > 0 {
+            self.since
+                .push(WithLine::new(line, (minor, key.to_owned())));
         }
     }
 }
 
-fn named(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let YamlValue::Map(entries) = &value.kind else {
-        return refuse(line, path, "must be a mapping", out);
-    };
-    for (name, line, value) in entries {
-        check(value, *line, shape, &joined(path, name), out);
+/// A value, with the place at which its faults are reported.
+struct Field<'a> {
+    value: &'a Yaml,
+    line: u32,
+    path: Vec<String>,
+}
+
+impl<'a> Field<'a> {
+    fn child(&self, key: String, line: u32, value: &'a Yaml) -> Self {
+        let mut path = self.path.clone();
+        path.push(key);
+        Self { value, line, path }
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (&'a str, Self)> {
+        self.value
+            .entries()
+            .iter()
+            .map(|(name, line, value)| (name.as_str(), self.child(name.clone(), *line, value)))
+    }
+
+    fn items(&self) -> impl Iterator<Item = Self> {
+        self.value
+            .items()
+            .iter()
+            .enumerate()
+            .map(|(index, item)| self.child(index.to_string(), item.line, item))
     }
 }
 
-fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
+/// Compares a file with what docker accepts.
+pub(super) fn validate(root: &Yaml) -> Validation {
+    let mut validation = Validation::default();
+    let file = Field {
+        value: root,
+        line: root.line,
+        path: Vec::new(),
+    };
+    check(&file, &Map(ROOT), &mut validation);
+
+    validation.faults.sort_by_key(|fault| fault.line);
+    validation.since.sort_by_key(|since| since.line);
+    validation
+}
+
+fn check(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
+    let value = field.value;
     let is_list = matches!(value.kind, YamlValue::List(_));
-    let is_map = matches!(value.kind, YamlValue::Map(_));
+    let is_map = value.is_map();
+
     match shape {
         Any => {}
-        Maybe(shape) if !value.is_null() => check(value, line, shape, path, out),
-        Maybe(_) => {}
-        Unique(shape) => {
-            check(value, line, shape, path, out);
-            unique(value, path, out);
-        }
-        Literal(_) if matches!(value.kind, YamlValue::Scalar(_, Style::Replaced)) => {
-            refuse(
-                line,
-                path,
-                "has a variable, which docker reads as a string there; write the value",
-                out,
-            );
-        }
-        Literal(shape) => check(value, line, shape, path, out),
-        Map(keys) => map(value, line, keys, path, out),
-        OpenMap(keys) if is_map => {
-            for (name, line, value) in value.entries() {
-                if let Some((.., shape)) = keys.iter().find(|(key, ..)| key == name) {
-                    check(value, *line, shape, &joined(path, name), out);
-                }
-            }
-        }
-        OpenMap(_) => refuse(line, path, "must be a mapping", out),
-        Named(shape) => named(value, line, shape, path, out),
-        TextsOrNamed(shape) if is_map => named(value, line, shape, path, out),
-        TextsOrNamed(_) => list(value, line, &Text, path, out),
-        TextOrMap(keys) | TextOrNumberOrMap(keys) if is_map => {
-            map(value, line, keys, path, out);
-            if matches!(path, [.., list, _] if list == "volumes") && value.get("type").is_none() {
-                refuse(line, path, "has no key \"type\"", out);
-            }
-        }
-        FileReference if is_map => check(value, line, &OpenMap(FILE_REFERENCE), path, out),
-        TextOrMap(_) | FileReference => check(value, line, &Text, path, out),
-        TextOrOpenMap(keys, since) if is_map => {
-            check(value, line, &OpenMap(keys), path, out);
-            for (name, line, _) in value.entries() {
-                let since = keys
-                    .iter()
-                    .find(|(key, ..)| key == name)
-                    .map_or(*since, |(_, since, _)| *since);
-                if since > 0 {
-                    out.since.push(WithLine {
-                        line: *line,
-                        value: (since, name.clone()),
-                    });
-                }
-            }
-        }
-        TextOrOpenMap(..) => check(value, line, &Text, path, out),
-        TextOrNumberOrMap(_) => check(value, line, &TextOrNumber, path, out),
-        IntegerOrAll(keys) if is_map => {
-            map(value, line, keys, path, out);
-            for (key, ..) in keys.iter().filter(|(key, ..)| value.get(key).is_none()) {
-                refuse(line, path, &format!("has no key {key:?}"), out);
-            }
-        }
-        IntegerOrAll(_) => check(value, line, &Integer, path, out),
-        List(shape) => list(value, line, shape, path, out),
-        TextOrList if is_list => list(value, line, &Text, path, out),
-        TextOrList => check(value, line, &Text, path, out),
-        ListOrMap if is_list => check(value, line, &Unique(&List(&Text)), path, out),
-        ListOrMap if value.is_null() => {
-            refuse(line, path, "is empty; add an entry or remove the key", out)
-        }
-        ListOrMap => named(value, line, &Maybe(&TextOrNumber), path, out),
-        External if is_map => match path.first().map(String::as_str) {
-            Some("secrets" | "configs") => check(value, line, &OpenMap(EXTERNAL), path, out),
-            _ => map(value, line, EXTERNAL, path, out),
-        },
-        External => check(value, line, &Bool, path, out),
         Text | Duration | Size | OneOf(_) | Integer | Number | TextOrNumber | Bool => {
-            let problem = scalar(value, shape);
-            let Some(truth) = old_truth(value) else {
-                if let Some(problem) = problem {
-                    refuse(line, path, &problem, out);
-                }
-                return;
-            };
-            let place = path.join(".");
-            let text = value.text().unwrap_or_default();
-            match (problem, scalar(&truth, shape)) {
-                (Some(problem), Some(_)) => refuse(line, path, &problem, out),
-                (Some(problem), None) => {
-                    let what =
-                        format!("{place} {problem}: docker reads {text} as a text from 28 on");
-                    out.refused_from.push(WithLine {
-                        line,
-                        value: (YAML_1_2, what),
-                    });
-                }
-                (None, Some(problem)) => {
-                    let what = format!(
-                        "{place} {problem}: docker before 28 reads {text} as true or false"
-                    );
-                    out.refused_before.push(WithLine {
-                        line,
-                        value: (YAML_1_2, what),
-                    });
-                }
-                (None, None) => {}
-            }
+            check_scalar(field, shape, out)
         }
-    }
-}
 
-fn list(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judged) {
-    let YamlValue::List(items) = &value.kind else {
-        return refuse(line, path, "must be a list", out);
-    };
-    for (number, item) in items.iter().enumerate() {
-        check(
-            item,
-            item.line,
-            shape,
-            &joined(path, &number.to_string()),
-            out,
-        );
-    }
-}
-
-/// Refuses repeated entries of a list. Redacted entries may have been different.
-fn unique(value: &Yaml, path: &[String], out: &mut Judged) {
-    let mut seen = BTreeSet::new();
-    for (number, item) in value.items().iter().enumerate() {
-        let Some(text) = item.text().filter(|text| !hides(text)) else {
-            continue;
-        };
-        if !seen.insert((text, item.is_number())) {
-            refuse(
-                item.line,
-                &joined(path, &number.to_string()),
-                &format!("repeats {text:?}"),
-                out,
+        // Modifiers of another shape.
+        Maybe(_) if value.is_null() => {}
+        Literal(_) if matches!(value.kind, YamlValue::Scalar(_, Style::Replaced)) => {
+            out.refuse(
+                field,
+                "has a variable, which docker reads as a string there; write the value",
             );
         }
+        Maybe(shape) | Literal(shape) => check(field, shape, out),
+        Unique(shape) => {
+            check(field, shape, out);
+            check_unique(field, out);
+        }
+
+        // Lists and mappings.
+        List(_) if !is_list => out.refuse(field, "must be a list"),
+        List(shape) => {
+            for item in field.items() {
+                check(&item, shape, out);
+            }
+        }
+        Map(_) | OpenMap(_) | Named(_) if !is_map => out.refuse(field, "must be a mapping"),
+        Map(keys) => check_map(field, keys, out),
+        OpenMap(keys) => check_open_map(field, keys, out),
+        Named(shape) => {
+            for (_, entry) in field.entries() {
+                check(&entry, shape, out);
+            }
+        }
+
+        // Alternatives, in their long form.
+        TextOrList if is_list => check(field, &List(&Text), out),
+        TextsOrNamed(shape) if is_map => check(field, &Named(shape), out),
+        FileReference if is_map => check_open_map(field, FILE_REFERENCE, out),
+        TextOrMap(keys) | TextOrNumberOrMap(keys) if is_map => {
+            check_map(field, keys, out);
+            if matches!(&field.path[..], [.., list, _] if list == "volumes") {
+                require_key(field, "type", out);
+            }
+        }
+        TextOrOpenMap(keys, others_since) if is_map => {
+            check_open_map(field, keys, out);
+            for (name, line, _) in value.entries() {
+                let since = find_key(keys, name).map_or(others_since, |(_, since, _)| since);
+                out.require_version(*line, *since, name);
+            }
+        }
+        IntegerOrAll(keys) if is_map => {
+            check_map(field, keys, out);
+            for (key, ..) in *keys {
+                require_key(field, key, out);
+            }
+        }
+        External if is_map => match field.path.first().map(String::as_str) {
+            Some("secrets" | "configs") => check_open_map(field, EXTERNAL, out),
+            _ => check_map(field, EXTERNAL, out),
+        },
+
+        // Alternatives, in their short form.
+        TextOrList | TextOrMap(_) | TextOrOpenMap(..) | FileReference => check(field, &Text, out),
+        TextsOrNamed(_) => check(field, &List(&Text), out),
+        TextOrNumberOrMap(_) => check(field, &TextOrNumber, out),
+        IntegerOrAll(_) => check(field, &Integer, out),
+        External => check(field, &Bool, out),
+
+        ListOrMap if is_list => check(field, &Unique(&List(&Text)), out),
+        ListOrMap if value.is_null() => {
+            out.refuse(field, "is empty; add an entry or remove the key")
+        }
+        ListOrMap => check(field, &Named(&Maybe(&TextOrNumber)), out),
     }
 }
 
-/// Why a value is not of the kind; `None` where it is.
-fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
+fn find_key<'a>(keys: &'a [Key], name: &str) -> Option<&'a Key> {
+    keys.iter().find(|(key, ..)| *key == name)
+}
+
+fn require_key(field: &Field<'_>, key: &str, out: &mut Validation) {
+    if field.value.get(key).is_none() {
+        out.refuse(field, &format!("has no key {key:?}"));
+    }
+}
+
+fn check_map(field: &Field<'_>, keys: &[Key], out: &mut Validation) {
+    for (name, entry) in field.entries() {
+        match find_key(keys, name) {
+            Some((_, since, shape)) => {
+                out.require_version(entry.line, *since, name);
+                check(&entry, shape, out);
+            }
+            // Extension fields are valid at the top since 3.4, and directly in a service or a resource since 3.7.
+            None if name.starts_with("x-") && field.path.len() <= 2 => {
+                let since = if field.path.is_empty() { 4 } else { 7 };
+                out.require_version(entry.line, since, name);
+            }
+            None => out.refuse(&entry, "is not a known key"),
+        }
+    }
+}
+
+fn check_open_map(field: &Field<'_>, keys: &[Key], out: &mut Validation) {
+    for (name, entry) in field.entries() {
+        if let Some((.., shape)) = find_key(keys, name) {
+            check(&entry, shape, out);
+        }
+    }
+}
+
+/// Refuses repeated entries of a list. Redacted entries do not count, because they may have been different.
+fn check_unique(list: &Field<'_>, out: &mut Validation) {
+    let mut seen = BTreeSet::new();
+    for item in list.items() {
+        if let Some(text) = item.value.text()
+            && !is_redacted(text)
+            && !seen.insert((text, item.value.is_number()))
+        {
+            out.refuse(&item, &format!("repeats {text:?}"));
+        }
+    }
+}
+
+/// Checks a scalar as both current and older versions of docker read it, which differ for words such as `yes`.
+fn check_scalar(field: &Field<'_>, shape: &Shape, out: &mut Validation) {
+    let problem_now = find_scalar_problem(field.value, shape);
+    let problem_before = match as_legacy_boolean(field.value) {
+        Some(boolean) => find_scalar_problem(&boolean, shape),
+        None => problem_now.clone(),
+    };
+
+    let place = field.path.join(".");
+    let text = field.value.text().unwrap_or_default();
+    match (problem_now, problem_before) {
+        (None, None) => {}
+        (Some(problem), Some(_)) => out.refuse(field, &problem),
+        (Some(problem), None) => {
+            let message = format!("{place} {problem}: docker reads {text} as a text from 28 on");
+            out.refused_from
+                .push(WithLine::new(field.line, (YAML_1_2, message)));
+        }
+        (None, Some(problem)) => {
+            let message =
+                format!("{place} {problem}: docker before 28 reads {text} as true or false");
+            out.refused_before
+                .push(WithLine::new(field.line, (YAML_1_2, message)));
+        }
+    }
+}
+
+/// Why a value does not have a scalar shape, if it does not.
+fn find_scalar_problem(value: &Yaml, shape: &Shape) -> Option<String> {
     let YamlValue::Scalar(text, style) = &value.kind else {
-        let found = if matches!(value.kind, YamlValue::Map(_)) {
+        let found = if value.is_map() {
             "a mapping"
         } else {
             "a list"
         };
-        let wanted = kind(shape).split(';').next().unwrap_or_default();
+        let (wanted, _) = describe_shape(shape);
         return Some(format!("must be {wanted}, and is {found}"));
     };
+
     let plain = *style == Style::Plain;
-    let (number, truth) = (plain && is_number(text), plain && is_bool(text));
-    let is_text = !number && !truth && !value.is_null();
-    // What a variable stands for is converted to the kind that is wanted.
+    let number = plain && is_number(text);
+    let boolean = plain && is_bool(text);
+    let is_text = !number && !boolean && !value.is_null();
+    // Docker converts the value of a variable to the wanted type.
     let replaced = *style == Style::Replaced;
+
     let fits = match shape {
-        Text => is_text,
-        Duration => {
-            if is_text && !is_duration(text) {
-                return Some(format!(
-                    "is {text:?}, and a duration is a number with a unit, such as 1m30s"
-                ));
-            }
-            is_text
+        Duration if is_text && !is_duration(text) => {
+            return Some(format!(
+                "is {text:?}, and a duration is a number with a unit, such as 1m30s"
+            ));
         }
-        Size => {
-            if is_text && !hides(text) && size(text).is_none() {
-                return Some(format!(
-                    "is {text:?}, but must be a size such as 512M or 1.5GiB"
-                ));
-            }
-            is_text
+        Size if is_text && !is_redacted(text) && parse_size(text).is_none() => {
+            return Some(format!(
+                "is {text:?}, but must be a size such as 512M or 1.5GiB"
+            ));
         }
-        OneOf(texts) => {
-            if is_text && !texts.contains(&text.as_str()) {
-                return Some(format!("is {text:?}, but must be {}", texts.join(" or ")));
-            }
-            is_text
+        OneOf(texts) if is_text && !texts.contains(&text.as_str()) => {
+            return Some(format!("is {text:?}, but must be {}", texts.join(" or ")));
         }
+        Text | Duration | Size | OneOf(_) => is_text,
         Integer => {
-            (plain && is_integer(text)) || (replaced && text.parse::<i64>().is_ok()) || hides(text)
+            (plain && is_integer(text))
+                || (replaced && text.parse::<i64>().is_ok())
+                || is_redacted(text)
         }
-        Number => number || (replaced && text.parse::<f64>().is_ok()) || hides(text),
+        Number => number || (replaced && text.parse::<f64>().is_ok()) || is_redacted(text),
         TextOrNumber => is_text || number,
-        Bool => truth || (replaced && converts_to_bool(text)) || hides(text),
+        Bool => boolean || (replaced && converts_to_bool(text)) || is_redacted(text),
         _ => true,
     };
-    (!fits).then(|| format!("must be {}", kind(shape)))
+
+    let (wanted, hint) = describe_shape(shape);
+    (!fits).then(|| format!("must be {wanted}{hint}"))
 }
 
-/// The major version of docker from which on only `true` and `false` are truth values (gopkg.in/yaml.v3).
+/// The first major version of docker in which only `true` and `false` are booleans (gopkg.in/yaml.v3).
 const YAML_1_2: u32 = 28;
 
-/// The truth value that a bare `yes` or `off` was before [`YAML_1_2`].
-fn old_truth(value: &Yaml) -> Option<Yaml> {
+/// The boolean that an unquoted `yes` or `off` meant before [`YAML_1_2`].
+fn as_legacy_boolean(value: &Yaml) -> Option<Yaml> {
     let YamlValue::Scalar(text, Style::Plain) = &value.kind else {
         return None;
     };
-    let truth = match text.to_ascii_lowercase().as_str() {
+    let boolean = match text.to_ascii_lowercase().as_str() {
         "y" | "yes" | "on" => "true",
         "n" | "no" | "off" => "false",
         _ => return None,
     };
     Some(Yaml {
         line: value.line,
-        kind: YamlValue::Scalar(truth.to_owned(), Style::Plain),
+        kind: YamlValue::Scalar(boolean.to_owned(), Style::Plain),
     })
 }
 
-/// Whether a secret was taken out of the value, so that its kind is not known.
-fn hides(text: &str) -> bool {
-    text.contains("***")
-}
-
-fn kind(shape: &Shape) -> &'static str {
+/// The description of a scalar shape, and a hint for a scalar of another type.
+fn describe_shape(shape: &Shape) -> (&'static str, &'static str) {
     match shape {
-        Integer => "a whole number without quotes",
-        Number => "a number",
-        TextOrNumber => "a string, a number or empty; put it in quotes",
-        Bool => "true or false without quotes",
-        _ => "a string; put it in quotes",
+        Integer => ("a whole number without quotes", ""),
+        Number => ("a number", ""),
+        TextOrNumber => ("a string, a number or empty", "; put it in quotes"),
+        Bool => ("true or false without quotes", ""),
+        _ => ("a string", "; put it in quotes"),
     }
 }
 
@@ -636,11 +662,10 @@ fn is_integer(text: &str) -> bool {
 
 pub(super) fn is_number(text: &str) -> bool {
     // `inf` and `nan` are texts in YAML, and numbers for Rust.
-    is_integer(text)
-        || text
-            .bytes()
-            .all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte))
-            && text.parse::<f64>().is_ok()
+    let has_only_numerals = text
+        .bytes()
+        .all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte));
+    is_integer(text) || (has_only_numerals && text.parse::<f64>().is_ok())
 }
 
 /// `1h30m`, `10s`, `500ms`, as Go reads durations.
@@ -652,30 +677,19 @@ fn is_duration(text: &str) -> bool {
     if rest.is_empty() {
         return false;
     }
+
+    let is_numeral = |char: char| char.is_ascii_digit() || char == '.';
     while !rest.is_empty() {
-        let unit = rest.trim_start_matches(|char: char| char.is_ascii_digit() || char == '.');
-        let number = &rest[..rest.len() - unit.len()];
-        let units = ["ns", "us", "µs", "μs", "ms", "s", "m", "h"];
-        let Some(unit_found) = units.iter().find(|known| {
-            unit.strip_prefix(**known).is_some_and(|after| {
-                after.is_empty()
-                    || after.starts_with(|char: char| char.is_ascii_digit() || char == '.')
-            })
-        }) else {
-            return false;
-        };
-        if number.parse::<f64>().is_err() {
+        let (number, after_number) =
+            rest.split_at(rest.find(|char| !is_numeral(char)).unwrap_or(rest.len()));
+        let (unit, after_unit) =
+            after_number.split_at(after_number.find(is_numeral).unwrap_or(after_number.len()));
+        if number.parse::<f64>().is_err()
+            || !["ns", "us", "µs", "μs", "ms", "s", "m", "h"].contains(&unit)
+        {
             return false;
         }
-        rest = &unit[unit_found.len()..];
+        rest = after_unit;
     }
     true
-}
-
-fn joined(path: &[String], key: &str) -> Vec<String> {
-    path.iter().cloned().chain([key.to_owned()]).collect()
-}
-
-fn refuse(line: u32, path: &[String], problem: &str, out: &mut Judged) {
-    out.faults.push(refused_at(line, path.to_vec(), problem));
 }

@@ -1,14 +1,14 @@
-//! Keeps the structure of a compose file, and of its values only what cannot be a secret.
+//! Masks every value of a compose file that might be a secret, and keeps the file's structure.
 
-use super::redact::{Level, edited};
-use super::yaml::indented;
+use super::rewrite::{Level, rewrite_values};
+use super::yaml::normalise_whitespace;
 use swarm_redaction::{Harmless, WITHHELD};
 
-/// The keys below which all is a value.
-const VALUES: &str =
+/// The keys under which users put arbitrary values.
+const FREE_FORM_KEYS: &str =
     "args command content driver_opts entrypoint environment labels options sysctls test";
-/// The keys of names, numbers and choices of the compose format.
-const STRUCTURE: &str = "aliases attachable build cap_add cap_drop cgroup_parent condition config configs consistency constraints \
+/// The keys whose values are names, numbers or fixed choices, and therefore not secret.
+const STRUCTURAL_KEYS: &str = "aliases attachable build cap_add cap_drop cgroup_parent condition config configs consistency constraints \
     container_name context cpus delay depends_on devices disable dns dns_opt dns_search dockerfile domainname driver enable_ipv6 \
     endpoint_mode env_file expose external external_links extra_hosts failure_action file gateway gid hard hostname image init \
     internal interval ip_range ipc ipv4_address ipv6_address isolation kind links mac_address max_attempts max_failure_ratio \
@@ -17,61 +17,55 @@ const STRUCTURE: &str = "aliases attachable build cap_add cap_drop cgroup_parent
     start_interval start_period stop_grace_period stop_signal subnet subpath target template_driver timeout tmpfs type uid ulimits \
     user userns_mode version volumes volumes_from window working_dir";
 
-/// The compose file with marks for all that may be a secret, and with empty comments. Lines keep their numbers.
+/// Masks all possible secrets and empties all comments. Lines keep their numbers.
 pub fn withhold(text: &str, harmless: &mut Harmless) -> String {
-    let text = indented(text);
-    let value =
-        |levels: &[Level], value: &str| kept(harmless, levels, value).filter(|kept| kept != value);
-    match edited(&text, value, |_| "#".to_owned()) {
-        Some(kept) => kept.into_owned(),
-        // A plain word for the mark, which YAML reads as an alias: the file keeps the error that it has.
+    let text = normalise_whitespace(text);
+    let value = |levels: &[Level], value: &str| {
+        mask_value(harmless, levels, value).filter(|masked| masked != value)
+    };
+    match rewrite_values(&text, value, |_| "#".to_owned()) {
+        Some(masked) => masked.into_owned(),
+        // YAML would read the mark as an alias. With a plain word instead, the file keeps its original error.
         None => harmless.file(&text).replace(WITHHELD, "withheld"),
     }
 }
 
-fn kept(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<String> {
-    let is_among = |list: &str, key: &str| list.split_whitespace().any(|other| other == key);
-    let keys: Vec<&str> = levels
-        .iter()
-        .filter(|it| it.mapping)
-        .filter_map(|it| it.last.as_deref())
-        .collect();
-    // The second key is the name of a service or a resource, unless the first one is an extension.
-    let own = if keys.first().is_some_and(|key| key.starts_with("x-")) {
-        1
-    } else {
-        2
-    };
-    let is_value = keys.iter().skip(own).any(|key| is_among(VALUES, key));
+/// Returns `None` for a value that is part of the file's structure.
+fn mask_value(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<String> {
+    let keys: Vec<&str> = levels.iter().filter_map(Level::current_key).collect();
     let key = keys.last().copied().unwrap_or_default();
-    let items = levels
-        .last()
-        .filter(|level| !level.mapping)
-        .map(|level| level.items.as_slice());
-    let is_named = keys
-        .iter()
-        .skip(own)
+    // `None` unless the value is an item of a list.
+    let earlier_items = levels.last().and_then(Level::recent_items);
+
+    // Skip the keys that only name a section and a service or resource. An extension has no such second key.
+    let is_extension = keys.first().is_some_and(|key| key.starts_with("x-"));
+    let option_keys = keys.iter().skip(if is_extension { 1 } else { 2 });
+    let is_free_form = option_keys.clone().any(|key| has_word(FREE_FORM_KEYS, key));
+    let is_key_chosen_by_user = option_keys
         .rev()
         .skip(1)
-        .any(|key| is_among(VALUES, key));
-    Some(match (key, items) {
-        (_, None) if is_named => harmless.value(key, value),
-        ("entrypoint" | "test", None | Some([])) => harmless.command(value),
-        ("command" | "entrypoint" | "test", _) => {
-            harmless.argument(items.unwrap_or_default(), value)
+        .any(|key| has_word(FREE_FORM_KEYS, key));
+
+    let is_host_or_limit = keys
+        .iter()
+        .rev()
+        .take(2)
+        .any(|key| matches!(*key, "extra_hosts" | "ulimits"));
+    let is_structure = !is_free_form && (is_host_or_limit || has_word(STRUCTURAL_KEYS, key));
+
+    match (key, earlier_items) {
+        (_, None) if is_key_chosen_by_user => Some(harmless.value(key, value)),
+        ("entrypoint" | "test", None | Some([])) => Some(harmless.command(value)),
+        ("command" | "entrypoint" | "test", items) => {
+            Some(harmless.argument(items.unwrap_or_default(), value))
         }
-        _ if !is_value
-            && keys
-                .iter()
-                .rev()
-                .take(2)
-                .any(|key| matches!(*key, "extra_hosts" | "ulimits")) =>
-        {
-            return None;
-        }
-        _ if !is_value && is_among(STRUCTURE, key) => return None,
-        (_, Some(_)) if value.contains('=') || is_value => harmless.entry(value),
-        (_, Some(items)) => harmless.argument(items, value),
-        (_, None) => harmless.value(key, value),
-    })
+        _ if is_structure => None,
+        (_, Some(_)) if value.contains('=') || is_free_form => Some(harmless.entry(value)),
+        (_, Some(items)) => Some(harmless.argument(items, value)),
+        (_, None) => Some(harmless.value(key, value)),
+    }
+}
+
+fn has_word(list: &str, word: &str) -> bool {
+    list.split_whitespace().any(|other| other == word)
 }

@@ -1,27 +1,28 @@
-//! YAML with the line of everything in it: anchors followed, merge keys merged, and an end to both.
+//! A YAML tree with line numbers. Aliases and merge keys are resolved, within limits on size and depth.
 
 use super::schema::{is_bool, is_number};
 use crate::engine::ParseError;
 use crate::stack::{Refused, WithLine};
-use saphyr_parser::{Event, Parser, ScalarStyle, Span};
+use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::str::FromStr;
 
 /// The most values that a file may hold once its aliases are followed. A real stack has some hundreds.
 const MAX_VALUES: usize = 100_000;
 /// The most bytes of text, counted likewise.
 const MAX_BYTES: usize = 16 << 20;
-/// How deep lists and mappings may lie in one another.
+/// The deepest nesting of lists and mappings.
 const MAX_DEPTH: usize = 64;
-/// How many lines [`indented`] moves.
+/// How many lines [`normalise_whitespace`] moves.
 const MAX_MOVED: usize = 256;
-/// How the parser refuses a line of a list or mapping in brackets that stands too far left.
+/// The parser's errors for a line between brackets that is not indented enough.
 const TOO_FAR_LEFT: [&str; 2] = [
     "invalid indentation",
     "invalid indentation in flow construct",
 ];
 
-/// How it refuses a tab after a colon, which docker accepts.
+/// The parser's error for a tab after a colon, which docker accepts.
 const TAB_AFTER_COLON: &str = "':' must be followed by a valid YAML whitespace";
 
 /// A value and the line it begins on.
@@ -45,7 +46,7 @@ pub(super) enum Style {
 /// What a value is.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum YamlValue {
-    /// Text. Without quotes it may be a number, a truth value or nothing.
+    /// Without quotes, the text may stand for a number, a boolean or null.
     Scalar(String, Style),
     List(Vec<Yaml>),
     /// Keys in their order, each with its line.
@@ -53,7 +54,14 @@ pub(super) enum YamlValue {
 }
 
 impl Yaml {
-    /// The text of a scalar; `None` for what YAML takes for nothing, and for lists and mappings.
+    pub(super) fn null(line: u32) -> Self {
+        Self {
+            line,
+            kind: YamlValue::Scalar(String::new(), Style::Plain),
+        }
+    }
+
+    /// The text of a scalar that is not null.
     pub(super) fn text(&self) -> Option<&str> {
         match &self.kind {
             YamlValue::Scalar(text, _) => (!self.is_null()).then_some(text.as_str()),
@@ -61,7 +69,19 @@ impl Yaml {
         }
     }
 
-    /// Whether YAML takes it for nothing.
+    /// Like [`Self::text`], with the line.
+    pub(super) fn located_text(&self) -> Option<WithLine<String>> {
+        self.parse_located()
+    }
+
+    pub(super) fn parse_located<T: FromStr>(&self) -> Option<WithLine<T>> {
+        Some(WithLine::new(self.line, self.text()?.parse().ok()?))
+    }
+
+    pub(super) fn is_map(&self) -> bool {
+        matches!(self.kind, YamlValue::Map(_))
+    }
+
     pub(super) fn is_null(&self) -> bool {
         matches!(&self.kind, YamlValue::Scalar(text, Style::Plain) if is_null(text))
     }
@@ -77,6 +97,27 @@ impl Yaml {
             .iter()
             .find(|(name, _, _)| name == key)
             .map(|(_, _, value)| value)
+    }
+
+    /// The value under these nested keys.
+    pub(super) fn get_path(&self, keys: &[&str]) -> Option<&Yaml> {
+        keys.iter().try_fold(self, |value, key| value.get(key))
+    }
+
+    pub(super) fn text_of(&self, key: &str) -> Option<&str> {
+        self.get(key)?.text()
+    }
+
+    pub(super) fn located_text_of(&self, key: &str) -> Option<WithLine<String>> {
+        self.get(key)?.located_text()
+    }
+
+    pub(super) fn entries_of(&self, key: &str) -> &[(String, u32, Yaml)] {
+        self.get(key).map(Self::entries).unwrap_or_default()
+    }
+
+    pub(super) fn items_of(&self, key: &str) -> &[Yaml] {
+        self.get(key).map(Self::items).unwrap_or_default()
     }
 
     /// The keys and values of a mapping.
@@ -104,7 +145,17 @@ struct Size {
 }
 
 impl Size {
-    /// Counts a value with all in it.
+    fn check_limits(&self) -> Result<(), &'static str> {
+        if self.bytes > MAX_BYTES {
+            Err("it is larger than 16 MiB once its aliases are followed")
+        } else if self.values > MAX_VALUES {
+            Err("it holds too many values once its aliases are followed")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Counts a value and everything in it.
     fn add(&mut self, value: &Yaml) {
         self.values += 1;
         match &value.kind {
@@ -134,33 +185,47 @@ pub(super) struct Notes {
 }
 
 /// A list or mapping that has not ended.
-struct Open {
+struct OpenCollection {
     line: u32,
     anchor: usize,
     items: Vec<Yaml>,
-    mapping: bool,
+    is_mapping: bool,
 }
 
-/// The text with the lines between brackets as far right as YAML wants them. Docker's parser takes them at any column, such as
-/// a `]` below the key of its list.
-pub(super) fn indented(text: &str) -> Cow<'_, str> {
+impl OpenCollection {
+    fn finish(self, notes: &mut Notes) -> Result<Yaml, ParseError> {
+        let kind = if self.is_mapping {
+            YamlValue::Map(build_mapping(self.items, notes)?)
+        } else {
+            YamlValue::List(self.items)
+        };
+        Ok(Yaml {
+            line: self.line,
+            kind,
+        })
+    }
+}
+
+/// Corrects the whitespace that docker accepts but our parser rejects: a tab after a colon, and a line between brackets that is
+/// not indented enough, such as a `]` below the key of its list.
+pub(super) fn normalise_whitespace(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for _ in 0..MAX_MOVED {
-        let error = Parser::new_from_str(&text).find_map(Result::err);
-        let Some(error) = error.filter(|error| {
-            TOO_FAR_LEFT.contains(&error.info()) || error.info() == TAB_AFTER_COLON
-        }) else {
+        let Some(error) = Parser::new_from_str(&text).find_map(Result::err) else {
             break;
         };
         let before = error.marker().line().saturating_sub(1);
         let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();
-        if error.info() == TAB_AFTER_COLON {
-            let Some(colon) = text[start..].find(":\t").map(|at| start + at) else {
-                break;
-            };
+
+        if TOO_FAR_LEFT.contains(&error.info()) {
+            text.to_mut().insert_str(start, "    ");
+        } else if error.info() == TAB_AFTER_COLON
+            && let Some(offset) = text[start..].find(":\t")
+        {
+            let colon = start + offset;
             text.to_mut().replace_range(colon..colon + 2, ": ");
         } else {
-            text.to_mut().insert_str(start, "    ");
+            break;
         }
     }
     text
@@ -168,49 +233,33 @@ pub(super) fn indented(text: &str) -> Cow<'_, str> {
 
 /// Reads the first document of a text.
 pub(super) fn parse(text: &str) -> Result<Yaml, ParseError> {
-    parse_noting(text, &mut Notes::default())
+    parse_with_notes(text, &mut Notes::default())
 }
 
 /// Reads the first document of a text, and notes the mistakes in its mappings.
-pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseError> {
-    let mut open: Vec<Open> = Vec::new();
+pub(super) fn parse_with_notes(text: &str, notes: &mut Notes) -> Result<Yaml, ParseError> {
+    let mut open: Vec<OpenCollection> = Vec::new();
     let mut anchors: BTreeMap<usize, Yaml> = BTreeMap::new();
-    let (mut size, mut last_plain_line) = (Size::default(), 0);
-    let text = indented(text);
+    let mut size = Size::default();
+    let mut last_plain_line = 0;
+    let text = normalise_whitespace(text);
     let lines: Vec<&str> = text.lines().collect();
+
     for event in Parser::new_from_str(&text) {
-        let (event, span) = event.map_err(|error| {
-            let mark = error.marker();
-            let mut what = error.info().to_owned();
-            if let Some(line) = lines.get(mark.line().saturating_sub(1))
-                && what.ends_with("unknown anchor")
-            {
-                let name: String = line
-                    .chars()
-                    .skip(mark.col() + 1)
-                    .take_while(|char| !" ,]}".contains(*char))
-                    .collect();
-                what = format!("the anchor &{name} is not defined earlier in this file");
-            }
-            fault(
-                number(mark.line()),
-                number(mark.col()).saturating_add(1),
-                &what,
-            )
-        })?;
-        let line = number(span.start.line());
-        let (done, anchor) = match event {
+        let (event, span) = event.map_err(|error| convert_error(&error, &lines))?;
+        let line = saturate_to_u32(span.start.line());
+        let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
-                if style == ScalarStyle::Plain
-                    && !is_null(&text)
+                let is_plain_text = style == ScalarStyle::Plain && !is_null(&text);
+                if is_plain_text
                     && line > last_plain_line
-                    && lines
-                        .get(span.start.line().saturating_sub(1))
-                        .is_some_and(|own| own.trim_end().ends_with(&*text))
+                    && line_at(&lines, span.start)
+                        .is_some_and(|source| source.trim_end().ends_with(&*text))
                 {
                     last_plain_line = line;
                     notes.faults.extend(tab_after(line, &lines));
                 }
+
                 let is_text =
                     tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
                 let style = if style == ScalarStyle::Plain && !is_text {
@@ -218,177 +267,162 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseE
                 } else {
                     Style::Quoted
                 };
-                (
-                    Yaml {
-                        line,
-                        kind: YamlValue::Scalar(text.into_owned(), style),
-                    },
-                    anchor,
-                )
+                let kind = YamlValue::Scalar(text.into_owned(), style);
+                (Yaml { line, kind }, anchor)
             }
             Event::Alias(id) => {
-                let of = "an alias of what is not complete yet";
-                let mut value = anchors.get(&id).cloned().ok_or_else(|| at(span, of))?;
+                let mut value = anchors
+                    .get(&id)
+                    .cloned()
+                    .ok_or_else(|| error_at(span.start, "an alias of what is not complete yet"))?;
                 value.line = line;
                 size.add(&value);
                 (value, 0)
             }
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
-                let mapping = matches!(event, Event::MappingStart(..));
+                let is_mapping = matches!(event, Event::MappingStart(..));
                 if open.len() == MAX_DEPTH {
-                    return Err(at(span, "lists and mappings lie too deep in one another"));
+                    return Err(error_at(
+                        span.start,
+                        "lists and mappings lie too deep in one another",
+                    ));
                 }
-                open.push(Open {
+                open.push(OpenCollection {
                     line,
                     anchor,
                     items: Vec::new(),
-                    mapping,
+                    is_mapping,
                 });
                 continue;
             }
             Event::SequenceEnd | Event::MappingEnd => {
-                let Some(Open {
-                    line,
-                    anchor,
-                    items,
-                    mapping,
-                }) = open.pop()
-                else {
+                let Some(collection) = open.pop() else {
                     continue;
                 };
-                let kind = if mapping {
-                    YamlValue::Map(mapped(items, notes)?)
-                } else {
-                    YamlValue::List(items)
-                };
-                (Yaml { line, kind }, anchor)
+                let anchor = collection.anchor;
+                (collection.finish(notes)?, anchor)
             }
             Event::DocumentEnd | Event::StreamEnd => break,
             Event::Nothing | Event::StreamStart | Event::DocumentStart(_) => continue,
         };
+
         size.values += 1;
-        if size.bytes > MAX_BYTES {
-            return Err(at(
-                span,
-                "it is larger than 16 MiB once its aliases are followed",
-            ));
-        }
-        if size.values > MAX_VALUES {
-            return Err(at(
-                span,
-                "it holds too many values once its aliases are followed",
-            ));
-        }
+        size.check_limits()
+            .map_err(|message| error_at(span.start, message))?;
+
+        // The parser numbers anchors from 1.
         if anchor > 0 {
-            anchors.insert(anchor, done.clone());
-            size.add(&done);
+            anchors.insert(anchor, value.clone());
+            size.add(&value);
         }
         match open.last_mut() {
-            Some(parent) => parent.items.push(done),
-            None => return Ok(done),
+            Some(parent) => parent.items.push(value),
+            None => return Ok(value),
         }
     }
-    Ok(Yaml {
-        line: 1,
-        kind: YamlValue::Scalar(String::new(), Style::Plain),
-    })
+    Ok(Yaml::null(1))
+}
+
+fn line_at<'a>(lines: &[&'a str], position: Marker) -> Option<&'a str> {
+    lines.get(position.line().saturating_sub(1)).copied()
+}
+
+fn convert_error(error: &ScanError, lines: &[&str]) -> ParseError {
+    let position = *error.marker();
+    if error.info().ends_with("unknown anchor")
+        && let Some(line) = line_at(lines, position)
+    {
+        let name: String = line
+            .chars()
+            .skip(position.col() + 1)
+            .take_while(|char| !" ,]}".contains(*char))
+            .collect();
+        return error_at(
+            position,
+            &format!("the anchor &{name} is not defined earlier in this file"),
+        );
+    }
+    error_at(position, error.info())
 }
 
 /// Docker reads on after a line that ends with an unquoted value, and refuses a tab there, even on an empty line or before a comment.
 fn tab_after(line: u32, lines: &[&str]) -> Option<Refused> {
     let mut following = (line + 1..).zip(lines.get(line as usize..)?);
     let (line, next) = following.find(|(_, next)| !next.trim_matches(' ').is_empty())?;
-    next.starts_with('\t').then(|| Refused {
-        line,
-        path: Vec::new(),
-        what: "the line starts with a tab; use spaces".to_owned(),
-    })
+    next.starts_with('\t')
+        .then(|| Refused::new(line, &[], "the line starts with a tab; use spaces"))
 }
 
-/// Keys and values by turns, as a mapping; what `<<` names is merged in and never replaces a key that is there.
-fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)>, ParseError> {
+/// Builds a mapping from alternating keys and values. Entries merged with `<<` never replace an existing key.
+fn build_mapping(
+    items: Vec<Yaml>,
+    notes: &mut Notes,
+) -> Result<Vec<(String, u32, Yaml)>, ParseError> {
     let mut entries: Vec<(String, u32, Yaml)> = Vec::new();
     let mut merged: Vec<Yaml> = Vec::new();
-    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    let mut positions: BTreeMap<String, usize> = BTreeMap::new();
     let mut has_merge = false;
+
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
         let YamlValue::Scalar(name, style) = key.kind else {
-            return Err(fault(key.line, 0, "a key that is a list or a mapping"));
+            return Err(error_on_line(key.line, "a key that is a list or a mapping"));
         };
         if style == Style::Plain && (is_number(&name) || is_bool(&name) || is_null(&name)) {
             let what = format!("the key {name} must be a string; put it in quotes");
-            notes.faults.push(Refused {
-                line: key.line,
-                path: Vec::new(),
-                what,
-            });
+            notes.faults.push(Refused::new(key.line, &[], what));
         }
+
         if style == Style::Plain && name == "<<" {
             if has_merge {
-                notes.repeated.push(WithLine {
-                    line: key.line,
-                    value: name,
-                });
+                notes.repeated.push(WithLine::new(key.line, name));
             }
             has_merge = true;
             let maps = match value.kind {
                 YamlValue::List(list) => list,
                 _ => vec![value],
             };
-            if maps
-                .iter()
-                .any(|map| !matches!(map.kind, YamlValue::Map(_)))
-            {
-                let what = "the merge key << takes only a mapping or a list of mappings".to_owned();
-                notes.faults.push(Refused {
-                    line: key.line,
-                    path: Vec::new(),
-                    what,
-                });
+            if !maps.iter().all(Yaml::is_map) {
+                let what = "the merge key << takes only a mapping or a list of mappings";
+                notes.faults.push(Refused::new(key.line, &[], what));
             }
             merged.extend(maps);
-        } else if let Some(at) = seen.insert(name.clone(), entries.len()) {
-            // Older docker takes the last of two; newer refuses both.
-            notes.repeated.push(WithLine {
-                line: key.line,
-                value: name.clone(),
-            });
-            let place = entries.get_mut(at);
-            seen.insert(name.clone(), at);
-            if let Some(place) = place {
-                *place = (name, key.line, value);
-            }
+        } else if let Some(&index) = positions.get(&name) {
+            // Older versions of docker take the last of two values, and newer ones refuse the file.
+            notes.repeated.push(WithLine::new(key.line, name.clone()));
+            entries[index] = (name, key.line, value);
         } else {
+            positions.insert(name.clone(), entries.len());
             entries.push((name, key.line, value));
         }
     }
+
     for (name, line, value) in merged.into_iter().flat_map(|map| map.entries().to_vec()) {
-        if !seen.contains_key(&name) {
-            seen.insert(name.clone(), entries.len());
+        if !positions.contains_key(&name) {
+            positions.insert(name.clone(), entries.len());
             entries.push((name, line, value));
         }
     }
     Ok(entries)
 }
 
-fn at(span: Span, what: &str) -> ParseError {
-    fault(
-        number(span.start.line()),
-        number(span.start.col()).saturating_add(1),
-        what,
-    )
-}
-
-fn fault(line: u32, column: u32, what: &str) -> ParseError {
+fn error_at(position: Marker, message: &str) -> ParseError {
     ParseError {
-        line,
-        column,
-        what: what.to_owned(),
+        line: saturate_to_u32(position.line()),
+        column: saturate_to_u32(position.col()).saturating_add(1),
+        what: message.to_owned(),
     }
 }
 
-fn number(number: usize) -> u32 {
+pub(super) fn error_on_line(line: u32, message: impl Into<String>) -> ParseError {
+    ParseError {
+        line,
+        column: 0,
+        what: message.into(),
+    }
+}
+
+fn saturate_to_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 

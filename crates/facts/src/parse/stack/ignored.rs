@@ -1,0 +1,132 @@
+//! Finds the options of a service that swarm ignores.
+
+use super::values::is_true;
+use super::yaml::Yaml;
+use crate::stack::{Ignored, WithLine};
+
+/// The keys that `docker stack deploy` ignores, with or without a warning.
+const IGNORED: [&str; 19] = [
+    "build",
+    "cgroup_parent",
+    "container_name",
+    "depends_on",
+    "devices",
+    "domainname",
+    "expose",
+    "external_links",
+    "ipc",
+    "links",
+    "mac_address",
+    "network_mode",
+    "pid",
+    "privileged",
+    "restart",
+    "security_opt",
+    "shm_size",
+    "tmpfs",
+    "userns_mode",
+];
+
+pub(super) fn find_ignored(service: &Yaml) -> Vec<WithLine<Ignored>> {
+    let mut ignored = Vec::new();
+    for (key, line, value) in service.entries() {
+        ignored.extend(ignored_key(key, value).map(|option| WithLine::new(*line, option)));
+    }
+    for WithLine { line, value } in fixed_addresses(service) {
+        ignored.push(WithLine::new(line, Ignored::FixedAddress(value)));
+    }
+    ignored.extend(service.items_of("ports").iter().filter_map(host_address));
+    ignored.extend(ignored_by_older_versions(service));
+    ignored.extend(
+        service
+            .items_of("extra_hosts")
+            .iter()
+            .filter_map(host_without_address),
+    );
+    ignored.extend(service.items_of("volumes").iter().filter_map(selinux_label));
+    ignored
+}
+
+fn ignored_key(key: &str, value: &Yaml) -> Option<Ignored> {
+    if !IGNORED.contains(&key) {
+        return None;
+    }
+
+    match (key, value.text()) {
+        // Without `deploy.restart_policy`, docker does use `restart`, but only as a reason to restart.
+        ("restart", policy) if policy != Some("no") => None,
+        ("privileged", Some(text)) if !is_true(text) => None,
+        ("network_mode", Some(mode)) if mode.contains(':') => Some(Ignored::SharedNetworkMode),
+        _ => Some(Ignored::Key(key.to_owned())),
+    }
+}
+
+pub(super) fn fixed_addresses(service: &Yaml) -> Vec<WithLine<String>> {
+    let mut addresses = Vec::new();
+    for (_, _, network) in service.entries_of("networks") {
+        addresses.extend(network.located_text_of("ipv4_address"));
+        addresses.extend(network.located_text_of("ipv6_address"));
+    }
+    addresses
+}
+
+/// The address before a published port, as in `127.0.0.1:8080:80`.
+fn host_address(entry: &Yaml) -> Option<WithLine<Ignored>> {
+    let (outside, _) = entry.text()?.rsplit_once(':')?;
+    let (address, port) = outside.rsplit_once(':')?;
+    let address = address.trim_matches(['[', ']']);
+    if matches!(address, "" | "0.0.0.0" | "::") {
+        return None;
+    }
+
+    let option = Ignored::HostAddress {
+        address: address.to_owned(),
+        port: port.to_owned(),
+    };
+    Some(WithLine::new(entry.line, option))
+}
+
+fn ignored_by_older_versions(service: &Yaml) -> Vec<WithLine<Ignored>> {
+    let mut ignored = Vec::new();
+    for (key, line, _) in service.entries() {
+        if matches!(key.as_str(), "cap_add" | "cap_drop" | "ulimits") {
+            let option = Ignored::Before {
+                version: 20,
+                option: key.clone(),
+            };
+            ignored.push(WithLine::new(*line, option));
+        }
+    }
+
+    // Older versions know only `NAME:ADDRESS`, not `NAME=ADDRESS`.
+    for entry in service.items_of("extra_hosts") {
+        if let Some(text) = entry.text()
+            && text.matches([':', '=']).next() == Some("=")
+        {
+            let option = Ignored::Before {
+                version: 26,
+                option: format!("{text} of extra_hosts"),
+            };
+            ignored.push(WithLine::new(entry.line, option));
+        }
+    }
+    ignored
+}
+
+fn host_without_address(entry: &Yaml) -> Option<WithLine<Ignored>> {
+    let host = entry.text()?;
+    if host.is_empty() || host.contains([':', '=', '*']) {
+        return None;
+    }
+    Some(WithLine::new(
+        entry.line,
+        Ignored::BareHost(host.to_owned()),
+    ))
+}
+
+/// The option `z` or `Z` in `SOURCE:TARGET:OPTIONS`.
+fn selinux_label(volume: &Yaml) -> Option<WithLine<Ignored>> {
+    let options = volume.text()?.splitn(3, ':').nth(2)?;
+    let has_label = options.split(',').any(|option| matches!(option, "z" | "Z"));
+    has_label.then(|| WithLine::new(volume.line, Ignored::Label))
+}
