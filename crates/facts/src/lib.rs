@@ -1,70 +1,65 @@
-//! Facts about a swarm and its nodes: the collected value, or the reason why it could not be collected.
+//! Facts about a swarm and its nodes. This crate defines and parses them, and performs no I/O.
 //!
-//! This crate performs no I/O. [`Snapshot::from_bundle`] turns a [`bundle::Bundle`] of collected artifacts
-//! into a [`Snapshot`]; checks read the snapshot.
+//! The collectors fill a [`bundle::Bundle`] with raw artifacts. [`Snapshot::from_bundle`] parses those into a [`Snapshot`], which
+//! has the facts about the swarm and a [`Host`] for each examined node. Checks read the snapshot.
+//!
+//! Begin with [`Fact`], which is either a value with its source or a [`Gap`] that says why the value is missing. Then read
+//! `examination/snapshot.rs`, which lists every fact with its artifact and its parser.
+//!
+//! | Folder | Subject |
+//! | --- | --- |
+//! | `system` | a node's operating system and logs |
+//! | `net` | networks, and probes between nodes |
+//! | `cluster` | nodes, services and tasks |
+//! | `node` | the engine and its containers |
+//! | `compose` | a stack before it is deployed |
+//! | [`app`] | applications that form their own clusters |
+//! | [`connection`] | what containers connect to, and the routes of proxies |
+//! | [`parse`] | turning artifacts into facts |
+//! | `secrets` | redacting artifacts |
+//! | `examination` | the snapshot of one run |
+//! | `util` | helpers for text and threads |
 
 pub mod app;
-pub mod balancer;
 pub mod bundle;
 pub mod connection;
-pub mod container;
-pub mod detail;
-pub mod dotenv;
-pub mod encoding;
-pub mod engine;
-pub mod errno;
-pub mod events;
-mod fact;
-pub mod gossip_capture;
-pub mod hidden;
-pub mod host;
-mod ids;
-pub mod inventory;
-pub mod join;
-pub mod join_progress;
-mod json_repair;
-pub mod json_strings;
-pub mod link;
-pub mod log;
-pub mod loss;
-pub mod messages;
-pub mod network;
-mod only;
-pub mod overlay;
-pub mod own_service;
-pub mod panel;
-pub mod parallel;
 pub mod parse;
-mod peers;
-pub mod program;
-pub mod raft_frame;
-pub mod redact;
-mod released;
-mod schema;
-pub mod service;
-mod snapshot;
-pub mod stack;
-mod states;
-pub mod swarm;
-mod text;
-pub mod upgrade;
-pub mod usage;
-mod vantage;
-pub mod volume;
 
+mod cluster;
+mod compose;
+mod examination;
+mod fact;
+mod ids;
+mod net;
+mod node;
+mod released;
+mod secrets;
+mod system;
+mod util;
+
+// The private folders only group the sources. Other crates use their modules directly, as in `swarm_facts::service`.
+pub use cluster::{hidden, join, join_progress, panel, raft_frame, service, swarm};
+pub use compose::{dotenv, stack};
+pub use examination::{detail, own_service, program};
+pub use net::{gossip_capture, link, loss, network, overlay};
+pub use node::{balancer, container, engine, events, inventory, usage, volume};
+pub use secrets::{messages, redact};
+pub use system::{errno, host, log, upgrade};
+pub use util::{encoding, json_strings, parallel};
+
+pub use cluster::states::{Availability, TaskState, UpdateState};
+pub use examination::peers::{are_paired, is_probed_whole, peers_of, sample_of};
+pub use examination::schema::schema;
+pub use examination::snapshot::declared as artifact;
+pub use examination::snapshot::{FactVisitor, Host, Snapshot};
+pub use examination::vantage::Vantage;
 pub use fact::{FACT_KEYWORD, Fact, FactGroup, GAP_KEY, Gap, GapReason, Source, Sourced};
 pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
 pub use jiff::{SignedDuration, Timestamp};
-pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
-pub use only::only;
-pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
-pub use schema::schema;
-pub use snapshot::declared as artifact;
-pub use snapshot::{FactVisitor, Host, Snapshot};
-pub use states::{Availability, TaskState, UpdateState};
 pub use swarm_netfilter as firewall;
-pub use text::Text;
-pub use vantage::Vantage;
+pub use util::json_repair::{JsonRepair, JsonRepairKind, repair_json};
+pub use util::only::only;
+pub use util::text::Text;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

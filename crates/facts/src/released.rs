@@ -1,7 +1,7 @@
 //! API that is kept only for programs written against earlier releases.
 
 use crate::bundle::Bundle;
-use crate::engine::{EngineAction, EngineService};
+use crate::node::engine::{EngineAction, EngineService};
 use crate::{GapReason, Snapshot};
 
 fn action_named(word: &str) -> Option<EngineAction> {

@@ -8,7 +8,7 @@ mod programs;
 mod service;
 mod settings;
 
-use crate::host::Address;
+use crate::system::host::Address;
 use crate::{ContainerId, ServiceId, TaskId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

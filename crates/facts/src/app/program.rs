@@ -2,7 +2,7 @@
 
 use super::settings::{Setting, Settings};
 use super::{nifi, programs};
-use crate::service::base_name;
+use crate::cluster::service::base_name;
 
 /// A program that forms clusters of its own.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! Finds the program of a service and its settings in the service's specification.
 
 use super::{LABEL, Program, Settings, setting_names};
-use crate::service::Service;
+use crate::cluster::service::Service;
 use std::collections::BTreeMap;
 
 impl Program {

@@ -2,7 +2,7 @@
 
 use super::address::Address;
 use super::output::{Line, WORDS, words};
-use crate::host::{Listener, Owner, Protocol};
+use crate::system::host::{Listener, Owner, Protocol};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The most sockets that are kept.

@@ -37,8 +37,8 @@ pub use traefik::{
     with_joined_values,
 };
 
-use crate::container::{Attachment, Connect};
-use crate::host::{Listener, Protocol};
+use crate::node::container::{Attachment, Connect};
+use crate::system::host::{Listener, Protocol};
 use crate::{ContainerId, GapReason, TaskId, Timestamp};
 use jiff::SignedDuration;
 use schemars::JsonSchema;

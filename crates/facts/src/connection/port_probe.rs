@@ -1,7 +1,7 @@
 //! Connections to published ports.
 
 use crate::NodeName;
-use crate::link::Outcome;
+use crate::net::link::Outcome;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 

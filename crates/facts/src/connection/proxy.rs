@@ -34,7 +34,7 @@ pub const PROXY_FILES: [(Proxy, &str); 6] = [
 impl Proxy {
     /// The web proxy in an image, by its name.
     pub fn in_image(image: &str) -> Option<Self> {
-        match crate::service::base_name(image) {
+        match crate::cluster::service::base_name(image) {
             "traefik" => Some(Self::Traefik),
             "nginx"
             | "nginx-proxy"

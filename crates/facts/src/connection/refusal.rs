@@ -7,7 +7,7 @@ use super::nginx::directives_on_route;
 use super::proxy::statements;
 use super::request::{Reply, Routed, Url};
 use super::router::Router;
-use crate::service::Service;
+use crate::cluster::service::Service;
 
 /// Parts of the directives that leave the decision to a script, a file or another server. If that fails, any status may result.
 const DELEGATING: [&str; 8] = [

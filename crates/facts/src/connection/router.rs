@@ -2,7 +2,7 @@
 
 use super::request::Url;
 use super::traefik_rule;
-use crate::service::Service;
+use crate::cluster::service::Service;
 
 /// A router in the labels of a service.
 #[derive(Clone, Copy)]

@@ -2,7 +2,7 @@
 
 use super::address::{Address, is_host};
 use super::{Dependency, Origin};
-use crate::service::Service;
+use crate::cluster::service::Service;
 use std::collections::BTreeSet;
 
 /// The ends of variables that hold a host without a scheme or a port.

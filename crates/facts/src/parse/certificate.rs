@@ -1,7 +1,7 @@
 //! PEM files of the swarm's certificates.
 
 use super::RawArtifact;
-use crate::swarm::Certificate;
+use crate::cluster::swarm::Certificate;
 use crate::{Fact, GapReason};
 use jiff::Timestamp;
 use x509_parser::certificate::X509Certificate;

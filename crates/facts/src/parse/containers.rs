@@ -2,9 +2,9 @@
 
 use super::{RawArtifact, or_default};
 use crate::bundle::{in_task, member};
-use crate::container::{Attachment, Container, Health};
-use crate::host::Protocol;
-use crate::service::PublishedPort;
+use crate::cluster::service::PublishedPort;
+use crate::node::container::{Attachment, Container, Health};
+use crate::system::host::Protocol;
 use crate::{ContainerId, Fact, FactGroup, NetworkId};
 use serde::Deserialize;
 use std::collections::BTreeMap;

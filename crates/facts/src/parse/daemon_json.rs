@@ -1,8 +1,8 @@
 //! `daemon.json`.
 
 use super::RawArtifact;
-use crate::encoding::{Encoding, decode, undecoded_line};
-use crate::engine::{DaemonJson, ParseError};
+use crate::node::engine::{DaemonJson, ParseError};
+use crate::util::encoding::{Encoding, decode, undecoded_line};
 use crate::{Fact, GapReason, Text};
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use super::or_default;
 use crate::NodeId;
-use crate::engine::{Info, Proxy, Version};
-use crate::swarm::{LocalState, Membership, RemoteManager};
+use crate::cluster::swarm::{LocalState, Membership, RemoteManager};
+use crate::node::engine::{Info, Proxy, Version};
 use serde::Deserialize;
 
 #[derive(Deserialize)]

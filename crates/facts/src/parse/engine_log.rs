@@ -3,7 +3,7 @@
 use super::RawArtifact;
 use super::log::{Reading, merge, read};
 use crate::bundle::{ArtifactStatus, Entry};
-use crate::log::{Log, LostLines};
+use crate::system::log::{Log, LostLines};
 use crate::{Fact, GapReason, Source, Sourced, Timestamp};
 
 /// The collector's entry for "no line of the engine in any file".

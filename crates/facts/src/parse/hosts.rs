@@ -1,6 +1,6 @@
 //! Hosts files, hosts(5).
 
-use crate::container::{HostsFile, HostsLine};
+use crate::node::container::{HostsFile, HostsLine};
 
 /// The entries of a hosts file.
 pub fn hosts_file(text: &str) -> HostsFile {

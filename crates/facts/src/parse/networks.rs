@@ -2,7 +2,7 @@
 
 use super::{RawArtifact, or_default};
 use crate::bundle::member;
-use crate::network::{EndpointRecord, MeshPort, Network, Peer, VirtualServer};
+use crate::net::network::{EndpointRecord, MeshPort, Network, Peer, VirtualServer};
 use crate::{Fact, NetworkId};
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! resolv.conf(5).
 
-use crate::container::ResolvConf;
+use crate::node::container::ResolvConf;
 
 pub(crate) fn resolv_conf(text: &str) -> ResolvConf {
     let mut conf = ResolvConf::default();

@@ -1,7 +1,7 @@
 //! Resources and platforms, which the engine writes in the same way for nodes and for services.
 
 use super::or_default;
-use crate::service::{Platform, Resources};
+use crate::cluster::service::{Platform, Resources};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

@@ -9,11 +9,11 @@ pub use logins::hidden;
 pub use overrides::stack_key;
 
 use super::values::{parse_cidr_address, parse_timestamp};
-use crate::hidden::{Hidden, ValueFlaw};
-use crate::host::Protocol;
-use crate::service::{
+use crate::cluster::hidden::{Hidden, ValueFlaw};
+use crate::cluster::service::{
     ConfigFile, Mount, Placement, Platform, PublishedPort, Service, UpdateConfig, UpdateStatus,
 };
+use crate::system::host::Protocol;
 use changes::LastUpdate;
 use std::collections::BTreeMap;
 use wire::{Mode, MountSpec, PlacementSpec, Port, Reference, ServiceAnswer, TaskTemplate};
@@ -94,7 +94,7 @@ fn convert_service(mut answer: ServiceAnswer) -> Service {
         log_cache_disabled: template
             .log_driver
             .as_ref()
-            .is_some_and(|driver| crate::service::disables_log_cache(&driver.options)),
+            .is_some_and(|driver| crate::cluster::service::disables_log_cache(&driver.options)),
         log_driver: template
             .log_driver
             .map(|driver| driver.name)

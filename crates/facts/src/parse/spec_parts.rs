@@ -2,7 +2,7 @@
 
 use super::template::Template;
 use super::values::is_set;
-use crate::service::SpecPart;
+use crate::cluster::service::SpecPart;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use super::or_default;
 use super::resources::{Amount, PlatformSpec};
-use crate::swarm::{Cluster, ExternalCa, Manager, Node, NodeState, SwarmState};
+use crate::cluster::swarm::{Cluster, ExternalCa, Manager, Node, NodeState, SwarmState};
 use crate::{NodeId, NodeName};
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 use super::or_default;
 use super::template::Template;
 use super::values::{parse_cidr_address, parse_timestamp};
-use crate::service::{Task, TaskAttachment};
+use crate::cluster::service::{Task, TaskAttachment};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use serde::Deserialize;
 use std::sync::LazyLock;

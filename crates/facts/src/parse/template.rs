@@ -2,7 +2,7 @@
 //!
 //! Specifications are most of the JSON of a large swarm, so they are hashed while they are deserialized, and never stored.
 
-use crate::service::Resources;
+use crate::cluster::service::Resources;
 use foldhash::quality::FixedState;
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;

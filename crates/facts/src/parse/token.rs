@@ -1,6 +1,6 @@
 //! Join tokens, read as swarmkit reads them (`ca/config.go`, `ParseJoinToken`), without keeping the secret.
 
-use crate::join::{Flaw, Token};
+use crate::cluster::join::{Flaw, Token};
 use std::fmt::Write as _;
 
 /// Length of the digest of the root CA: 256 bits in base 36.

@@ -219,7 +219,7 @@ fn with_count(line: &[u8], times: u32) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::Line;
+    use crate::system::log::Line;
 
     fn lines(log: &str) -> Vec<Line> {
         let written = "2026-08-03T00:00:00Z".parse().unwrap();

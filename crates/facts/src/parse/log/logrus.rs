@@ -2,7 +2,7 @@
 
 use super::escape::{unescape_controls, unquote, without_colours};
 use super::stamp::rfc3339;
-use crate::log::Level;
+use crate::system::log::Level;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 use std::borrow::Cow;

@@ -1,7 +1,7 @@
 //! Tests the reader with long generated logs in every format. It must find exactly the engine lines that were planted.
 
 use super::{LineFilter, Reading, read, select};
-use crate::log::{Level, Line, Program};
+use crate::system::log::{Level, Line, Program};
 use std::fmt::Write as _;
 use swarm_fuzz::Mutator;
 

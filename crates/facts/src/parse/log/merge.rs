@@ -1,6 +1,6 @@
 //! Joins the logs of several files into one.
 
-use crate::log::{Line, Log, LostLines, Program};
+use crate::system::log::{Line, Log, LostLines, Program};
 use jiff::Timestamp;
 use std::collections::{BTreeMap, HashMap};
 

@@ -69,7 +69,7 @@ impl LineFilter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::{Level, Line, Log, Program};
+    use crate::system::log::{Level, Line, Log, Program};
     use swarm_fuzz::Mutator;
 
     fn reading() -> Reading {

@@ -6,7 +6,7 @@ use super::logrus::{self, Inner};
 use super::relevance::{Relevance, begins_crash, lost_count, relevance};
 use super::stamp::{Calendar, Stamp};
 use super::syslog::{self, Outer, unfolded};
-use crate::log::{Line, Log, LostLines, Program};
+use crate::system::log::{Line, Log, LostLines, Program};
 use jiff::Timestamp;
 
 /// What is needed to date the lines of a log file.

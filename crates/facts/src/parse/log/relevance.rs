@@ -2,7 +2,7 @@
 
 use super::syslog::unfolded;
 use super::{logrus, select};
-use crate::log::Program;
+use crate::system::log::Program;
 use memchr::memmem::Finder;
 use serde::Deserialize;
 use std::sync::LazyLock;

@@ -2,9 +2,9 @@
 
 use super::wire::{ContainerSpec, MountSpec, PreviousSpec, Reference, Spec, TaskTemplate};
 use super::{config_file, split_variable};
+use crate::cluster::service::{Changed, ConfigFile, Edit, SpecPart};
 use crate::parse::resources::Amount;
 use crate::parse::spec_parts::Digested;
-use crate::service::{Changed, ConfigFile, Edit, SpecPart};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

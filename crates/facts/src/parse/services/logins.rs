@@ -2,7 +2,7 @@
 
 use super::wire::ServiceAnswer;
 use super::{convert_service, split_variable};
-use crate::hidden::{Hidden, password_in};
+use crate::cluster::hidden::{Hidden, password_in};
 use std::collections::BTreeMap;
 
 /// Takes the notes for each service in the unredacted response to `GET /services`.

@@ -1,10 +1,10 @@
 //! The parts of a service's JSON that are read, with the structure of the engine's API.
 
-use crate::hidden::Hidden;
+use crate::cluster::hidden::Hidden;
+use crate::cluster::service::RestartCondition;
 use crate::parse::or_default;
 use crate::parse::resources::{Amount, PlatformSpec};
 use crate::parse::spec_parts::Digested;
-use crate::service::RestartCondition;
 use crate::{NetworkId, ServiceId};
 use serde::Deserialize;
 use serde::de::IgnoredAny;

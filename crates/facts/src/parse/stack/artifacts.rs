@@ -2,13 +2,13 @@
 
 use super::yaml::error_on_line;
 use super::{compose_files, line_offsets, service};
-use crate::encoding::undecoded_line;
-use crate::engine::ParseError;
-use crate::parse::{RawArtifact, source_of};
-use crate::stack::{
+use crate::compose::stack::{
     Compose, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, Surroundings,
     resolved,
 };
+use crate::node::engine::ParseError;
+use crate::parse::{RawArtifact, source_of};
+use crate::util::encoding::undecoded_line;
 use crate::{Fact, Sourced, Text};
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@
 
 use super::interpolate::{Piece, Reference, is_refused, name_length, split_pieces};
 use super::redact::MARK;
-use crate::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
+use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 
 /// The prefixes of password hashes, after their first `$`.
 const HASHES: [&str; 9] = [

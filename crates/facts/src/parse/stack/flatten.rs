@@ -1,7 +1,7 @@
 //! Flattens any YAML document into a list of its values.
 
 use super::yaml::{self, Yaml};
-use crate::engine::ParseError;
+use crate::node::engine::ParseError;
 
 /// Each leaf has a copy of its keys, so their length is limited.
 const MAX_KEY_LENGTH: usize = 200;

@@ -2,7 +2,7 @@
 
 use super::values::is_true;
 use super::yaml::Yaml;
-use crate::stack::{Ignored, WithLine};
+use crate::compose::stack::{Ignored, WithLine};
 
 /// The keys that `docker stack deploy` ignores, with or without a warning.
 const IGNORED: [&str; 19] = [

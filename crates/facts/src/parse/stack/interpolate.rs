@@ -1,6 +1,6 @@
 //! `$NAME` and `${NAME}` in a compose file, as `docker stack deploy` replaces them.
 
-use crate::stack::Variable;
+use crate::compose::stack::Variable;
 use std::collections::BTreeMap;
 
 /// A part of a value.

@@ -28,8 +28,8 @@ pub(crate) use flatten::{YamlLeaf, yaml_leaves};
 pub use redact::{redact, redact_in_shell};
 pub use withhold::withhold;
 
-use crate::engine::ParseError;
-use crate::stack::{Compose, Kind, Refused, StackResource, Variable, WithLine};
+use crate::compose::stack::{Compose, Kind, Refused, StackResource, Variable, WithLine};
+use crate::node::engine::ParseError;
 use schema::Validation;
 use std::collections::BTreeMap;
 use yaml::{Notes, Style, Yaml, YamlValue, error_on_line, parse_with_notes};

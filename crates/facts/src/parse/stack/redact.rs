@@ -7,7 +7,7 @@ use super::cut;
 use super::dollars::{IsSet, masked, restore_dollars};
 use super::rewrite::{Level, rewrite_values};
 use super::yaml::{normalise_whitespace, parse as parse_yaml};
-use crate::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
+use crate::compose::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 use std::borrow::Cow;
 use swarm_redaction::{is_secret, redact as redact_text};
 

@@ -6,7 +6,7 @@ use super::values::{
     file_target, is_redacted, is_valid_name, parse_mount, parse_ports, parse_resources,
 };
 use super::yaml::Yaml;
-use crate::stack::{Refused, StackMount, WithLine, is_image_reference};
+use crate::compose::stack::{Refused, StackMount, WithLine, is_image_reference};
 use std::collections::BTreeSet;
 
 const MIN_MEMORY_BYTES: i64 = 4 << 20;

@@ -3,8 +3,8 @@
 use super::Declaration;
 use super::values::{is_redacted, is_true, is_valid_name};
 use super::yaml::Yaml;
-use crate::host::Address;
-use crate::stack::{Kind, Refused, WithLine};
+use crate::compose::stack::{Kind, Refused, WithLine};
+use crate::system::host::Address;
 
 /// The drivers whose networks exist on only one node.
 const LOCAL_DRIVERS: [&str; 3] = ["bridge", "macvlan", "ipvlan"];

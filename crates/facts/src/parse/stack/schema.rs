@@ -2,7 +2,7 @@
 
 use super::values::{is_redacted, parse_size};
 use super::yaml::{Style, Yaml, YamlValue};
-use crate::stack::{Refused, WithLine};
+use crate::compose::stack::{Refused, WithLine};
 use std::collections::BTreeSet;
 
 /// The kind of a value.

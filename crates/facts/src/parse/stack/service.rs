@@ -3,8 +3,8 @@
 use super::ignored::{find_ignored, fixed_addresses};
 use super::values::{file_target, parse_duration, parse_mount, parse_ports, parse_resources};
 use super::yaml::Yaml;
-use crate::service::Resources;
-use crate::stack::{Kind, LogServer, StackService, WithLine};
+use crate::cluster::service::Resources;
+use crate::compose::stack::{Kind, LogServer, StackService, WithLine};
 use std::collections::BTreeMap;
 
 pub(super) fn parse_service(name: &str, line: u32, yaml: &Yaml) -> StackService {

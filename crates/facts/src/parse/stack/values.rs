@@ -1,9 +1,9 @@
 //! Parses single values of a compose file: ports, mounts, sizes and durations.
 
 use super::yaml::Yaml;
-use crate::host::Protocol;
-use crate::service::Resources;
-use crate::stack::{StackMount, StackPort, WithLine};
+use crate::cluster::service::Resources;
+use crate::compose::stack::{StackMount, StackPort, WithLine};
+use crate::system::host::Protocol;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 

@@ -1,8 +1,8 @@
 //! A YAML tree with line numbers. Aliases and merge keys are resolved, within limits on size and depth.
 
 use super::schema::{is_bool, is_number};
-use crate::engine::ParseError;
-use crate::stack::{Refused, WithLine};
+use crate::compose::stack::{Refused, WithLine};
+use crate::node::engine::ParseError;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError};
 use std::borrow::Cow;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! Services and tasks, from a manager.
 
-use crate::hidden::Hidden;
-use crate::host::Protocol;
+use crate::cluster::hidden::Hidden;
+use crate::system::host::Protocol;
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, UpdateState, only};
 use jiff::Timestamp;
 use schemars::JsonSchema;

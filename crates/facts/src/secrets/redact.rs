@@ -1,7 +1,7 @@
 //! Removes known secrets from each artifact before anything else sees it. A bundle that is saved is masked further.
 
 use crate::artifact::{self, Artifact as _};
-use crate::hidden::Hidden;
+use crate::cluster::hidden::Hidden;
 use serde_json::Value;
 
 /// The artifact without the known secrets in it.
@@ -26,7 +26,7 @@ pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
 
 /// Whether an artifact is one of the compose files of a stack.
 pub fn is_stack_file(artifact: &str) -> bool {
-    artifact == artifact::Stack::PATH || artifact.starts_with(crate::stack::OVERRIDES)
+    artifact == artifact::Stack::PATH || artifact.starts_with(crate::compose::stack::OVERRIDES)
 }
 
 /// Redacts the node list. Constraints are compared with node labels, so a plain word is kept under a label such as `auth`.
@@ -80,7 +80,10 @@ fn redact_services(text: &str) -> String {
         .zip(crate::parse::hidden(text))
     {
         if hidden != Hidden::default() {
-            service.insert(crate::hidden::KEY.into(), serde_json::json!(hidden));
+            service.insert(
+                crate::cluster::hidden::KEY.into(),
+                serde_json::json!(hidden),
+            );
         }
     }
     Value::from(services).to_string()
@@ -96,7 +99,7 @@ pub fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
         } else {
             u16::to_le_bytes
         };
-        let (text, _) = crate::encoding::decode(content);
+        let (text, _) = crate::util::encoding::decode(content);
         let new = edit(&text);
         if new != text {
             content.splice(2.., new.encode_utf16().flat_map(to_bytes));

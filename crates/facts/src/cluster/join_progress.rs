@@ -4,7 +4,7 @@
 //! Engine versions log different steps. A step counts as missing only if this generation of engines always logs it. The
 //! generation is determined from the log lines.
 
-use crate::log::{Line, Log};
+use crate::system::log::{Line, Log};
 use serde::Deserialize;
 use std::sync::LazyLock;
 use swarm_rows::{Row, embedded};
@@ -45,7 +45,8 @@ struct JoinWords {
 #[derive(Deserialize)]
 struct Generation(Vec<Row<Step>>);
 
-static WORDS: LazyLock<JoinWords> = LazyLock::new(|| embedded(include_str!("../words/join.toml")));
+static WORDS: LazyLock<JoinWords> =
+    LazyLock::new(|| embedded(include_str!("../../words/join.toml")));
 
 /// The latest attempt to join a swarm.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,9 +1,9 @@
 //! The containers of tasks on this node, and the state inside each of them.
 
+use crate::cluster::service::PublishedPort;
 use crate::firewall::{Direction, Link, Packet, Ruleset};
-use crate::host::{Interface, Listener, Protocol, Route};
-use crate::link::Outcome;
-use crate::service::PublishedPort;
+use crate::net::link::Outcome;
+use crate::system::host::{Interface, Listener, Protocol, Route};
 use crate::{ContainerId, Fact, NetworkId, ServiceId, TaskId};
 use jiff::Timestamp;
 use schemars::JsonSchema;

@@ -1,6 +1,6 @@
 //! The web interfaces with which people run a swarm.
 
-use crate::service::name_and_tag;
+use crate::cluster::service::name_and_tag;
 
 /// What a panel needs.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! Networks, as the engine of one node lists them.
 
-use crate::host::Address;
+use crate::system::host::Address;
 use crate::{NetworkId, TaskId};
 use jiff::Timestamp;
 use schemars::JsonSchema;

@@ -1,7 +1,7 @@
 //! The engine: its process, its configuration, and its own description.
 
 use crate::Text;
-use crate::swarm::Membership;
+use crate::cluster::swarm::Membership;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

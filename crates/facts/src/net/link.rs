@@ -1,7 +1,7 @@
 //! Attempts to reach the other nodes.
 
-use crate::errno;
-use crate::host::Protocol;
+use crate::system::errno;
+use crate::system::host::Protocol;
 use crate::{NodeId, NodeName};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

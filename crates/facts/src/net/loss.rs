@@ -1,6 +1,6 @@
 //! Where a probe that got no answer was last seen.
 
-use crate::host::{Neighbour, PolicyRule, Route};
+use crate::system::host::{Neighbour, PolicyRule, Route};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 use swarm_netfilter::Ruleset;

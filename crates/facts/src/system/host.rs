@@ -1,6 +1,6 @@
 //! The host of a node: its interfaces, sockets, kernel and clock.
 
-use crate::errno;
+use crate::system::errno;
 use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

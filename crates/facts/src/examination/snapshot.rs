@@ -1,35 +1,39 @@
 //! All the facts of one examination.
 
+use super::own_service;
 use crate::app::Apps;
-use crate::balancer::Sandbox;
 use crate::bundle::{Artifact, Bundle};
+use crate::cluster::join::Join;
+use crate::cluster::service::{Service, Task};
+use crate::cluster::swarm::{
+    Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState,
+};
+use crate::compose::stack::Stack;
 use crate::connection::request::{Request, SiteRequests};
 use crate::connection::{Client, PortProbe, StoppedContainer};
-use crate::container::{Container, HostsFile, ResolvConf, ServerAnswer};
-use crate::detail::Detail;
-use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, Version};
-use crate::events::Events;
-use crate::gossip_capture::GossipCapture;
-use crate::host::{
+use crate::examination::detail::Detail;
+use crate::examination::program::ProgramRun;
+use crate::net::gossip_capture::GossipCapture;
+use crate::net::link::{PeerClock, Probe};
+use crate::net::loss::Loss;
+use crate::net::network::Network;
+use crate::net::overlay::{EngineNamespaces, Overlay};
+use crate::node::balancer::Sandbox;
+use crate::node::container::{Container, HostsFile, ResolvConf, ServerAnswer};
+use crate::node::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, Version};
+use crate::node::events::Events;
+use crate::node::inventory::Inventory;
+use crate::node::usage::Usage;
+use crate::node::volume::Volume;
+use crate::parse::{self, RawArtifact};
+use crate::system::host::{
     Clock, Disk, Interface, KernelStats, Listener, Memory, Modules, Neighbour, OsRelease,
     PolicyRule, Route, Sysctls,
 };
-use crate::inventory::Inventory;
-use crate::join::Join;
-use crate::link::{PeerClock, Probe};
-use crate::log::Log;
-use crate::loss::Loss;
-use crate::network::Network;
-use crate::overlay::{EngineNamespaces, Overlay};
-use crate::parse::{self, RawArtifact};
-use crate::program::ProgramRun;
-use crate::service::{Service, Task};
-use crate::stack::Stack;
-use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
-use crate::upgrade::Upgrade;
-use crate::usage::Usage;
-use crate::volume::Volume;
-use crate::{Fact, FactGroup, Gap, NodeId, NodeName, own_service, parallel};
+use crate::system::log::Log;
+use crate::system::upgrade::Upgrade;
+use crate::util::parallel;
+use crate::{Fact, FactGroup, Gap, NodeId, NodeName};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -183,7 +187,7 @@ declare! {
         taken: Timestamp,
         /// The parts of its values that a live run sees and must not print.
         #[schemars(skip)]
-        withheld: std::sync::Arc<crate::hidden::Withheld>,
+        withheld: std::sync::Arc<crate::cluster::hidden::Withheld>,
     }
     facts {
         /// The operating system.
@@ -278,7 +282,7 @@ declare! {
         /// Its firewall rules.
         firewall: Ruleset = Firewall(Firewall, "host/firewall.json", RawArtifact::json);
         /// What its firewalld answers, if one runs. Absent in older bundles.
-        firewalld: crate::host::Firewalld = Firewalld(Firewall, "host/firewalld.json", RawArtifact::json);
+        firewalld: crate::system::host::Firewalld = Firewalld(Firewall, "host/firewalld.json", RawArtifact::json);
         /// The log of its engine.
         log: Log = EngineLog(EngineLog, "log", parse::engine_log::parse_engine_log);
         /// The past events of its engine, which add to the history of tasks. Absent in older bundles.
@@ -464,7 +468,7 @@ impl Host {
         let exec_root = process
             .and_then(|process| process.flag("exec-root"))
             .or_else(in_file);
-        crate::engine::namespace_folder(process, exec_root)
+        crate::node::engine::namespace_folder(process, exec_root)
     }
 
     /// The UDP port of VXLAN. The kernel's port is preferred, because a node saves the port only when it creates a swarm, and not
@@ -483,6 +487,6 @@ impl Host {
         in_use
             .or(state.map(|state| state.data_path_port))
             .filter(|port| *port != 0)
-            .unwrap_or(crate::swarm::DATA_PATH_PORT)
+            .unwrap_or(crate::cluster::swarm::DATA_PATH_PORT)
     }
 }

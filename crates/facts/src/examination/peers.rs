@@ -1,7 +1,7 @@
 //! Finds the other nodes of the swarm, and chooses which of them to probe.
 
-use crate::link::Peer;
-use crate::swarm::{MANAGER_PORT, Node, NodeState, saved_ip};
+use crate::cluster::swarm::{MANAGER_PORT, Node, NodeState, saved_ip};
+use crate::net::link::Peer;
 use crate::{Host, NodeId, Snapshot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};

@@ -1,6 +1,6 @@
 //! The swarm: who belongs to it, who leads it, and what each node remembers of it.
 
-use crate::service::{Platform, Resources};
+use crate::cluster::service::{Platform, Resources};
 use crate::{NodeId, NodeName};
 use jiff::Timestamp;
 use schemars::JsonSchema;

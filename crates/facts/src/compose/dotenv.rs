@@ -2,7 +2,7 @@
 //!
 //! Compose reads this file, but `docker stack deploy` does not, and a shell can load it only if it is valid shell syntax.
 
-use crate::encoding::{decode, unix_lines};
+use crate::util::encoding::{decode, unix_lines};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

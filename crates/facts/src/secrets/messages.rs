@@ -2,8 +2,8 @@
 
 use crate::FactGroup;
 use crate::bundle::Bundle;
-use crate::json_strings::{Editor, edited};
-use crate::redact::edit_text;
+use crate::secrets::redact::edit_text;
+use crate::util::json_strings::{Editor, edited};
 
 /// The JSON keys that hold messages of the engine.
 pub const OF_ENGINE: [&str; 3] = ["Err", "Error", "Message"];

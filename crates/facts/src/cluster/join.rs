@@ -1,7 +1,7 @@
 //! What a host that is not a member sees of a swarm before it joins.
 
-use crate::link::Outcome;
-use crate::swarm::Certificate;
+use crate::cluster::swarm::Certificate;
+use crate::net::link::Outcome;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 

@@ -1,9 +1,9 @@
 //! The load balancers of a node: the network namespaces that hold its VIPs and its routing mesh.
 
-use crate::container::Connect;
 use crate::firewall::{Expr, Field, Rule, Ruleset, Table, conditions};
-use crate::host::{ConntrackStats, Interface, Protocol};
-use crate::network::{Network, VirtualServer};
+use crate::net::network::{Network, VirtualServer};
+use crate::node::container::Connect;
+use crate::system::host::{ConntrackStats, Interface, Protocol};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

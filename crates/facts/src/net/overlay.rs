@@ -1,8 +1,8 @@
 //! The data plane of an overlay in the kernel of one node, and the probes over it.
 
 use crate::firewall::Ruleset;
-use crate::link::{Burst, Outcome};
-use crate::network::Network;
+use crate::net::link::{Burst, Outcome};
+use crate::net::network::Network;
 use crate::{GapReason, NetworkId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,8 @@
 //! A stack before its deployment: the content of its file, with the line of each value.
 
-use crate::engine::ParseError;
-use crate::host::Protocol;
-use crate::service::{Resources, name_and_tag};
+use crate::cluster::service::{Resources, name_and_tag};
+use crate::node::engine::ParseError;
+use crate::system::host::Protocol;
 use crate::{Fact, Source, Sourced, Text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -167,7 +167,7 @@ pub struct Surroundings {
     pub in_dotenv: Vec<String>,
     /// Why a shell cannot load that file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub dotenv_flaw: Option<crate::dotenv::DotenvFlaw>,
+    pub dotenv_flaw: Option<crate::compose::dotenv::DotenvFlaw>,
     /// Whether the files are checked alone, away from the host that deploys them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,

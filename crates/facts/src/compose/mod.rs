@@ -1,0 +1,4 @@
+//! A stack before it is deployed.
+
+pub mod dotenv;
+pub mod stack;

@@ -1,0 +1,4 @@
+//! Removes secrets from artifacts.
+
+pub mod messages;
+pub mod redact;

@@ -1,0 +1,8 @@
+//! Helpers that know nothing about Docker.
+
+pub mod encoding;
+pub(crate) mod json_repair;
+pub mod json_strings;
+pub(crate) mod only;
+pub mod parallel;
+pub(crate) mod text;
