@@ -149,7 +149,7 @@ fn one_network_requirement(settings: &Settings) -> Option<Requirement> {
         setting: host,
         how: "publishes the lowest of its own addresses",
         fix: "network.publish_host to the name of the task, which does not resolve to the ingress network, or publish no port through the routing mesh",
-variables: &[("network.publish_host", "{{.Task.Name}}")],
+        variables: &[("network.publish_host", "{{.Task.Name}}")],
         certain: true,
     })
 }

@@ -52,7 +52,7 @@ fn read_config(settings: &Settings, _: Version) -> Config {
         setting: setting.clone(),
         how: "registers the address of its first network interface",
         fix: "SPRING_CLOUD_INETUTILS_PREFERREDNETWORKS to the beginning of the subnet that the services share, such as 10.0.1",
-variables: &[],
+        variables: &[],
         certain: true,
     })
     };

@@ -81,15 +81,16 @@ fn redact_value(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option
         return (clean != value).then_some(clean);
     }
 
-    let clean = if !level.is_some_and(|level| follows_secret_name(level, value)) {
+    let clean = if level.is_some_and(|level| follows_secret_name(level, value)) {
+        if is_switch(value) {
+            return None;
+        }
+        redact_url(value).unwrap_or_else(|| masked(value))
+    } else {
         level
             .and_then(Level::recent_items)
             .and_then(|items| redact_argument(items, value))
             .unwrap_or_else(|| redact_text(value).into_owned())
-    } else if is_switch(value) {
-        return None;
-    } else {
-        redact_url(value).unwrap_or_else(|| masked(value))
     };
     let clean = restore_dollars(value, clean, is_set);
     (clean != value).then_some(clean)
