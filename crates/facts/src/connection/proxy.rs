@@ -94,6 +94,8 @@ pub fn includes(proxy: Proxy, text: &str) -> Vec<&str> {
 }
 
 /// Resolves the path or pattern of an include against the folder of `including_file`.
+///
+/// For nginx, pass its main file, whichever file has the include.
 pub fn included_path(including_file: &str, pattern: &str) -> String {
     let folder = including_file
         .rsplit_once('/')
