@@ -6,60 +6,63 @@ use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 use tempfile::NamedTempFile;
 
-/// Writes a file beside its path and renames it, so that a reader finds the old or the new content.
+/// Writes a temporary file and renames it to `path`, so that a reader finds either the old or the new content.
 pub fn write(
     path: &Path,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<()> {
     // The target of a link is replaced, and not the link.
-    let place = match fs::canonicalize(path) {
-        Ok(place) => place,
+    let target = match fs::canonicalize(path) {
+        Ok(target) => target,
         Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => path.to_owned(),
         Err(error) => return Err(error),
     };
-    let old = fs::metadata(&place).ok();
-    if old
+
+    let old = fs::metadata(&target).ok();
+    let is_device_or_pipe = old
         .as_ref()
-        .is_some_and(|old| !old.is_file() && !old.is_dir())
-    {
-        // A device or a pipe is written to. Renaming a file over it would destroy it.
-        let mut out = BufWriter::new(File::options().write(true).open(&place)?);
+        .is_some_and(|old| !old.is_file() && !old.is_dir());
+    if is_device_or_pipe {
+        // Renaming a file over it would destroy it, so it is written to directly.
+        let mut out = BufWriter::new(File::options().write(true).open(&target)?);
         content(&mut out)?;
         return out.flush();
     }
-    let (file, beside) = beside(&place)?.into_parts();
-    let _guard = crate::watchdog::Guard::file(&beside);
+
+    let (file, temporary) = create_temporary_beside(&target)?.into_parts();
+    let _guard = crate::watchdog::Guard::file(&temporary);
     if let Some(old) = &old {
-        // A file stays its owner's after sudo. Only root may give a file away, and others do not need to.
-        drop(fchown(&file, Some(old.uid()), Some(old.gid())));
+        // Under sudo, the file keeps its owner. This fails for users other than root, who do not need it.
+        let _ = fchown(&file, Some(old.uid()), Some(old.gid()));
     }
-    fill(file, content, old.map(|old| old.permissions()))?;
-    beside.persist(&place)?;
-    File::open(folder(&place))?.sync_all()
+    write_and_sync(file, content, old.map(|old| old.permissions()))?;
+
+    temporary.persist(&target)?;
+    File::open(parent_folder(&target))?.sync_all()
 }
 
-fn folder(place: &Path) -> &Path {
-    place
+fn parent_folder(target: &Path) -> &Path {
+    target
         .parent()
         .filter(|folder| !folder.as_os_str().is_empty())
         .unwrap_or(Path::new("."))
 }
 
-/// A new file in the same folder, which is on the same file system. Its name does not end like a report's: collectors
-/// read `*.prom`.
-fn beside(place: &Path) -> io::Result<NamedTempFile> {
-    let name = place
+/// The file is in the target's folder, and so on the same file system. It has its own suffix, because collectors read `*.prom`.
+fn create_temporary_beside(target: &Path) -> io::Result<NamedTempFile> {
+    let name = target
         .file_name()
         .ok_or_else(|| io::Error::other("not a file name"))?;
     let prefix = format!(".{}.", name.to_string_lossy());
-    // Created here for the usual permissions; those of a temporary file are for its owner alone.
+
+    // We create the file ourselves to get the usual permissions. tempfile would make it private.
     tempfile::Builder::new()
         .prefix(&prefix)
         .suffix(".partial")
-        .make_in(folder(place), |path| File::create_new(path))
+        .make_in(parent_folder(target), |path| File::create_new(path))
 }
 
-fn fill(
+fn write_and_sync(
     file: File,
     content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     permissions: Option<fs::Permissions>,

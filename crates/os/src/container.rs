@@ -1,4 +1,4 @@
-//! The container that this process may run in, and the host behind it.
+//! Detects whether this process runs in a container, and lets it see the host from there.
 
 use nix::sched::{CloneFlags, setns};
 use nix::unistd::{chdir, chroot};
@@ -9,9 +9,9 @@ use swarm_terminal::error::{ExpectedError, notice};
 
 /// Files that Docker and Podman put into each container.
 const MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
-/// Where a container has the files of its host, with `-v /:/host:ro,rslave`.
+/// The mount point of the host's files, with `-v /:/host:ro,rslave`.
 const HOST_FILES: &str = "/host";
-/// Whether they are used.
+
 static USES_HOST_FILES: AtomicBool = AtomicBool::new(false);
 
 /// Whether the files of this process are those of a container.
@@ -19,17 +19,19 @@ pub fn is_container() -> bool {
     MARKS.iter().any(|mark| Path::new(mark).exists())
 }
 
-/// Makes a process in a container see its host, as far as the container may: with `--privileged --pid host` it enters the
-/// namespaces of the host, with `--pid host -v /:/host` it uses the files of the host. Does nothing outside a container and
-/// in one that does not see the processes of its host. Only a process with one thread can do it.
+/// Lets a process in a container see its host. Call it before any thread is started.
+///
+/// With `--privileged --pid host`, it enters the host's namespaces. With `--pid host -v /:/host`, it uses the host's files.
+/// Outside a container, or without `--pid host`, it does nothing.
 pub fn use_host() {
-    let mounts = |process: &str| read_link(format!("/proc/{process}/ns/mnt")).ok();
-    // A container may read this of its own first process, and needs a right for that of the host.
-    if !is_container() || mounts("1") == mounts("self") {
+    let mount_namespace = |process: &str| read_link(format!("/proc/{process}/ns/mnt")).ok();
+    // Without `--pid host`, process 1 is the container's own. The host's process 1 has another namespace, or one that we may not read.
+    if !is_container() || mount_namespace("1") == mount_namespace("self") {
         return;
     }
+
     let Err(denied) = enter_host() else { return };
-    // If that is denied as well, what the container does not show is unknown.
+    // If the chroot fails too, the facts of the host stay unknown.
     if Path::new(HOST_FILES).join("proc/1").exists()
         && chroot(HOST_FILES).and_then(|()| chdir("/")).is_ok()
     {
@@ -40,21 +42,21 @@ pub fn use_host() {
     }
 }
 
-/// Whether the files are those of the host, mounted into this container: such a mount can be read-only while the file system
-/// is not.
+/// Whether the host's files are seen through a mount. Such a mount can be read-only even if the file system is not.
 pub fn uses_host_files() -> bool {
     USES_HOST_FILES.load(Ordering::Relaxed)
 }
 
-/// Enters the namespaces of the host's first process. Only a process with one thread can.
+/// Enters the namespaces of the host's first process. This works only while the process has a single thread.
 pub fn enter_host() -> Result<(), ExpectedError> {
     let kinds = [
         ("net", CloneFlags::CLONE_NEWNET),
         ("uts", CloneFlags::CLONE_NEWUTS),
         ("ipc", CloneFlags::CLONE_NEWIPC),
-        // The last one: after it /proc is another one.
+        // This has to come last, because it changes what `/proc` is.
         ("mnt", CloneFlags::CLONE_NEWNS),
     ];
+
     for (name, kind) in kinds {
         let path = format!("/proc/1/ns/{name}");
         let failed = |error: &dyn std::fmt::Display| {

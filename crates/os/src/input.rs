@@ -1,11 +1,11 @@
-//! Files that the user names. Each kind has a limit, which docs/limits.md states.
+//! Reads the files that the user names. Each kind of file has a size limit, which docs/limits.md states.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 use swarm_facts::encoding::{Encoding, decode, undecoded_line, unix_lines};
 
-/// The most bytes of one kind of file.
+/// The maximum size of one kind of file, in bytes.
 #[derive(Clone, Copy)]
 pub struct Limit(u64);
 
@@ -20,31 +20,31 @@ pub const TOKEN: Limit = Limit(64 << 10);
 pub const ZONE: Limit = Limit(1 << 20);
 
 impl Limit {
-    /// Whether so many bytes are within it.
     pub fn allows(self, bytes: usize) -> bool {
         bytes as u64 <= self.0
     }
 
-    /// The whole content of a file, or an error where it is larger. A pipe has no size, so the bytes are counted.
+    /// Reads a whole file, and fails if it exceeds the limit.
     pub fn bytes(self, path: &Path) -> io::Result<Vec<u8>> {
         self.read(File::open(path)?)
     }
 
-    /// The same of a stream.
+    /// Reads a whole stream, and fails if it exceeds the limit. A pipe has no size, so the bytes are counted.
     pub fn read(self, from: impl Read) -> io::Result<Vec<u8>> {
         let mut content = Vec::new();
         from.take(self.0 + 1).read_to_end(&mut content)?;
-        match self.0 >> 20 {
-            _ if content.len() as u64 <= self.0 => Ok(content),
-            0 => Err(io::Error::other(format!(
-                "larger than {} KiB",
-                self.0 >> 10
-            ))),
-            mebibytes => Err(io::Error::other(format!("larger than {mebibytes} MiB"))),
+        if self.allows(content.len()) {
+            return Ok(content);
         }
+
+        let message = match self.0 >> 20 {
+            0 => format!("larger than {} KiB", self.0 >> 10),
+            mebibytes => format!("larger than {mebibytes} MiB"),
+        };
+        Err(io::Error::other(message))
     }
 
-    /// The same as text, from UTF-8 or UTF-16 with any line endings.
+    /// Reads a text file in UTF-8 or UTF-16, and converts its line endings to `\n`.
     pub fn text(self, path: &Path) -> io::Result<String> {
         match decode(&self.bytes(path)?) {
             (text, Encoding::Other) => Err(io::Error::other(format!(

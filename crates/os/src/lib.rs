@@ -1,4 +1,8 @@
-//! Files, signals and child processes of this program, each with its limit.
+//! The operating system services that several crates share: files, signals, name lookups and child processes.
+//!
+//! Each module stands alone. Read the user's files through an [`input::Limit`], and write files with [`atomic_file::write`].
+//! A [`process_group::ProcessGroup`] kills a child with all its descendants in that group, and the [`watchdog`] ends this
+//! process if it does not react to a signal.
 
 pub mod atomic_file;
 pub mod container;

@@ -16,16 +16,13 @@ const GETENT: &str = "/usr/bin/getent";
 const GETENT_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A user of this host or of its directory.
+/// A user of this host or of its directory service.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Account {
-    /// The login name.
     pub name: String,
-    /// The user's number.
     pub uid: u32,
-    /// The number of the primary group.
+    /// The ID of the primary group.
     pub gid: u32,
-    /// The home folder.
     pub home: PathBuf,
 }
 
@@ -55,7 +52,7 @@ pub fn load_no_modules() {
     }
 }
 
-/// The addresses of a name, as the other programs of this host find them. It blocks.
+/// Resolves a name as the other programs of this host do. This call blocks.
 ///
 /// # Errors
 /// If no source knows the name.
@@ -63,7 +60,7 @@ pub fn addresses(name: &str) -> io::Result<Vec<IpAddr>> {
     match (name, 0).to_socket_addrs() {
         Ok(found) => Ok(found.map(|addr| addr.ip()).collect()),
         Err(error) => {
-            let found = parse_addresses(&ask_host("ahosts", name).unwrap_or_default());
+            let found = parse_addresses(&run_getent("ahosts", name).unwrap_or_default());
             if found.is_empty() {
                 Err(error)
             } else {
@@ -73,19 +70,17 @@ pub fn addresses(name: &str) -> io::Result<Vec<IpAddr>> {
     }
 }
 
-/// The user with this number.
 pub fn user_by_id(uid: u32) -> Option<Account> {
     match User::from_uid(Uid::from_raw(uid)) {
         Ok(Some(user)) => Some(user.into()),
-        _ => parse_account(&ask_host("passwd", &uid.to_string())?),
+        _ => parse_account(&run_getent("passwd", &uid.to_string())?),
     }
 }
 
-/// The user with this name.
 pub fn user_by_name(name: &str) -> Option<Account> {
     match User::from_name(name) {
         Ok(Some(user)) => Some(user.into()),
-        _ => parse_account(&ask_host("passwd", name)?),
+        _ => parse_account(&run_getent("passwd", name)?),
     }
 }
 
@@ -100,8 +95,8 @@ impl From<User> for Account {
     }
 }
 
-/// What `getent` prints. A dynamic binary has asked all modules already.
-fn ask_host(database: &str, key: &str) -> Option<String> {
+/// Returns the output of `getent`. `None` in a dynamic binary, which has already asked all modules itself.
+fn run_getent(database: &str, key: &str) -> Option<String> {
     if !IS_STATIC_GLIBC {
         return None;
     }

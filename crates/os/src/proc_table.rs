@@ -1,7 +1,7 @@
-//! Tables in `/proc`, such as those of sockets and mounts.
+//! Reads tables in `/proc`, such as those of sockets and mounts.
 //!
-//! The kernel builds such a table again for each read, and finds its place by counting entries. An entry is lost where the table
-//! has changed in between. `fs::read_to_string` begins with reads of 32 bytes; here each read takes all that the kernel offers.
+//! The kernel builds such a table again for each read, and finds its position by counting entries. So an entry can be lost if
+//! the table changes between two reads. `fs::read_to_string` begins with reads of 32 bytes, while we read whole pages.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -10,14 +10,15 @@ use std::path::Path;
 /// The kernel offers one page at a time, and a page has at most this size.
 const PAGE: usize = 64 << 10;
 
-/// The table at a path, as text.
+/// Reads the table at a path as text.
 pub fn text(path: impl AsRef<Path>) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&read(File::open(path)?)?).into_owned())
 }
 
-/// The content of an open table.
+/// Reads an open table to its end.
 pub fn read(mut table: impl Read) -> io::Result<Vec<u8>> {
-    let (mut content, mut page) = (Vec::new(), vec![0; PAGE]);
+    let mut content = Vec::new();
+    let mut page = vec![0; PAGE];
     loop {
         match table.read(&mut page) {
             Ok(0) => return Ok(content),

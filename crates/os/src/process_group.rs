@@ -1,4 +1,4 @@
-//! A program in a process group of its own, which ends with all that stayed in that group.
+//! Runs a program in its own process group, so that it can be killed together with its children.
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
@@ -27,7 +27,7 @@ impl ProcessGroup {
         Ok(Self { child, group })
     }
 
-    /// Its standard input, output and error; once.
+    /// Takes the program's standard input, output and error. A second call returns `None`.
     pub fn pipes(&mut self) -> Option<(ChildStdin, ChildStdout, ChildStderr)> {
         Some((
             self.child.stdin.take()?,
@@ -41,8 +41,7 @@ impl ProcessGroup {
         self.child.wait().await
     }
 
-    /// Kills what it started and left behind. To be called right after [`Self::wait`], before the kernel gives out the id of
-    /// the group again.
+    /// Kills the processes that are left in the group. Call it right after [`Self::wait`], before the kernel reuses the group's ID.
     pub fn kill_rest(&self) {
         if let Some(group) = self.group {
             // An empty group is no error.
@@ -53,7 +52,7 @@ impl ProcessGroup {
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        // A group whose leader was waited for may have been given out again.
+        // Once the leader has been waited for, the ID may belong to another group.
         if self.child.id().is_some() {
             self.kill_rest();
         }

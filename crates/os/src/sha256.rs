@@ -14,11 +14,15 @@ pub fn of(bytes: impl AsRef<[u8]>) -> String {
     hex(digest(&SHA256, bytes.as_ref()))
 }
 
-/// A digest that was computed in pieces.
+/// Formats a finished digest.
 pub fn hex(digest: Digest) -> String {
+    const DIGITS: &[u8; 16] = b"0123456789abcdef";
+
     let digest = digest.as_ref();
-    let digits = |byte: &u8| [byte >> 4, byte & 15].map(|digit| char::from_digit(digit.into(), 16));
     let mut text = String::with_capacity(2 * digest.len());
-    text.extend(digest.iter().flat_map(digits).flatten());
+    for byte in digest {
+        text.push(DIGITS[usize::from(byte >> 4)].into());
+        text.push(DIGITS[usize::from(byte & 15)].into());
+    }
     text
 }

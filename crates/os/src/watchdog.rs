@@ -1,4 +1,4 @@
-//! Ends the process after a signal, where the thread that handles signals is busy or blocked.
+//! Ends the process after a signal, even if the thread that normally handles signals is busy or blocked.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,13 +8,13 @@ use std::time::Duration;
 use swarm_terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
-/// How long the work has to end by itself.
+/// How long the process gets to end by itself.
 const EXIT_GRACE: Duration = Duration::from_millis(300);
 
 static IS_PLUGIN: AtomicBool = AtomicBool::new(false);
 static LEFTOVERS: Mutex<Vec<Leftover>> = Mutex::new(Vec::new());
 
-/// What the process must not leave behind.
+/// Something that the process must not leave behind.
 #[derive(Clone, PartialEq)]
 enum Leftover {
     /// A file that is not complete.
@@ -23,36 +23,36 @@ enum Leftover {
     Remote,
 }
 
-/// Tells the watchdog of a leftover until it is dropped.
+/// Registers a leftover with the watchdog until the guard is dropped.
 pub struct Guard(Leftover);
 
 impl Guard {
-    /// The watchdog removes this file.
+    /// Makes the watchdog remove this file before it exits.
     pub fn file(path: &Path) -> Self {
         Self::new(Leftover::File(path.to_owned()))
     }
 
-    /// The watchdog waits.
+    /// Keeps the watchdog from exiting while something has to be cleaned up on other hosts.
     pub fn remote() -> Self {
         Self::new(Leftover::Remote)
     }
 
     fn new(leftover: Leftover) -> Self {
-        leftovers().push(leftover.clone());
+        lock_leftovers().push(leftover.clone());
         Self(leftover)
     }
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        let mut all = leftovers();
-        if let Some(at) = all.iter().position(|other| *other == self.0) {
-            all.remove(at);
+        let mut leftovers = lock_leftovers();
+        if let Some(index) = leftovers.iter().position(|other| *other == self.0) {
+            leftovers.remove(index);
         }
     }
 }
 
-fn leftovers() -> MutexGuard<'static, Vec<Leftover>> {
+fn lock_leftovers() -> MutexGuard<'static, Vec<Leftover>> {
     LEFTOVERS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -65,9 +65,12 @@ pub fn exit_as_plugin() {
 pub fn signalled() -> io::Result<impl Future<Output = ExitCode> + Send> {
     let mut interrupted = signal(SignalKind::interrupt())?;
     let mut terminated = signal(SignalKind::terminate())?;
-    let mut hung_up = (!ignores_hangup())
-        .then(|| signal(SignalKind::hangup()))
-        .transpose()?;
+    let mut hung_up = if ignores_hangup() {
+        None
+    } else {
+        Some(signal(SignalKind::hangup())?)
+    };
+
     Ok(async move {
         tokio::select! {
             _ = interrupted.recv() => ExitCode::Interrupted,
@@ -95,36 +98,43 @@ pub fn start(terminated: ExitCode) -> io::Result<()> {
         let _entered = runtime.enter();
         signalled()?
     };
-    let watch = move || {
+
+    // If no thread can be started, signals are still handled between the steps of the work.
+    let thread = std::thread::Builder::new().name("watchdog".into());
+    let _ = thread.spawn(move || {
         let code = match runtime.block_on(signalled) {
             ExitCode::Terminated => terminated,
             code => code,
         };
-        loop {
-            std::thread::sleep(EXIT_GRACE);
-            let all = leftovers();
-            if all.contains(&Leftover::Remote) {
-                continue;
-            }
-            for leftover in all.iter() {
-                if let Leftover::File(path) = leftover {
-                    // It may have been renamed just now.
-                    drop(std::fs::remove_file(path));
-                }
-            }
-            let code = if IS_PLUGIN.load(Ordering::Relaxed) {
-                code.of_plugin()
-            } else {
-                code.number()
-            };
-            std::process::exit(code.into());
-        }
-    };
-    // On a host that starts no more threads, signals are still handled between the steps of the work.
-    drop(
-        std::thread::Builder::new()
-            .name("watchdog".into())
-            .spawn(watch),
-    );
+        clean_up_and_exit(code);
+    });
     Ok(())
+}
+
+fn clean_up_and_exit(code: ExitCode) {
+    // The lock is held until the exit, so that no further leftover is registered.
+    let leftovers = wait_for_remote_cleanup();
+    for leftover in leftovers.iter() {
+        if let Leftover::File(path) = leftover {
+            // The file may have been renamed just now.
+            let _ = std::fs::remove_file(path);
+        }
+    }
+
+    let number = if IS_PLUGIN.load(Ordering::Relaxed) {
+        code.of_plugin()
+    } else {
+        code.number()
+    };
+    std::process::exit(number.into());
+}
+
+fn wait_for_remote_cleanup() -> MutexGuard<'static, Vec<Leftover>> {
+    loop {
+        std::thread::sleep(EXIT_GRACE);
+        let leftovers = lock_leftovers();
+        if !leftovers.contains(&Leftover::Remote) {
+            return leftovers;
+        }
+    }
 }
