@@ -11,25 +11,19 @@ pub struct Console {
     stream: Stream,
 }
 
-/// Where messages go. A report for programs has standard output to itself.
+/// The stream for messages. A machine-readable report needs standard output for itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
-    /// Standard output.
     Output,
-    /// Standard error.
     Error,
-    /// Nowhere.
     Discard,
 }
 
 /// The kind of a message, which gives its colour.
 #[derive(Clone, Copy, Debug)]
 pub enum MessageKind {
-    /// Something is as it should be.
     Good,
-    /// Something is not as it should be.
     Bad,
-    /// Neither.
     Plain,
 }
 
@@ -50,23 +44,28 @@ fn break_between_sentences(text: &str, width: usize) -> String {
 }
 
 impl Console {
-    /// A console on one of the standard streams.
     pub fn new(terminal: Terminal, stream: Stream) -> Self {
         Self { terminal, stream }
     }
 
-    /// Writes through a writer.
+    /// Lets `write` format text, and prints the result at once.
     pub fn write(&self, write: impl FnOnce(&mut ReportWriter<'_>) -> io::Result<()>) {
         let mut text = Vec::new();
-        // Writing into memory cannot fail, and an unread message must not stop the work.
-        drop(write(&mut ReportWriter::new(&mut text, self.terminal)));
-        drop(match self.stream {
+        // Writing into memory cannot fail.
+        let _ = write(&mut ReportWriter::new(&mut text, self.terminal));
+        // A message that cannot be printed must not stop the work.
+        let _ = self.print(&text);
+    }
+
+    fn print(&self, text: &[u8]) -> io::Result<()> {
+        match self.stream {
             Stream::Discard => Ok(()),
-            Stream::Error => io::stderr().write_all(&text),
-            Stream::Output => io::stdout()
-                .write_all(&text)
-                .and_then(|()| io::stdout().flush()),
-        });
+            Stream::Error => io::stderr().write_all(text),
+            Stream::Output => {
+                io::stdout().write_all(text)?;
+                io::stdout().flush()
+            }
+        }
     }
 
     /// Writes one message.
@@ -94,31 +93,32 @@ impl Console {
         let mut out = io::stderr();
         let question = break_between_sentences(question, self.terminal.width.into());
         let question = Printable::new(&question);
-        drop(write!(out, "{question} ").and_then(|()| out.flush()));
-        let answer = tokio::task::spawn_blocking(|| {
-            let mut line = String::new();
-            let read = io::stdin().lock().read_line(&mut line);
-            read.is_ok_and(|length| length > 0)
-                .then(|| line.trim().to_owned())
-        });
-        answer.await.ok()?
+        let _ = write!(out, "{question} ").and_then(|()| out.flush());
+
+        tokio::task::spawn_blocking(read_answer).await.ok()?
     }
 
     /// Asks for a secret, which is not shown while it is typed.
     pub async fn secret(&self, question: &str) -> Option<String> {
-        let hidden = Hidden::begin()?;
+        let hidden = EchoOff::begin()?;
         let answer = self.ask(question).await;
         drop(hidden);
         // The line break that ended the answer was not shown either.
-        drop(writeln!(io::stderr()));
+        let _ = writeln!(io::stderr());
         answer
     }
 }
 
-/// The terminal does not show what is typed until this is dropped.
-struct Hidden(Termios);
+fn read_answer() -> Option<String> {
+    let mut line = String::new();
+    let length = io::stdin().lock().read_line(&mut line).ok()?;
+    (length > 0).then(|| line.trim().to_owned())
+}
 
-impl Hidden {
+/// Turns off the terminal's echo, and restores the saved settings when it is dropped.
+struct EchoOff(Termios);
+
+impl EchoOff {
     fn begin() -> Option<Self> {
         let shown = tcgetattr(io::stdin()).ok()?;
         let mut hidden = shown.clone();
@@ -128,7 +128,7 @@ impl Hidden {
     }
 }
 
-impl Drop for Hidden {
+impl Drop for EchoOff {
     fn drop(&mut self) {
         // A terminal that is gone shows nothing anyway.
         tcsetattr(io::stdin(), SetArg::TCSAFLUSH, &self.0).ok();

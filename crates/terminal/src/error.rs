@@ -6,8 +6,8 @@ use std::fmt;
 use std::io::Write as _;
 use std::path::Path;
 
-/// An expected error: one line after "swarm-doctor: ". Its text may hold names from a bundle or a configuration file, so
-/// it is printable by type.
+/// An error that is printed as one line after "swarm-doctor: ". Its text may hold names from a bundle or a configuration
+/// file, so its control characters are escaped.
 #[derive(Debug)]
 pub struct ExpectedError {
     text: Printable,
@@ -31,7 +31,7 @@ impl ExpectedError {
         }
     }
 
-    /// A signal ended a fix, which gives the exit code.
+    /// A signal has ended a fix. `exit` is the code of that signal.
     pub fn interrupted(what: &str, exit: ExitCode) -> Self {
         Self {
             text: Printable::new(what),
@@ -49,7 +49,6 @@ impl ExpectedError {
         Self::usage(format!("cannot read the bundle {}: {what}", path.display()))
     }
 
-    /// The exit code.
     pub fn exit(&self) -> ExitCode {
         self.exit
     }
@@ -61,13 +60,10 @@ impl fmt::Display for ExpectedError {
     }
 }
 
-/// Writes a message to standard error. One that cannot be written is lost: there is no other place for it.
+/// Writes a message to standard error. A failure is ignored, because there is nowhere to report it.
 pub fn notice(text: &str) {
-    drop(writeln!(
-        std::io::stderr(),
-        "swarm-doctor: {}",
-        Printable::new(text.trim_end())
-    ));
+    let text = Printable::new(text.trim_end());
+    let _ = writeln!(std::io::stderr(), "swarm-doctor: {text}");
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub enum FailOn {
 }
 
 impl FailOn {
-    /// The same for a monitoring plugin, which has a state for warnings.
+    /// The threshold for a monitoring plugin. A plugin has its own state for warnings, so they always count.
     pub fn of_plugin(self) -> Self {
         if self == Self::Never {
             Self::Never
@@ -62,7 +62,7 @@ impl ExitCode {
         }
     }
 
-    /// The number.
+    /// The number with which the process exits.
     pub fn number(self) -> u8 {
         match self {
             Self::Healthy => 0,

@@ -1,4 +1,8 @@
-//! Text for a terminal: what it can show, and what goes to it.
+//! Prints text safely on a terminal, and defines the errors and exit codes that the user sees.
+//!
+//! [`Terminal`] says what the output can show. Start at [`writer::ReportWriter`], which wraps and colours text and escapes
+//! its control characters. A [`Console`] uses it for messages and questions while a command runs. A command ends with an
+//! [`exit::ExitCode`] or an [`error::ExpectedError`].
 
 mod console;
 pub mod error;
@@ -28,11 +32,10 @@ pub enum When {
     Never,
 }
 
-/// The width where the environment names none.
-const WIDTH: u16 = 80;
+const DEFAULT_WIDTH: u16 = 80;
 
 /// Terminals that follow OSC 8 links, by `TERM_PROGRAM`.
-const LINKING: [&str; 6] = [
+const TERMINALS_WITH_LINKS: [&str; 6] = [
     "iTerm.app",
     "WezTerm",
     "vscode",
@@ -41,10 +44,10 @@ const LINKING: [&str; 6] = [
     "Tabby",
 ];
 
-/// What standard output can show.
+/// The capabilities of an output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Terminal {
-    /// How many columns it has.
+    /// The number of columns.
     pub width: u16,
     /// Whether to use colour.
     pub color: bool,
@@ -55,43 +58,46 @@ pub struct Terminal {
 }
 
 impl Terminal {
-    /// A file.
+    /// The capabilities of a file or a pipe.
     pub const PLAIN: Self = Self {
-        width: WIDTH,
+        width: DEFAULT_WIDTH,
         color: false,
         links: false,
         ascii: false,
     };
 
-    /// What standard output can show, by the environment and the option.
+    /// Detects the capabilities of standard output. `when` is the user's choice of colour.
     pub fn stdout(when: When) -> Self {
         let terminal = io::stdout().is_terminal();
-        let size = terminal
-            .then(terminal_size::terminal_size)
-            .flatten()
-            .map(|(width, _)| width.0);
-        let set = |name: &str| env::var(name).unwrap_or_default();
-        let locale = ["LC_ALL", "LC_CTYPE", "LANG"].map(set);
-        let color = color_wanted(when, terminal, &set);
+        let size = if terminal { terminal_width() } else { None };
+        let variable = |name: &str| env::var(name).unwrap_or_default();
+        let locale = ["LC_ALL", "LC_CTYPE", "LANG"].map(variable);
+        let color = color_wanted(when, terminal, &variable);
+
         Self {
             width: width(env::var("COLUMNS").ok().as_deref(), size),
             color,
-            links: color && terminal && follows_links(&set),
+            links: color && terminal && follows_links(&variable),
             ascii: ascii_wanted(locale.each_ref().map(String::as_str)),
         }
     }
 }
 
-/// Whether to use colour: by the option, then `NO_COLOR` (no-color.org), then `CLICOLOR_FORCE` and `FORCE_COLOR`, then
-/// whether standard output is a terminal that can. An empty variable counts as unset, and `0` does not force.
-pub fn color_wanted(when: When, terminal: bool, set: &dyn Fn(&str) -> String) -> bool {
-    let forced = |name: &str| !matches!(set(name).as_str(), "" | "0" | "false");
+fn terminal_width() -> Option<u16> {
+    let (width, _) = terminal_size::terminal_size()?;
+    Some(width.0)
+}
+
+/// Whether to use colour. The option comes first, then `NO_COLOR` (no-color.org), then `CLICOLOR_FORCE` and `FORCE_COLOR`, and
+/// last the terminal. `variable` reads the environment, and returns an empty string for an unset variable.
+pub fn color_wanted(when: When, terminal: bool, variable: &dyn Fn(&str) -> String) -> bool {
+    let forced = |name: &str| !matches!(variable(name).as_str(), "" | "0" | "false");
     match when {
         When::Always => true,
         When::Never => false,
-        When::Auto if !set("NO_COLOR").is_empty() => false,
+        When::Auto if !variable("NO_COLOR").is_empty() => false,
         When::Auto if forced("CLICOLOR_FORCE") || forced("FORCE_COLOR") => true,
-        When::Auto => terminal && set("TERM") != "dumb" && set("CLICOLOR") != "0",
+        When::Auto => terminal && variable("TERM") != "dumb" && variable("CLICOLOR") != "0",
     }
 }
 
@@ -106,38 +112,38 @@ pub fn own_command() -> &'static str {
 }
 
 /// Whether the terminal is one that follows OSC 8 links. Others may print the escape.
-fn follows_links(set: &dyn Fn(&str) -> String) -> bool {
-    LINKING.contains(&set("TERM_PROGRAM").as_str())
-        || set("VTE_VERSION")
+fn follows_links(variable: &dyn Fn(&str) -> String) -> bool {
+    TERMINALS_WITH_LINKS.contains(&variable("TERM_PROGRAM").as_str())
+        || variable("VTE_VERSION")
             .parse()
             .is_ok_and(|version: u32| version >= 5000)
-        || set("KONSOLE_VERSION")
+        || variable("KONSOLE_VERSION")
             .parse()
             .is_ok_and(|version: u32| version >= 201_200)
-        || !set("WT_SESSION").is_empty()
+        || !variable("WT_SESSION").is_empty()
         || matches!(
-            set("TERM").as_str(),
+            variable("TERM").as_str(),
             "xterm-kitty" | "xterm-ghostty" | "foot" | "alacritty"
         )
 }
 
-/// The width of the page: what `COLUMNS` says, else the terminal, else 80.
+/// The width of the page: the value of `COLUMNS`, or else the terminal's width, or else 80.
 pub fn width(columns: Option<&str>, terminal: Option<u16>) -> u16 {
     let columns = columns.and_then(|columns| columns.trim().parse().ok());
     columns
         .or(terminal)
         .filter(|width| *width > 0)
-        .unwrap_or(WIDTH)
+        .unwrap_or(DEFAULT_WIDTH)
 }
 
-/// Whether the locale (`LC_ALL`, `LC_CTYPE`, `LANG`, of which the first that is set counts) is not UTF-8.
+/// Whether the locale is not UTF-8. `locale` has `LC_ALL`, `LC_CTYPE` and `LANG`, of which the first that is set counts.
 pub fn ascii_wanted(locale: [&str; 3]) -> bool {
-    let set = locale
+    let active = locale
         .into_iter()
         .find(|value| !value.is_empty())
         .unwrap_or_default()
         .to_ascii_lowercase();
-    !(set.contains("utf-8") || set.contains("utf8"))
+    !(active.contains("utf-8") || active.contains("utf8"))
 }
 
 #[cfg(test)]
@@ -145,14 +151,14 @@ mod tests {
     use super::*;
 
     fn wanted(when: When, terminal: bool, variables: &[(&str, &str)]) -> bool {
-        let set = |name: &str| {
+        let variable = |name: &str| {
             let mut found = variables.iter().filter(|(other, _)| *other == name);
             found
                 .next()
                 .map(|(_, value)| (*value).to_owned())
                 .unwrap_or_default()
         };
-        color_wanted(when, terminal, &set)
+        color_wanted(when, terminal, &variable)
     }
 
     #[test]

@@ -1,11 +1,11 @@
-//! The name that was probably meant.
+//! Suggests the name that the user probably meant.
 
-use strsim::osa_distance as typos;
+use strsim::osa_distance;
 
 /// How many wrong or swapped letters a text may have to be taken for a misspelt name.
-const TYPOS: usize = 3;
+const MAX_TYPOS: usize = 3;
 
-/// `; did you mean ...?`, where a known name is near enough.
+/// Returns `; did you mean ...?` if a known name is close enough, and otherwise an empty string.
 pub fn hint<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> String {
     nearest(text, known)
         .map(|near| format!("; did you mean {near}?"))
@@ -14,12 +14,18 @@ pub fn hint<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> String {
 
 /// The known name that was probably meant: one with a few typing errors, or without its category.
 pub fn nearest<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let name = |id: &'a str| id.rsplit_once('/').map_or(id, |(_, name)| name);
+    let max_typos = MAX_TYPOS.min(text.len() / 2);
     known
-        .map(|id| (typos(text, id).min(typos(text, name(id))), id))
-        .filter(|(typos, _)| *typos <= TYPOS.min(text.len() / 2))
+        .map(|id| (count_typos(text, id), id))
+        .filter(|(typos, _)| *typos <= max_typos)
         .min_by_key(|(typos, _)| *typos)
         .map(|(_, id)| id)
+}
+
+/// Compares `text` with both `category/name` and `name`.
+fn count_typos(text: &str, id: &str) -> usize {
+    let name = id.rsplit_once('/').map_or(id, |(_, name)| name);
+    osa_distance(text, id).min(osa_distance(text, name))
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The steps and the risk of a remedy.
+//! Prints the steps, the losses and the risk of a remedy.
 
 use super::text::sentence;
 use super::writer::{Indent, ReportWriter, Span, Style};
@@ -8,58 +8,73 @@ use swarm_model::{Remedy, Risk, Step};
 /// Writes steps, grouped by the node to run them on.
 pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io::Result<()> {
     // The order of the steps matters, so only consecutive ones are grouped.
-    let repeats = |one: &Step, next: &Step| {
-        one.target() != next.target()
-            && one.text() == next.text()
-            && one.commands() == next.commands()
-    };
-    let groups: Vec<&[Step]> = steps.chunk_by(repeats).collect();
-    let is_numbered = groups
-        .iter()
-        .filter(|group| !group[0].is_alternative())
-        .count()
-        > 1;
-    let (mut place, mut count) = (Vec::new(), 0);
+    let groups: Vec<&[Step]> = steps.chunk_by(is_same_on_other_node).collect();
+    let main_steps = groups.iter().filter(|group| !group[0].is_alternative());
+    let is_numbered = main_steps.count() > 1;
+
+    let mut previous_nodes = Vec::new();
+    let mut count = 0;
     for group in groups {
-        let step = &group[0];
         let nodes: Vec<String> = group.iter().map(|step| step.target().to_string()).collect();
-        if place != nodes {
-            place = nodes;
-            writer.flow(
-                Indent(indent + 2, indent + 4),
-                &[
-                    Span::plain("On "),
-                    Span::new(Style::Bold, place.join(", then ")),
-                    Span::plain(":"),
-                ],
-            )?;
+        if nodes != previous_nodes {
+            write_nodes(writer, indent, &nodes)?;
+            previous_nodes = nodes;
         }
-        // An alternative is no further step, and has no number.
-        count += usize::from(!step.is_alternative());
+
+        // An alternative is not a further step, so it has no number.
+        let step = &group[0];
         let number = if is_numbered && !step.is_alternative() {
+            count += 1;
             format!("{count}. ")
         } else {
             String::new()
         };
-        let hang = indent + 4 + number.len();
+        write_step(writer, indent, &number, step)?;
+    }
+    Ok(())
+}
+
+fn is_same_on_other_node(step: &Step, next: &Step) -> bool {
+    step.target() != next.target()
+        && step.text() == next.text()
+        && step.commands() == next.commands()
+}
+
+fn write_nodes(writer: &mut ReportWriter<'_>, indent: usize, nodes: &[String]) -> io::Result<()> {
+    let heading = [
+        Span::plain("On "),
+        Span::new(Style::Bold, nodes.join(", then ")),
+        Span::plain(":"),
+    ];
+    writer.flow(Indent(indent + 2, indent + 4), &heading)
+}
+
+fn write_step(
+    writer: &mut ReportWriter<'_>,
+    indent: usize,
+    number: &str,
+    step: &Step,
+) -> io::Result<()> {
+    let text_indent = indent + 4 + number.len();
+    writer.flow(
+        Indent(indent + 4, text_indent),
+        &[Span::plain(number), Span::plain(labelled_text(step))],
+    )?;
+
+    // The risk that is printed above the steps covers only the main ones, so a risky alternative states its own.
+    if let Some(warning) = step.effect().warning()
+        && step.is_alternative()
+        && step.effect().needs_two_facts()
+    {
+        let risk = format!("{} {warning}", risk_label(step.effect().risk()));
         writer.flow(
-            Indent(indent + 4, hang),
-            &[Span::plain(number), Span::plain(labelled(step))],
+            Indent(text_indent + 2, text_indent + 2),
+            &[Span::new(Style::Yellow, risk)],
         )?;
-        // The risk above the steps is that of the first way.
-        if let Some(warning) = step.effect().warning()
-            && step.is_alternative()
-            && step.effect().needs_two_facts()
-        {
-            let risk = format!("{} {warning}", risk_label(step.effect().risk()));
-            writer.flow(
-                Indent(hang + 2, hang + 2),
-                &[Span::new(Style::Yellow, risk)],
-            )?;
-        }
-        for command in step.commands() {
-            writer.line(hang + 2, Style::Cyan, &command)?;
-        }
+    }
+
+    for command in step.commands() {
+        writer.line(text_indent + 2, Style::Cyan, &command)?;
     }
     Ok(())
 }
@@ -101,7 +116,7 @@ pub fn loss(
 }
 
 /// The text of a step, with a label in place of the "or" of an alternative.
-fn labelled(step: &Step) -> String {
+fn labelled_text(step: &Step) -> String {
     let text = step.text();
     match text
         .strip_prefix("or, ")
@@ -112,7 +127,7 @@ fn labelled(step: &Step) -> String {
     }
 }
 
-/// "Manual" says who applies a remedy, and is no risk.
+/// Labels a risk. `Manual` only says who applies a remedy, so it is not called a risk.
 pub fn risk_label(risk: Risk) -> String {
     match risk {
         Risk::Manual => "Manual step.".to_owned(),

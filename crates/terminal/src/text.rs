@@ -6,17 +6,19 @@ use std::fmt::{self, Write};
 use swarm_facts::Timestamp;
 use unicode_width::UnicodeWidthChar;
 
-/// How many marks may stack on one letter; real scripts need no more, and a pile of them blots out the
-/// lines above.
+/// How many combining marks one letter may have. Real scripts need no more, and a pile of them covers the lines above.
 const STACKED_MARKS: usize = 3;
 
-/// The text with everything visible: control characters, escapes and characters that reorder or hide their
-/// neighbours become `\u{...}`, a line break one sign. With `ascii` nothing else than ASCII is left, because
-/// a terminal in another encoding may take the bytes of a harmless letter for an escape.
+/// Makes every character of a text visible. Control characters and those that reorder or hide their neighbours become
+/// `\u{...}`, and a line break becomes a symbol.
+///
+/// With `ascii`, all other non-ASCII characters are escaped too, because a terminal in another encoding may take their
+/// bytes for an escape sequence.
 pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
         return Cow::Borrowed(text);
     }
+
     let mut shown = String::with_capacity(text.len() + 16);
     let mut marks = 0;
     for char in text.chars() {
@@ -24,7 +26,7 @@ pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
         match char {
             '\n' if ascii => shown.push_str("\\n"),
             '\n' => shown.push('⏎'),
-            // The signs in our own texts.
+            // Our own messages use these symbols.
             '→' if ascii => shown.push_str("->"),
             '…' if ascii => shown.push_str("..."),
             '·' if ascii => shown.push('|'),
@@ -40,11 +42,10 @@ pub fn clean(text: &str, ascii: bool) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// Control characters, those that reorder text, break lines, or are not to be seen (Unicode's
-/// `Default_Ignorable_Code_Point`).
+/// Whether a character is a control character, reorders text, breaks a line or is invisible (`Default_Ignorable_Code_Point`).
 pub fn misleads(char: char) -> bool {
     char.is_control()
-        || is_no_character(char)
+        || is_noncharacter(char)
         || matches!(char,
             '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}'..='\u{1160}' | '\u{17b4}'..='\u{17b5}'
             | '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
@@ -53,13 +54,12 @@ pub fn misleads(char: char) -> bool {
             | '\u{e0000}'..='\u{e0fff}')
 }
 
-/// Code points that are never to stand for a character; XML and HTML forbid them.
-fn is_no_character(char: char) -> bool {
+/// Whether this is one of Unicode's noncharacters, which XML and HTML forbid.
+fn is_noncharacter(char: char) -> bool {
     matches!(u32::from(char) & 0xffff, 0xfffe..=0xffff) || matches!(char, '\u{fdd0}'..='\u{fdef}')
 }
 
-/// The text for an element or an attribute of XML or HTML: no control character is left, for XML allows few, and
-/// nothing that could be an element.
+/// Escapes text for an element or an attribute of XML or HTML. Control characters are escaped too, because XML allows few.
 pub fn markup(text: &str) -> String {
     let mut shown = String::with_capacity(text.len() + 16);
     for char in clean(text, false).chars() {
@@ -75,8 +75,8 @@ pub fn markup(text: &str) -> String {
     shown
 }
 
-/// A text that can be printed on any terminal: [`clean`] was applied to each of its lines. Errors hold their text as one,
-/// so that no error from a hostile file reaches a terminal as it is.
+/// Text that is safe on any terminal, because [`clean`] was applied to each of its lines. Errors hold their text in this type,
+/// so that a hostile file cannot reach the terminal through an error message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Printable(String);
 
@@ -120,32 +120,27 @@ fn columns_of(char: char) -> usize {
 /// Splits off the longest prefix of at most `limit` columns. The prefix is only empty if the text is, so a loop terminates.
 pub fn split_at_column(text: &str, limit: usize) -> (&str, &str) {
     let mut taken = 0;
-    for (at, char) in text.char_indices() {
+    for (offset, char) in text.char_indices() {
         taken += columns_of(char);
-        if taken > limit && at > 0 {
-            return text.split_at(at);
+        if taken > limit && offset > 0 {
+            return text.split_at(offset);
         }
     }
     (text, "")
 }
 
-/// Shortens a text to `limit` columns, in the middle and between words where possible: a log line has its source at the start
-/// and the reason mostly at the end.
+/// Shortens a text to `limit` columns by cutting out its middle, between words if possible. A log line has its source at the
+/// start, and usually its reason at the end.
 pub fn cut(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
     if !is_wider(text, limit) {
         return Cow::Borrowed(text);
     }
+
     let ellipsis = if ascii { " ... " } else { " … " };
     let room = limit.saturating_sub(columns(ellipsis));
     let (head, rest) = split_at_column(text, room * 2 / 3);
-    let mut tail = rest;
-    let mut left = columns(tail);
-    let most = room.saturating_sub(columns(head));
-    while left > most {
-        let mut chars = tail.chars();
-        left -= chars.next().map_or(left, columns_of);
-        tail = chars.as_str();
-    }
+    let tail = last_columns(rest, room.saturating_sub(columns(head)));
+
     let head = whole_words_before(head, rest);
     let skipped = text.len() - tail.len();
     let tail = whole_words_after(text.get(..skipped).unwrap_or_default(), tail);
@@ -156,11 +151,24 @@ pub fn cut(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
     ))
 }
 
-/// Shortens a text to `limit` columns at its end, between words where possible.
+/// The longest suffix of at most `limit` columns.
+fn last_columns(text: &str, limit: usize) -> &str {
+    let mut width = columns(text);
+    let mut chars = text.chars();
+    while width > limit
+        && let Some(dropped) = chars.next()
+    {
+        width -= columns_of(dropped);
+    }
+    chars.as_str()
+}
+
+/// Shortens a text to `limit` columns by cutting off its end, between words if possible.
 pub fn cut_end(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
     if !is_wider(text, limit) {
         return Cow::Borrowed(text);
     }
+
     let ellipsis = if ascii { " ..." } else { " …" };
     let (head, rest) = split_at_column(text, limit.saturating_sub(columns(ellipsis)));
     Cow::Owned(format!(
@@ -169,30 +177,29 @@ pub fn cut_end(text: &str, limit: usize, ascii: bool) -> Cow<'_, str> {
     ))
 }
 
-/// `head` without the word that goes on in `rest`. A word that is most of the text stays cut.
+/// Removes the partial word at the end of `head`, unless that word is more than half of it.
 fn whole_words_before<'t>(head: &'t str, rest: &str) -> &'t str {
     if rest.starts_with(' ') {
         return head;
     }
     match head.rfind(' ') {
-        Some(at) if at >= head.len() / 2 => head.get(..at).unwrap_or(head),
+        Some(offset) if offset >= head.len() / 2 => head.get(..offset).unwrap_or(head),
         _ => head,
     }
 }
 
-/// `tail` without the word that began in `before`.
+/// Removes the partial word at the start of `tail`, unless that word is more than half of it.
 fn whole_words_after<'t>(before: &str, tail: &'t str) -> &'t str {
     if before.ends_with(' ') {
         return tail;
     }
     match tail.find(' ') {
-        Some(at) if at <= tail.len() / 2 => tail.get(at..).unwrap_or(tail),
+        Some(offset) if offset <= tail.len() / 2 => tail.get(offset..).unwrap_or(tail),
         _ => tail,
     }
 }
 
-/// A text as a sentence: with a capital letter and a full stop. A first word that is not of plain letters, such as an
-/// option or a path, stays as it is.
+/// Adds a capital letter and a full stop. The first word is capitalised only if it is all letters, unlike an option or a path.
 pub fn sentence(text: &str) -> String {
     let text = text.trim();
     let first = text.split(' ').next().unwrap_or_default();
@@ -203,35 +210,38 @@ pub fn sentence(text: &str) -> String {
         }
         _ => text.to_owned(),
     };
+
     if !shown.is_empty() && !shown.ends_with(['.', '!', '?']) {
         shown.push('.');
     }
     shown
 }
 
-/// A time, always in UTC.
-pub fn utc(at: Timestamp) -> String {
-    at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+pub fn utc(time: Timestamp) -> String {
+    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
-/// A stretch of time in its two largest units: `1.5 s`, `2 min 5 s`, `3 h 20 min`, `4 d 1 h`.
+/// Formats a duration in its two largest units: `1.5 s`, `2 min 5 s`, `3 h 20 min`, `4 d 1 h`.
 pub fn duration(millis: u64) -> String {
     let seconds = millis / 1000;
-    let pair = |large: u64, unit: &str, small: u64, part: &str| match small {
-        0 => format!("{large} {unit}"),
-        small => format!("{large} {unit} {small} {part}"),
-    };
     match seconds {
         0 => format!("{millis} ms"),
         1..10 => format!("{seconds}.{} s", millis % 1000 / 100),
         10..60 => format!("{seconds} s"),
-        60..3_600 => pair(seconds / 60, "min", seconds % 60, "s"),
-        3_600..86_400 => pair(seconds / 3_600, "h", seconds % 3_600 / 60, "min"),
-        _ => pair(seconds / 86_400, "d", seconds % 86_400 / 3_600, "h"),
+        60..3_600 => in_two_units(seconds / 60, "min", seconds % 60, "s"),
+        3_600..86_400 => in_two_units(seconds / 3_600, "h", seconds % 3_600 / 60, "min"),
+        _ => in_two_units(seconds / 86_400, "d", seconds % 86_400 / 3_600, "h"),
     }
 }
 
-/// A number with its noun.
+fn in_two_units(large: u64, large_unit: &str, small: u64, small_unit: &str) -> String {
+    match small {
+        0 => format!("{large} {large_unit}"),
+        _ => format!("{large} {large_unit} {small} {small_unit}"),
+    }
+}
+
+/// Formats a number with its noun in the singular or plural.
 pub fn count(number: usize, noun: &str) -> String {
     if number == 1 {
         format!("1 {noun}")

@@ -1,55 +1,55 @@
-//! Places in a TOML file that a person wrote.
+//! Locates and explains errors in a TOML file that the user wrote.
 
 use crate::spelling::hint;
 
-/// The line and the column of a byte, each from 1.
-pub fn place(text: &str, at: usize) -> (u32, u32) {
-    let before = text.get(..at).unwrap_or(text);
+/// The line and the column of a byte offset, each counted from 1.
+pub fn place(text: &str, offset: usize) -> (u32, u32) {
+    let before = text.get(..offset).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
-    let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+    let to_u32 = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     (
-        count(before.matches('\n').count()).saturating_add(1),
-        count(line.chars().count()).saturating_add(1),
+        to_u32(before.matches('\n').count()).saturating_add(1),
+        to_u32(line.chars().count()).saturating_add(1),
     )
 }
 
-/// The byte at which a file is wrong, and how; with the key that was probably meant.
+/// Returns the byte offset of an error, and a message that says how to correct it if the mistake is a common one.
 pub fn wrong(text: &str, error: &toml::de::Error) -> (usize, String) {
-    let what = error.message().trim().replace('\n', "; ");
-    let at = error.span().map_or(0, |span| span.start);
+    let complaint = error.message().trim().replace('\n', "; ");
+    let offset = error.span().map_or(0, |span| span.start);
+    let (line_number, _) = place(text, offset);
     let line = text
         .lines()
-        .nth(place(text, at).0 as usize - 1)
-        .unwrap_or_default()
-        .trim();
-    if text.get(at..).is_some_and(|rest| {
-        rest.split([' ', '"', '\'', '\n'])
-            .next()
-            .is_some_and(|word| word.contains('\u{a0}'))
-    }) {
-        return (
-            at,
-            "the line has a no-break space; replace it with a plain one".to_owned(),
-        );
-    }
-    if let Some(advice) = common_mistake(line, &what) {
-        return (at, advice);
-    }
-    // "unknown field `chekcs`, expected one of `checks`, ..."
-    let mut names = what.split('`').skip(1).step_by(2);
-    let unknown = if what.starts_with("unknown field") {
-        names.next()
+        .nth(line_number as usize - 1)
+        .unwrap_or_default();
+
+    let message = if word_at(text, offset).contains('\u{a0}') {
+        "the line has a no-break space; replace it with a plain one".to_owned()
+    } else if let Some(advice) = advice_for_common_mistake(line.trim(), &complaint) {
+        advice
     } else {
-        None
+        format!("{complaint}{}", field_hint(&complaint))
     };
-    let hint = match unknown {
-        Some(unknown) => hint(unknown, names),
-        None => String::new(),
-    };
-    (at, format!("{what}{hint}"))
+    (offset, message)
 }
 
-fn common_mistake(line: &str, complaint: &str) -> Option<String> {
+fn word_at(text: &str, offset: usize) -> &str {
+    let rest = text.get(offset..).unwrap_or_default();
+    rest.split([' ', '"', '\'', '\n'])
+        .next()
+        .unwrap_or_default()
+}
+
+/// Suggests a field for a complaint such as "unknown field `chekcs`, expected one of `checks`, ...".
+fn field_hint(complaint: &str) -> String {
+    let mut quoted_names = complaint.split('`').skip(1).step_by(2);
+    match quoted_names.next() {
+        Some(unknown) if complaint.starts_with("unknown field") => hint(unknown, quoted_names),
+        _ => String::new(),
+    }
+}
+
+fn advice_for_common_mistake(line: &str, complaint: &str) -> Option<String> {
     let value = line
         .split_once('=')
         .map_or("", |(_, value)| value.trim_start_matches([' ', '[']));

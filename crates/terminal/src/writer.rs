@@ -1,5 +1,4 @@
-//! Writes lines for a terminal. Every text goes through it, so that none reaches the terminal with its control
-//! characters and none is wider than the page.
+//! Wraps and colours text for a terminal. All output goes through here, so that its control characters are always escaped.
 
 use super::Terminal;
 use super::text::{clean, columns, is_wider, split_at_column};
@@ -8,10 +7,9 @@ use std::io::{self, Write};
 use std::rc::Rc;
 use swarm_model::Severity;
 
-/// Narrower than this, wrapping harms more than it helps; wider, lines are hard to follow.
+/// The limits of the page width. On a narrower page wrapping does more harm than good, and wider lines are hard to read.
 const WIDTHS: std::ops::RangeInclusive<usize> = 40..=120;
 
-/// How a stretch of text is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
     Plain,
@@ -36,7 +34,6 @@ impl Style {
         }
     }
 
-    /// The style of a severity.
     pub fn of(severity: Severity) -> Self {
         match severity {
             Severity::Error => Self::Red,
@@ -53,17 +50,18 @@ pub enum Symbol {
     Healthy,
     Unknown,
     Skipped,
+    /// The separator between items on one line.
     Between,
 }
 
-/// A stretch of text in one style.
+/// A piece of text in one style.
 #[derive(Clone, Debug)]
 pub struct Span<'a> {
     style: Style,
     text: Cow<'a, str>,
-    /// Lines break at its spaces only where it is wider than a line.
+    /// A solid span is not wrapped at its spaces. It is broken only if it is wider than a line.
     solid: bool,
-    /// The page that it leads to, on terminals that follow links.
+    /// The URL that the span links to, on terminals that support links.
     link: Option<Rc<str>>,
 }
 
@@ -88,7 +86,7 @@ impl<'a> Span<'a> {
         }
     }
 
-    /// A text that leads to a page.
+    /// A span that links to the URL `page`.
     pub fn link(style: Style, text: &'a str, page: &str) -> Self {
         Self {
             link: Some(page.into()),
@@ -105,7 +103,17 @@ struct Stretch {
     text: String,
 }
 
-/// How far lines stand in: the first, and those that follow from wrapping it.
+impl Stretch {
+    fn space() -> Self {
+        Self {
+            style: Style::Plain,
+            link: None,
+            text: " ".into(),
+        }
+    }
+}
+
+/// The indentation of the first line, and that of the wrapped lines after it.
 #[derive(Clone, Copy, Debug)]
 pub struct Indent(pub usize, pub usize);
 
@@ -118,8 +126,41 @@ pub struct ReportWriter<'a> {
     pub ascii: bool,
 }
 
-/// What stands between two places where a line may break.
+/// The text between two places where a line may break. It can have several styles.
 type Word = Vec<Stretch>;
+
+/// A line that is being filled with words.
+struct Line {
+    indent: usize,
+    stretches: Vec<Stretch>,
+    /// The columns used so far, without the indentation.
+    width: usize,
+}
+
+impl Line {
+    fn new(indent: usize) -> Self {
+        Self {
+            indent,
+            stretches: Vec::new(),
+            width: 0,
+        }
+    }
+
+    /// Appends `text` with the style and link of `like`. A single space takes the style of the text before it.
+    fn push(&mut self, text: &str, like: &Stretch) {
+        self.width += columns(text);
+        match self.stretches.last_mut() {
+            Some(last) if (last.style == like.style && last.link == like.link) || text == " " => {
+                last.text.push_str(text)
+            }
+            _ => self.stretches.push(Stretch {
+                style: like.style,
+                link: like.link.clone(),
+                text: text.to_owned(),
+            }),
+        }
+    }
+}
 
 impl<'a> ReportWriter<'a> {
     pub fn new(out: &'a mut dyn Write, terminal: Terminal) -> Self {
@@ -138,7 +179,7 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    /// The columns left of a line that stands in so far.
+    /// The number of columns that a line with this indentation has for text.
     pub fn room(&self, indent: usize) -> usize {
         self.width.saturating_sub(indent)
     }
@@ -166,10 +207,10 @@ impl<'a> ReportWriter<'a> {
         self.out.write_all(b"\n")
     }
 
-    /// One line as it is, however long: for commands, which could not be copied once they are wrapped.
+    /// Writes one line without wrapping it. This is for commands, which could not be copied if they were wrapped.
     pub fn line(&mut self, indent: usize, style: Style, text: &str) -> io::Result<()> {
         let text = clean(text, self.ascii).into_owned();
-        self.put(
+        self.write_line(
             indent,
             &[Stretch {
                 style,
@@ -179,26 +220,26 @@ impl<'a> ReportWriter<'a> {
         )
     }
 
-    /// Spans on one line, however long.
+    /// Writes spans on one line without wrapping it.
     pub fn whole(&mut self, spans: &[Span<'_>]) -> io::Result<()> {
         let line: Word = spans
             .iter()
             .map(|span| self.stretch(span, &clean(&span.text, self.ascii)))
             .collect();
-        self.put(0, &line)
+        self.write_line(0, &line)
     }
 
-    /// Items side by side, with a dot between them; lines break there and nowhere else.
+    /// Writes items side by side, with a dot between them. Lines break only between items.
     pub fn items(&mut self, indent: Indent, items: Vec<Span<'_>>) -> io::Result<()> {
         let between = format!(" {}", self.symbol(Symbol::Between));
         let mut spans = Vec::new();
         let last = items.len().saturating_sub(1);
-        for (at, item) in items.into_iter().enumerate() {
+        for (index, item) in items.into_iter().enumerate() {
             spans.push(Span {
                 solid: true,
                 ..item
             });
-            if at != last {
+            if index != last {
                 spans.push(Span::solid(Style::Faint, between.clone()));
                 spans.push(Span::plain(" "));
             }
@@ -206,63 +247,55 @@ impl<'a> ReportWriter<'a> {
         self.flow(indent, &spans)
     }
 
-    /// Prose, broken at spaces.
+    /// Writes prose, and wraps it at spaces.
     pub fn flow(&mut self, indent: Indent, spans: &[Span<'_>]) -> io::Result<()> {
-        let mut line = Word::new();
-        let mut taken = 0;
-        let mut start = indent.0;
-        for word in self.words(spans) {
-            let wide: usize = word.iter().map(|stretch| columns(&stretch.text)).sum();
-            let room = self.room(start).max(1);
-            let fits = !line.is_empty() && taken + 1 + wide <= room;
-            if fits {
-                join(
-                    &mut line,
-                    Stretch {
-                        style: Style::Plain,
-                        link: None,
-                        text: " ".into(),
-                    },
-                );
-                taken += 1;
-            } else if !line.is_empty() {
-                self.put(start, &line)?;
-                line.clear();
-                taken = 0;
-                start = indent.1;
-            }
-            for stretch in word {
-                let piece = |text: &str| Stretch {
-                    text: text.to_owned(),
-                    ..stretch.clone()
-                };
-                let mut rest = stretch.text.as_str();
-                while is_wider(rest, self.room(start).max(1).saturating_sub(taken)) {
-                    let (head, tail) =
-                        split_at_column(rest, self.room(start).saturating_sub(taken));
-                    // A wide letter may have no room left on this line, and still has to go somewhere.
-                    let head = if taken > 0 && taken + columns(head) > self.room(start) {
-                        ""
-                    } else {
-                        head
-                    };
-                    let tail = if head.is_empty() { rest } else { tail };
-                    join(&mut line, piece(head));
-                    self.put(start, &line)?;
-                    line.clear();
-                    taken = 0;
-                    start = indent.1;
-                    rest = tail;
+        let Indent(first_indent, wrap_indent) = indent;
+        let mut line = Line::new(first_indent);
+
+        for word in self.split_into_words(spans) {
+            if !line.stretches.is_empty() {
+                let width: usize = word.iter().map(|stretch| columns(&stretch.text)).sum();
+                if line.width + 1 + width <= self.room(line.indent).max(1) {
+                    line.push(" ", &Stretch::space());
+                } else {
+                    self.break_line(&mut line, wrap_indent)?;
                 }
-                join(&mut line, piece(rest));
-                taken += columns(rest);
+            }
+            for stretch in &word {
+                self.append(&mut line, stretch, wrap_indent)?;
             }
         }
-        if line.is_empty() {
-            Ok(())
-        } else {
-            self.put(start, &line)
+
+        if !line.stretches.is_empty() {
+            self.write_line(line.indent, &line.stretches)?;
         }
+        Ok(())
+    }
+
+    /// Appends part of a word. A word that is wider than the page is split across lines.
+    fn append(&mut self, line: &mut Line, stretch: &Stretch, wrap_indent: usize) -> io::Result<()> {
+        let mut rest = stretch.text.as_str();
+        loop {
+            let room = self.room(line.indent);
+            if !is_wider(rest, room.max(1).saturating_sub(line.width)) {
+                line.push(rest, stretch);
+                return Ok(());
+            }
+
+            // `head` has at least one character. If even that does not fit, it waits for the next line, unless this one is empty.
+            let (head, tail) = split_at_column(rest, room.saturating_sub(line.width));
+            if line.width == 0 || line.width + columns(head) <= room {
+                line.push(head, stretch);
+                rest = tail;
+            }
+            self.break_line(line, wrap_indent)?;
+        }
+    }
+
+    fn break_line(&mut self, line: &mut Line, next_indent: usize) -> io::Result<()> {
+        self.write_line(line.indent, &line.stretches)?;
+        *line = Line::new(next_indent);
+        Ok(())
     }
 
     fn stretch(&self, span: &Span<'_>, text: &str) -> Stretch {
@@ -274,7 +307,7 @@ impl<'a> ReportWriter<'a> {
         }
     }
 
-    fn words(&self, spans: &[Span<'_>]) -> Vec<Word> {
+    fn split_into_words(&self, spans: &[Span<'_>]) -> Vec<Word> {
         let mut words: Vec<Word> = vec![Word::new()];
         for span in spans {
             let text = clean(&span.text, self.ascii);
@@ -283,8 +316,8 @@ impl<'a> ReportWriter<'a> {
             } else {
                 text.split(' ').collect()
             };
-            for (at, piece) in pieces.into_iter().enumerate() {
-                if at > 0 {
+            for (index, piece) in pieces.into_iter().enumerate() {
+                if index > 0 {
                     words.push(Word::new());
                 }
                 if let Some(word) = words.last_mut() {
@@ -295,11 +328,12 @@ impl<'a> ReportWriter<'a> {
         words
     }
 
-    fn put(&mut self, indent: usize, line: &[Stretch]) -> io::Result<()> {
+    fn write_line(&mut self, indent: usize, line: &[Stretch]) -> io::Result<()> {
         let mut shown = " ".repeat(indent);
         for Stretch { style, link, text } in line.iter().filter(|stretch| !stretch.text.is_empty())
         {
             let styled = self.color && *style != Style::Plain && !text.trim().is_empty();
+            // OSC 8 starts a link, and ends it with an empty URL.
             if let Some(link) = link {
                 shown.push_str(&format!("\u{1b}]8;;{link}\u{1b}\\"));
             }
@@ -313,16 +347,6 @@ impl<'a> ReportWriter<'a> {
             }
         }
         writeln!(self.out, "{}", shown.trim_end())
-    }
-}
-
-/// Adds to a line; a space goes with what stands before it.
-fn join(line: &mut Word, next: Stretch) {
-    match line.last_mut() {
-        Some(last) if (last.style == next.style && last.link == next.link) || next.text == " " => {
-            last.text.push_str(&next.text);
-        }
-        _ => line.push(next),
     }
 }
 
