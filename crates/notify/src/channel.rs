@@ -1,8 +1,8 @@
-//! The services that take messages, each with its format and its limits. A URL is a secret, and is never printed.
+//! Formats and sends messages for ntfy, Slack, Discord and plain webhooks. A channel's URL is a secret, and is never printed.
 
 use crate::tracker::Event;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
-use reqwest::{Client, Url};
+use reqwest::{Client, Response, Url};
 use serde_json::json;
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use swarm_terminal::text::utc;
 use tokio_rustls::rustls;
 
 /// Discord takes 2,000 characters, Slack 4,000, and ntfy 4,096 bytes.
-const LONGEST: usize = 1_900;
+const MAX_MESSAGE_BYTES: usize = 1_900;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Service {
@@ -57,7 +57,9 @@ impl Refusal {
 impl Channel {
     pub(crate) fn new(text: &str) -> Result<Self, String> {
         const WRONG: &str = "the URL has to begin with http:// or https://, with ntfy+, slack+, discord+ or nothing before that";
-        let (named, text) = text
+
+        // A prefix such as `slack+` names the service. A plus sign after the scheme belongs to the URL.
+        let (prefix, text) = text
             .trim()
             .split_once('+')
             .filter(|(name, _)| !name.contains(':'))
@@ -66,7 +68,8 @@ impl Channel {
             .ok()
             .filter(|url| ["http", "https"].contains(&url.scheme()))
             .ok_or(WRONG)?;
-        let service = match (named, url.host_str().unwrap_or_default()) {
+
+        let service = match (prefix, url.host_str().unwrap_or_default()) {
             ("ntfy", _) | ("", "ntfy.sh") => Service::Ntfy,
             ("slack", _) | ("", "hooks.slack.com") => Service::Slack,
             ("discord", _) | ("", "discord.com" | "discordapp.com") => Service::Discord,
@@ -77,10 +80,11 @@ impl Channel {
             // Without this, Discord answers before it knows whether the message is stored.
             url.query_pairs_mut().append_pair("wait", "true");
         }
+
         Ok(Self {
             service,
             url,
-            client: client().map_err(|error| error.to_string())?,
+            client: build_client().map_err(|error| error.to_string())?,
         })
     }
 
@@ -93,17 +97,19 @@ impl Channel {
         })
     }
 
-    /// How many of the first events fit into one message, and its body. Their text may come from a log, so it stays plain.
+    /// Builds one message from as many of the first events as fit. Returns their number and the body.
     pub(crate) fn message(&self, events: &[Event]) -> (usize, String) {
-        let (mut count, mut text) = (0, String::new());
+        let mut count = 0;
+        let mut text = String::new();
         for event in events {
-            let next = self.plain(&paragraph(event));
-            if count > 0 && text.len() + next.len() > LONGEST {
+            let next = self.escape(&describe_event(event));
+            if count > 0 && text.len() + next.len() > MAX_MESSAGE_BYTES {
                 break;
             }
+            // The first event is always sent, and is cut if it is too long.
             text.extend(
                 next.char_indices()
-                    .take_while(|(at, _)| *at < LONGEST)
+                    .take_while(|(at, _)| *at < MAX_MESSAGE_BYTES)
                     .map(|(_, char)| char),
             );
             count += 1;
@@ -133,7 +139,8 @@ impl Channel {
         body.to_string()
     }
 
-    fn plain(&self, text: &str) -> String {
+    /// The text of an event may come from a log, so it must not be interpreted as markup.
+    fn escape(&self, text: &str) -> String {
         match self.service {
             Service::Slack => text
                 .replace('&', "&amp;")
@@ -162,6 +169,7 @@ impl Channel {
                 request.header(CONTENT_TYPE, "application/json")
             }
         };
+
         let response = request.send().await.map_err(|error| {
             let error: &dyn std::error::Error = &error.without_url();
             let root = swarm_os::error_chain::innermost(error);
@@ -170,13 +178,7 @@ impl Channel {
         if response.status().is_success() {
             return Ok(());
         }
-        let seconds = response
-            .headers()
-            .get(RETRY_AFTER)
-            .and_then(|value| value.to_str().ok()?.parse::<f64>().ok());
-        let retry_after = seconds
-            .and_then(|seconds| Duration::try_from_secs_f64(seconds.min(3600.0)).ok())
-            .unwrap_or_default();
+
         let outlook = match (self.service, response.status().as_u16()) {
             (_, 410) | (Service::Slack | Service::Discord, 401 | 404) => Outlook::Gone,
             (_, 408 | 429 | 500..) => Outlook::Temporary,
@@ -184,7 +186,7 @@ impl Channel {
         };
         Err(Refusal {
             reason: format!("it answers {}", response.status()),
-            retry_after,
+            retry_after: parse_retry_after(&response).unwrap_or_default(),
             outlook,
         })
     }
@@ -192,13 +194,26 @@ impl Channel {
 
 impl fmt::Display for Channel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(["ntfy", "Slack", "Discord", "the webhook"][self.service as usize])
+        f.write_str(match self.service {
+            Service::Ntfy => "ntfy",
+            Service::Slack => "Slack",
+            Service::Discord => "Discord",
+            Service::Webhook => "the webhook",
+        })
     }
 }
 
-fn paragraph(event: &Event) -> String {
-    let [subject, summary, next] =
-        [&event.subject, &event.summary, &event.next].map(|text| Printable::line(text));
+/// The delay that the service asks for, up to one hour.
+fn parse_retry_after(response: &Response) -> Option<Duration> {
+    let header = response.headers().get(RETRY_AFTER)?;
+    let seconds: f64 = header.to_str().ok()?.parse().ok()?;
+    Duration::try_from_secs_f64(seconds.min(3600.0)).ok()
+}
+
+fn describe_event(event: &Event) -> String {
+    let subject = Printable::line(&event.subject);
+    let summary = Printable::line(&event.summary);
+    let next = Printable::line(&event.next);
     if event.resolved {
         format!("Resolved at {} ({subject}): {summary}\n\n", utc(event.at))
     } else {
@@ -209,7 +224,7 @@ fn paragraph(event: &Event) -> String {
     }
 }
 
-fn client() -> Result<Client, Box<dyn std::error::Error>> {
+fn build_client() -> Result<Client, Box<dyn std::error::Error>> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
@@ -219,10 +234,11 @@ fn client() -> Result<Client, Box<dyn std::error::Error>> {
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
+
     let client = Client::builder()
         .tls_backend_preconfigured(tls)
         .redirect(reqwest::redirect::Policy::none());
-    // Its runtime runs only while it sends, so an idle connection would go stale.
+    // The runtime exists only during a send, so an idle connection would go stale.
     Ok(client
         .pool_max_idle_per_host(0)
         .timeout(Duration::from_secs(10))

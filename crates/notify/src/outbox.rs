@@ -1,6 +1,6 @@
-//! What one channel has been sent and is still to get. It is kept in a file, so a restart repeats and loses nothing.
+//! The queue of one channel. It is kept in a file, so that a restart neither repeats nor loses a message.
 
-use crate::channel::{Channel, Outlook};
+use crate::channel::{Channel, Outlook, Refusal};
 use crate::tracker::{Event, Rules, Tracker};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -28,46 +28,55 @@ struct State {
     is_unsaved: bool,
 }
 
+impl State {
+    fn empty() -> Self {
+        Self {
+            format: FORMAT,
+            causes: Tracker::default(),
+            waiting: Vec::new(),
+            is_unsaved: false,
+        }
+    }
+}
+
 pub(crate) struct Outbox {
-    /// `None` where the file must not be overwritten.
+    /// `None` if the file could not be read, and so must not be overwritten.
     path: Option<PathBuf>,
     state: Mutex<State>,
     has_mail: Condvar,
 }
 
 impl Outbox {
-    /// Goes on from the file, or without it: a broken disk is just what has to be reported.
+    /// Resumes from the file. If that fails, the outbox works without it, because a broken disk has to be reported too.
     pub(crate) fn open(path: &Path) -> Self {
-        let stored = read(path).inspect_err(|error| {
-            notice(&format!(
-                "cannot use {}: {error}; messages may be repeated after a restart",
-                path.display()
-            ));
-        });
-        let path = stored.is_ok().then(|| path.to_owned());
-        let empty = || State {
-            format: FORMAT,
-            causes: Tracker::default(),
-            waiting: Vec::new(),
-            is_unsaved: false,
+        let (path, stored) = match read_state(path) {
+            Ok(stored) => (Some(path.to_owned()), stored),
+            Err(error) => {
+                notice(&format!(
+                    "cannot use {}: {error}; messages may be repeated after a restart",
+                    path.display()
+                ));
+                (None, None)
+            }
         };
+
         let outbox = Self {
             path,
-            state: Mutex::new(stored.ok().flatten().unwrap_or_else(empty)),
+            state: Mutex::new(stored.unwrap_or_else(State::empty)),
             has_mail: Condvar::new(),
         };
-        outbox.save(&mut outbox.state());
+        outbox.save(&mut outbox.lock_state());
         outbox
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A full disk is worth a message, so sending goes on without the file.
+    /// A failure is reported once and does not stop the deliveries, because a full disk is worth a message.
     fn save(&self, state: &mut State) {
         let Some(path) = &self.path else { return };
-        let written = write(path, state);
+        let written = write_state(path, state);
         if let Err(error) = &written
             && !state.is_unsaved
         {
@@ -80,7 +89,7 @@ impl Outbox {
     }
 
     pub(crate) fn observe(&self, diagnosis: &Diagnosis, rules: Rules) {
-        let mut state = self.state();
+        let mut state = self.lock_state();
         let events = if state.waiting.len() < MAX_WAITING {
             state.causes.observe(diagnosis, rules)
         } else {
@@ -100,55 +109,67 @@ impl Outbox {
             .map(drop)
     }
 
-    /// Waits until more than so many changes are waiting.
+    /// Blocks until the queue has more than `changes` entries.
     fn wait_for_more_than(&self, changes: usize) -> MutexGuard<'_, State> {
         self.has_mail
-            .wait_while(self.state(), |state| state.waiting.len() <= changes)
+            .wait_while(self.lock_state(), |state| state.waiting.len() <= changes)
             .unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn remove_delivered(&self, count: usize) {
+        let mut state = self.lock_state();
+        state.waiting.drain(..count);
+        self.save(&mut state);
+    }
+
     fn deliver(&self, channel: &Channel) {
-        let (mut pause, mut rejections) = (channel.interval(), 0);
+        let mut pause = channel.interval();
+        let mut rejections = 0;
         loop {
             let state = self.wait_for_more_than(0);
-            let ((count, body), waiting) = (channel.message(&state.waiting), state.waiting.len());
+            let (count, body) = channel.message(&state.waiting);
+            let waiting = state.waiting.len();
             drop(state);
+
             let Err(refusal) = channel.send(body) else {
-                let mut state = self.state();
-                state.waiting.drain(..count);
-                self.save(&mut state);
-                drop(state);
-                (pause, rejections) = (channel.interval(), 0);
+                self.remove_delivered(count);
+                rejections = 0;
+                pause = channel.interval();
                 std::thread::sleep(pause);
                 continue;
             };
-            let warn = |next: &str| {
-                notice(&format!(
-                    "cannot notify {channel}: {}; {next}",
-                    refusal.reason
-                ))
-            };
+
+            let warn = |next: &str| warn_of_refusal(channel, &refusal, next);
             rejections = match refusal.outlook {
                 Outlook::Gone => {
-                    return warn("its URL is no longer valid, so nothing more is sent to it");
+                    warn("its URL is no longer valid, so nothing more is sent to it");
+                    return;
                 }
                 Outlook::Rejected => rejections + 1,
                 Outlook::Temporary => 0,
             };
+
             if rejections >= MAX_REJECTIONS {
                 warn("check its URL; trying again at the next change");
                 drop(self.wait_for_more_than(waiting));
-                continue;
+            } else {
+                pause = (pause * 2).min(LONGEST_PAUSE).max(refusal.retry_after);
+                warn(&format!("trying again in {} s", pause.as_secs()));
+                std::thread::sleep(pause);
             }
-            pause = (pause * 2).min(LONGEST_PAUSE).max(refusal.retry_after);
-            warn(&format!("trying again in {} s", pause.as_secs()));
-            std::thread::sleep(pause);
         }
     }
 }
 
-/// The stored state; `None` where there is none, or where a damaged file was set aside.
-fn read(path: &Path) -> io::Result<Option<State>> {
+fn warn_of_refusal(channel: &Channel, refusal: &Refusal, next: &str) {
+    notice(&format!(
+        "cannot notify {channel}: {}; {next}",
+        refusal.reason
+    ));
+}
+
+/// `None` if there is no file, or if it was damaged and has been set aside.
+fn read_state(path: &Path) -> io::Result<Option<State>> {
     #[derive(Deserialize)]
     struct Version {
         format: u32,
@@ -161,6 +182,7 @@ fn read(path: &Path) -> io::Result<Option<State>> {
     if serde_json::from_slice(&content).is_ok_and(|version: Version| version.format > FORMAT) {
         return Err(io::Error::other("a newer release has written it"));
     }
+
     serde_json::from_slice(&content).or_else(|error| {
         let aside = path.with_extension("damaged");
         std::fs::rename(path, &aside)?;
@@ -173,7 +195,7 @@ fn read(path: &Path) -> io::Result<Option<State>> {
     })
 }
 
-fn write(path: &Path, state: &State) -> io::Result<()> {
+fn write_state(path: &Path, state: &State) -> io::Result<()> {
     if let Some(folder) = path.parent() {
         std::fs::DirBuilder::new()
             .recursive(true)

@@ -11,8 +11,9 @@ const MAX_RESOLVED_AGE: SignedDuration = SignedDuration::from_hours(6);
 
 #[derive(Clone, Copy)]
 pub(crate) struct Rules {
+    /// The lowest severity that is worth a message.
     pub(crate) lowest: Severity,
-    /// How long a cause has to last, and to stay away.
+    /// How long a cause has to last before it is announced, and to stay away before it counts as resolved.
     pub(crate) seconds: i64,
 }
 
@@ -30,7 +31,7 @@ pub(crate) struct Event {
 
 #[derive(Serialize, Deserialize)]
 struct Tracked {
-    /// As it was first seen.
+    /// The cause as it was first seen.
     event: Event,
     last_seen: Timestamp,
     absent_since: Option<Timestamp>,
@@ -46,6 +47,58 @@ struct Tracked {
 pub(crate) struct Tracker(BTreeMap<String, Tracked>);
 
 impl Tracked {
+    fn new(event: Event, now: Timestamp) -> Self {
+        Self {
+            event,
+            last_seen: now,
+            absent_since: None,
+            is_announced: false,
+            resolutions: 0,
+            sighting: None,
+        }
+    }
+
+    /// Returns the announcement once the cause has lasted long enough.
+    fn note_present(&mut self, event: Event, now: Timestamp, rules: Rules) -> Option<Event> {
+        if self.is_announced {
+            return None;
+        }
+
+        // A crash loop is not seen in every run, so only a longer gap starts the count again.
+        if let Some(since) = self.absent_since
+            && seconds_between(since, now) * 2 > rules.seconds
+        {
+            self.event = event.clone();
+        }
+        if seconds_between(self.event.at, now) < rules.seconds {
+            return None;
+        }
+
+        self.is_announced = true;
+        Some(Event {
+            at: self.event.at,
+            ..event
+        })
+    }
+
+    /// Returns the resolution once an announced cause has stayed away long enough.
+    fn note_absent(&mut self, now: Timestamp, rules: Rules) -> Option<Event> {
+        let since = *self.absent_since.get_or_insert(now);
+        let required_seconds = rules.seconds << self.resolutions.min(6);
+        if !self.is_announced || seconds_between(since, now) < required_seconds {
+            return None;
+        }
+
+        self.is_announced = false;
+        self.resolutions += 1;
+        Some(Event {
+            resolved: true,
+            at: since,
+            next: String::new(),
+            ..self.event.clone()
+        })
+    }
+
     fn is_rechecked_by(&self, diagnosis: &Diagnosis) -> bool {
         match &self.sighting {
             Some(sighting) => sighting.is_rechecked_by(diagnosis),
@@ -56,89 +109,80 @@ impl Tracked {
     }
 }
 
-fn key(check: &str, subject: &impl std::fmt::Display) -> String {
+fn tracking_key(check: &str, subject: &impl std::fmt::Display) -> String {
     format!("{check} {subject}")
 }
 
+fn seconds_between(earlier: Timestamp, later: Timestamp) -> i64 {
+    later.duration_since(earlier).as_secs()
+}
+
 impl Tracker {
+    /// Returns the changes that are worth a message.
     pub(crate) fn observe(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
+        let mut events = self.announce_new(diagnosis, rules);
+        events.extend(self.resolve_gone(diagnosis, rules));
+
         let now = diagnosis.header.taken;
-        let age = |since: Timestamp| now.duration_since(since).as_secs();
-        let mut events = Vec::new();
+        self.0.retain(|_, tracked| {
+            tracked.is_announced
+                || seconds_between(tracked.last_seen, now) < MAX_RESOLVED_AGE.as_secs()
+        });
+        events
+    }
+
+    fn announce_new(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
+        let now = diagnosis.header.taken;
         let causes = diagnosis
             .findings
             .iter()
-            .filter(|cause| cause.severity() >= rules.lowest);
-        for event in causes
-            .map(|cause| event(&cause.finding, diagnosis))
-            .chain(missing_nodes(diagnosis))
-        {
-            let new = || Tracked {
-                event: event.clone(),
-                last_seen: now,
-                absent_since: None,
-                is_announced: false,
-                resolutions: 0,
-                sighting: None,
-            };
+            .filter(|cause| cause.severity() >= rules.lowest)
+            .map(|cause| event_for_finding(&cause.finding, diagnosis));
+
+        let mut events = Vec::new();
+        for event in causes.chain(events_for_missing_nodes(diagnosis)) {
             let tracked = self
                 .0
-                .entry(key(&event.check, &event.subject))
-                .or_insert_with(new);
-            // A crash loop is not seen in every run, so only a longer gap starts the count again.
-            if tracked
-                .absent_since
-                .is_some_and(|since| age(since) * 2 > rules.seconds)
-                && !tracked.is_announced
-            {
-                tracked.event = event.clone();
-            }
-            if !tracked.is_announced && age(tracked.event.at) >= rules.seconds {
-                tracked.is_announced = true;
-                events.push(Event {
-                    at: tracked.event.at,
-                    ..event
-                });
-            }
+                .entry(tracking_key(&event.check, &event.subject))
+                .or_insert_with(|| Tracked::new(event.clone(), now));
+            events.extend(tracked.note_present(event, now, rules));
         }
-        // What has become the consequence of another cause is not gone, and neither is what could not be checked.
+        events
+    }
+
+    fn resolve_gone(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
+        let now = diagnosis.header.taken;
+        // All findings count, because a cause that has become the consequence of another is not gone.
         let found = diagnosis
             .all_findings()
-            .map(|finding| (key(&finding.check, &finding.subject), finding))
+            .map(|finding| (tracking_key(&finding.check, &finding.subject), finding))
             .collect::<BTreeMap<_, _>>();
         let missing = diagnosis
             .not_examined()
-            .map(|(node, _)| key(NOT_EXAMINED, node))
+            .map(|(node, _)| tracking_key(NOT_EXAMINED, node))
             .collect::<BTreeSet<_>>();
+
+        let mut events = Vec::new();
         for (key, tracked) in &mut self.0 {
             if let Some(finding) = found.get(key) {
                 tracked.sighting = Some(Sighting::of(finding, diagnosis));
             }
+
             let is_present = found.contains_key(key) || missing.contains(key);
-            if is_present || tracked.is_announced && !tracked.is_rechecked_by(diagnosis) {
-                (tracked.last_seen, tracked.absent_since) = (now, None);
-                continue;
-            }
-            let since = *tracked.absent_since.get_or_insert(now);
-            if tracked.is_announced && age(since) >= rules.seconds << tracked.resolutions.min(6) {
-                (tracked.is_announced, tracked.resolutions) = (false, tracked.resolutions + 1);
-                events.push(Event {
-                    resolved: true,
-                    at: since,
-                    next: String::new(),
-                    ..tracked.event.clone()
-                });
+            // An announced cause is gone only if its check has really looked for it again.
+            if is_present || (tracked.is_announced && !tracked.is_rechecked_by(diagnosis)) {
+                tracked.last_seen = now;
+                tracked.absent_since = None;
+            } else {
+                events.extend(tracked.note_absent(now, rules));
             }
         }
-        self.0.retain(|_, tracked| {
-            tracked.is_announced || age(tracked.last_seen) < MAX_RESOLVED_AGE.as_secs()
-        });
         events
     }
 }
 
 /// A node that cannot be examined is worth a message, because its problems would get none.
-fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
+fn events_for_missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
     let host = &diagnosis.header.host;
     let nodes = diagnosis
         .not_examined()
@@ -149,7 +193,7 @@ fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
         host: host.to_string(),
         check: NOT_EXAMINED.to_owned(),
         subject: node.to_string(),
-        summary: shortened(&format!("{node} cannot be examined ({})", gap.why)),
+        summary: shorten(&format!("{node} cannot be examined ({})", gap.why)),
         next: format!(
             "Check that {node} is up and that {} works",
             gap.source.origin
@@ -157,12 +201,12 @@ fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
     })
 }
 
-fn shortened(summary: &str) -> String {
+fn shorten(summary: &str) -> String {
     swarm_terminal::text::cut_end(summary, 400, false).into_owned()
 }
 
-/// Describes a finding in the doctor's own fixed words.
-fn without_quotes(finding: &Finding, diagnosis: &Diagnosis) -> String {
+/// Describes a finding only by the title of its check, so that nothing from the swarm is quoted.
+fn describe_without_quotes(finding: &Finding, diagnosis: &Diagnosis) -> String {
     let verdict = diagnosis
         .verdicts
         .iter()
@@ -175,25 +219,27 @@ fn without_quotes(finding: &Finding, diagnosis: &Diagnosis) -> String {
     format!("{title}{known}. The details are left out because they may contain a mounted secret.")
 }
 
-fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
-    let host = diagnosis.header.host.to_string();
-    let may_have_secret = diagnosis.secrets.may_be_quoted_in(finding);
-    // A message may be cut or read late, so the commands are left to a new run.
-    let remedy = if may_have_secret {
-        None
-    } else {
-        finding.remedy.as_ref().map(|remedy| {
-            format!(
-                "{}{}. ",
-                remedy.title,
-                if remedy.risk() == Risk::Destructive {
-                    " (destructive)"
-                } else {
-                    ""
-                }
-            )
-        })
+fn describe_remedy(finding: &Finding) -> String {
+    let Some(remedy) = &finding.remedy else {
+        return String::new();
     };
+    let warning = if remedy.risk() == Risk::Destructive {
+        " (destructive)"
+    } else {
+        ""
+    };
+    format!("{}{}. ", remedy.title, warning)
+}
+
+fn event_for_finding(finding: &Finding, diagnosis: &Diagnosis) -> Event {
+    let host = diagnosis.header.host.to_string();
+    let (summary, remedy) = if diagnosis.secrets.may_be_quoted_in(finding) {
+        (describe_without_quotes(finding, diagnosis), String::new())
+    } else {
+        (shorten(&finding.summary), describe_remedy(finding))
+    };
+
+    // A message may be cut or read late, so the commands are left to a new run.
     let nodes = if diagnosis.header.members.is_empty() {
         ""
     } else {
@@ -201,14 +247,10 @@ fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
     };
     let next = format!(
         "{}For the commands, run on {}: sudo swarm-doctor run{nodes}",
-        remedy.unwrap_or_default(),
+        remedy,
         shell_quote(&host)
     );
-    let summary = if may_have_secret {
-        without_quotes(finding, diagnosis)
-    } else {
-        shortened(&finding.summary)
-    };
+
     Event {
         resolved: false,
         at: diagnosis.header.taken,
