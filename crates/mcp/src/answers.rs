@@ -1,7 +1,9 @@
-//! What each tool answers: the text of the command with the same name.
+//! Answers each tool call with the text that the command of the same name prints.
 
 use super::tools::{Call, Change};
 use jiff::tz::TimeZone;
+use std::collections::BTreeSet;
+use std::io;
 use std::sync::Arc;
 use swarm_catalogue::KnownErrors;
 use swarm_diagnosis::policy::Policy;
@@ -21,6 +23,8 @@ const WIDE: Terminal = Terminal {
     ..Terminal::PLAIN
 };
 
+type Answer = Result<String, ExpectedError>;
+
 pub(super) struct Answers {
     scope: Scope,
     policy: Policy,
@@ -30,18 +34,17 @@ pub(super) struct Answers {
 
 impl Answers {
     pub(super) async fn new(scope: &Scope) -> Result<Self, ExpectedError> {
-        let policy = Policy::of(
-            &Gate {
-                config: std::env::var_os("SWARM_DOCTOR_CONFIG").map(Into::into),
-                ..Gate::default()
-            },
-            &[],
-        )?;
+        let gate = Gate {
+            config: std::env::var_os("SWARM_DOCTOR_CONFIG").map(Into::into),
+            ..Gate::default()
+        };
+        let policy = Policy::of(&gate, &[])?;
         let mut scope = Scope {
             source: swarm_examine::masking_listed(&scope.source, &policy),
             ..scope.clone()
         };
         scope.source.swarm_only = true;
+
         let mut answers = Self {
             scope,
             policy,
@@ -63,160 +66,186 @@ impl Answers {
         {
             return Ok(Arc::clone(recorded));
         }
-        let policy = self.policy.clone().for_question(
-            question
-                .as_ref()
-                .map(Question::interest)
-                .unwrap_or_default(),
-        );
-        let scope = question.map_or_else(
-            || self.scope.clone(),
-            |question| asking(&self.scope, question),
-        );
+
+        let interest = question.as_ref().map(Question::interest);
+        let policy = self
+            .policy
+            .clone()
+            .for_question(interest.unwrap_or_default());
+        let scope = match question {
+            Some(question) => asking(&self.scope, question),
+            None => self.scope.clone(),
+        };
         swarm_examine::examination_by(&scope, None, &policy)
             .await
             .map(Arc::new)
     }
 
-    pub(super) async fn answer(&self, call: Call) -> Result<String, ExpectedError> {
-        let mut text = Vec::new();
-        let (out, human) = (
-            &mut text,
-            Human {
-                page: Page {
-                    terminal: WIDE,
-                    ..Page::PLAIN
-                },
-            },
-        );
-        let with_names = |error, seen: &Examination| {
-            ExpectedError::usage(format!("{error} ({})", show::valid_names(seen)))
-        };
-        let written = match call {
-            Call::Run {} => {
-                let seen = self.examine(None).await?;
-                human
-                    .render(&seen.diagnosis, out)
-                    .and(swarm_report::show_markdown(&show::show(None, &seen)?, out))
-            }
-            Call::Why { what, target } => {
-                let question =
-                    Question::of(&what, target.as_deref()).map_err(ExpectedError::usage)?;
-                self.stays_inside(&question).await?;
-                let seen = self.examine(Some(question)).await?;
-                let answer = explain(&what, target.as_deref(), &seen.snapshot, &seen.diagnosis);
-                swarm_report::why(
-                    &answer.map_err(|error| with_names(error, &seen))?,
-                    WIDE,
-                    out,
-                )
-            }
-            Call::Show { name } => {
-                let seen = self.examine(name.clone().map(Question::Name)).await?;
-                swarm_report::show_markdown(&show::show(name.as_deref(), &seen)?, out)
-            }
+    pub(super) async fn answer(&self, call: Call) -> Answer {
+        match call {
+            Call::Run {} => self.run().await,
+            Call::Why { what, target } => self.why(&what, target.as_deref()).await,
+            Call::Show { name } => self.show(name).await,
             Call::Logs { name, containing } => {
-                let seen = self.examine(Some(Question::Name(name.clone()))).await?;
-                swarm_report::show_markdown(
-                    &show::logs(&name, &containing.unwrap_or_default(), &seen)?,
-                    out,
-                )
+                self.logs(&name, &containing.unwrap_or_default()).await
             }
             Call::Timeline { since, until } => {
-                let moment = |text: Option<String>| {
-                    text.map(|text| text.parse::<Moment>().map_err(ExpectedError::usage))
-                        .transpose()
-                };
-                let (since, until, seen) =
-                    (moment(since)?, moment(until)?, self.examine(None).await?);
-                let window = swarm_diagnosis::timeline::window(
-                    since,
-                    until,
-                    seen.snapshot.taken,
-                    &TimeZone::UTC,
-                )?;
-                swarm_report::timeline(
-                    &Timeline::of(&Vec::from_iter(seen.nodes()), window),
-                    &TimeZone::UTC,
-                    false,
-                    WIDE,
-                    out,
-                )
+                self.timeline(parse_moment(since)?, parse_moment(until)?)
+                    .await
             }
-            Call::Explain { text } => {
-                match swarm_checks::built_in().find(|check| check.meta.id == text) {
-                    Some(check) => swarm_report::explain(&check.meta, WIDE, out),
-                    None => swarm_report::paste(
-                        &swarm_diagnosis::explain::explain(text.as_bytes(), KnownErrors::BUILT_IN)?,
-                        WIDE,
-                        out,
-                    ),
-                }
-            }
-            Call::Preflight { change, target } => {
-                let of = |kind| (change == kind).then(|| target.clone());
-                let asked = swarm_options::Change {
-                    drain: of(Change::Drain),
-                    reboot: of(Change::Reboot),
-                    upgrade: of(Change::Upgrade),
-                };
-                let seen = self.examine(None).await?;
-                let predicted =
-                    swarm_diagnosis::what_if::predict(&asked, &seen, &Policy::default());
-                human.render(&predicted.map_err(|error| with_names(error, &seen))?, out)
-            }
-        };
-        written
-            .map_err(|error| ExpectedError::usage(format!("cannot write the answer: {error}")))?;
-        Ok(String::from_utf8_lossy(&text).into_owned())
+            Call::Explain { text } => explain_text(&text),
+            Call::Preflight { change, target } => self.preflight(change, &target).await,
+        }
     }
 
-    /// An operator may have any host probed. An assistant may have read the host in a log, so it gets only those of the swarm and of the
-    /// client's own settings, and no request to a port that is not public. This explains a refusal; the collectors check each
-    /// connection that follows from the question.
-    async fn stays_inside(&self, question: &Question) -> Result<(), ExpectedError> {
-        let refusal = match question {
-            // From a bundle nothing is sent.
-            _ if self.recorded.is_some() => None,
+    async fn run(&self) -> Answer {
+        let seen = self.examine(None).await?;
+        let overview = show::show(None, &seen)?;
+        render(|out| {
+            human_format().render(&seen.diagnosis, out)?;
+            swarm_report::show_markdown(&overview, out)
+        })
+    }
+
+    async fn why(&self, what: &str, target: Option<&str>) -> Answer {
+        let question = Question::of(what, target).map_err(ExpectedError::usage)?;
+        self.ensure_inside_swarm(&question).await?;
+
+        let seen = self.examine(Some(question)).await?;
+        let answer = explain(what, target, &seen.snapshot, &seen.diagnosis)
+            .map_err(|error| with_valid_names(error, &seen))?;
+        render(|out| swarm_report::why(&answer, WIDE, out))
+    }
+
+    async fn show(&self, name: Option<String>) -> Answer {
+        let seen = self.examine(name.clone().map(Question::Name)).await?;
+        let page = show::show(name.as_deref(), &seen)?;
+        render(|out| swarm_report::show_markdown(&page, out))
+    }
+
+    async fn logs(&self, name: &str, containing: &str) -> Answer {
+        let seen = self.examine(Some(Question::Name(name.to_owned()))).await?;
+        let page = show::logs(name, containing, &seen)?;
+        render(|out| swarm_report::show_markdown(&page, out))
+    }
+
+    async fn timeline(&self, since: Option<Moment>, until: Option<Moment>) -> Answer {
+        let seen = self.examine(None).await?;
+        let window =
+            swarm_diagnosis::timeline::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
+        let nodes = Vec::from_iter(seen.nodes());
+        let timeline = Timeline::of(&nodes, window);
+        render(|out| swarm_report::timeline(&timeline, &TimeZone::UTC, false, WIDE, out))
+    }
+
+    async fn preflight(&self, change: Change, target: &str) -> Answer {
+        let target_if = |kind| (change == kind).then(|| target.to_owned());
+        let asked = swarm_options::Change {
+            drain: target_if(Change::Drain),
+            reboot: target_if(Change::Reboot),
+            upgrade: target_if(Change::Upgrade),
+        };
+
+        let seen = self.examine(None).await?;
+        let predicted = swarm_diagnosis::what_if::predict(&asked, &seen, &Policy::default())
+            .map_err(|error| with_valid_names(error, &seen))?;
+        render(|out| human_format().render(&predicted, out))
+    }
+
+    /// An operator may probe any host, but an assistant may have read the host in an untrusted log. So it may ask only about
+    /// hosts in the swarm or in the client service's settings, and about public ports.
+    ///
+    /// This check gives a clear refusal. The collectors also check each connection that follows from the question.
+    async fn ensure_inside_swarm(&self, question: &Question) -> Result<(), ExpectedError> {
+        // A question about a bundle sends no packets.
+        if self.recorded.is_some() {
+            return Ok(());
+        }
+
+        match question {
             Question::Connection { client, host, port } => {
                 let seen = self.examine(None).await?;
-                let ctx = CheckContext::new(&seen.snapshot);
-                let settings = ctx
-                    .service_meant(client)
-                    .into_iter()
-                    .flat_map(|service| service.named_servers());
-                let is_set = settings
-                    .into_iter()
-                    .any(|set| set.host == *host && (set.port == *port || set.port.is_none()));
-                let is_of_swarm = ctx.services_called(host).next().is_some()
-                    || host
-                        .parse()
-                        .is_ok_and(|addr| ctx.known_name(addr).is_some());
-                (!is_set && !is_of_swarm).then(|| {
-                    format!(
-                        "{host} is neither in this swarm nor in the settings of {client} ({})",
-                        show::valid_names(&seen)
-                    )
-                })
+                ensure_known_server(client, host, *port, &seen)
             }
             Question::Url(url) if ![80, 443].contains(&url.port) => {
                 let seen = self.examine(None).await?;
-                let ports = seen
-                    .snapshot
-                    .services
-                    .items()
-                    .iter()
-                    .flat_map(|service| &service.ports);
-                let ports = std::collections::BTreeSet::from_iter(ports.map(|port| port.published));
-                (!ports.contains(&url.port)).then(|| {
-                    format!(
-                        "no service is known to publish port {}; the published ports are {ports:?}",
-                        url.port
-                    )
-                })
+                ensure_published(url.port, &seen)
             }
-            _ => None,
-        };
-        refusal.map_or(Ok(()), |refusal| Err(ExpectedError::usage(refusal)))
+            _ => Ok(()),
+        }
     }
+}
+
+fn ensure_known_server(
+    client: &str,
+    host: &str,
+    port: Option<u16>,
+    seen: &Examination,
+) -> Result<(), ExpectedError> {
+    let ctx = CheckContext::new(&seen.snapshot);
+    let is_in_settings = ctx
+        .service_meant(client)
+        .into_iter()
+        .flat_map(|service| service.named_servers())
+        .any(|server| server.host == host && (server.port == port || server.port.is_none()));
+    let is_in_swarm = ctx.services_called(host).next().is_some()
+        || host
+            .parse()
+            .is_ok_and(|addr| ctx.known_name(addr).is_some());
+    if is_in_settings || is_in_swarm {
+        return Ok(());
+    }
+
+    let error = format!("{host} is neither in this swarm nor in the settings of {client}");
+    Err(with_valid_names(error, seen))
+}
+
+fn ensure_published(port: u16, seen: &Examination) -> Result<(), ExpectedError> {
+    let services = seen.snapshot.services.items().iter();
+    let ports: BTreeSet<_> = services
+        .flat_map(|service| &service.ports)
+        .map(|port| port.published)
+        .collect();
+    if ports.contains(&port) {
+        return Ok(());
+    }
+
+    Err(ExpectedError::usage(format!(
+        "no service is known to publish port {port}; the published ports are {ports:?}"
+    )))
+}
+
+/// `text` is the ID of a check, or a pasted error or log.
+fn explain_text(text: &str) -> Answer {
+    if let Some(check) = swarm_checks::built_in().find(|check| check.meta.id == text) {
+        return render(|out| swarm_report::explain(&check.meta, WIDE, out));
+    }
+
+    let explained = swarm_diagnosis::explain::explain(text.as_bytes(), KnownErrors::BUILT_IN)?;
+    render(|out| swarm_report::paste(&explained, WIDE, out))
+}
+
+fn parse_moment(text: Option<String>) -> Result<Option<Moment>, ExpectedError> {
+    text.map(|text| text.parse::<Moment>().map_err(ExpectedError::usage))
+        .transpose()
+}
+
+fn with_valid_names(error: impl std::fmt::Display, seen: &Examination) -> ExpectedError {
+    ExpectedError::usage(format!("{error} ({})", show::valid_names(seen)))
+}
+
+fn human_format() -> Human {
+    Human {
+        page: Page {
+            terminal: WIDE,
+            ..Page::PLAIN
+        },
+    }
+}
+
+fn render(write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> Answer {
+    let mut text = Vec::new();
+    write(&mut text)
+        .map_err(|error| ExpectedError::usage(format!("cannot write the answer: {error}")))?;
+    Ok(String::from_utf8_lossy(&text).into_owned())
 }

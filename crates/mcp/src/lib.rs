@@ -1,4 +1,7 @@
 //! A server of the Model Context Protocol on standard input and output. Its tools only read.
+//!
+//! Start at [`serve`]. The `tools` module describes the tools and parses each request into a `Call`. `Answers` then examines
+//! the swarm, and returns the text of the matching command.
 
 mod answers;
 mod tools;
@@ -20,8 +23,8 @@ use swarm_terminal::exit::ExitCode;
 use tokio::sync::Mutex;
 use tools::Call;
 
-/// The most bytes of an answer, without the lines that frame it.
-const LONGEST: usize = 15_000;
+/// The size limit of an answer, without the lines that frame it.
+const MAX_ANSWER_BYTES: usize = 15_000;
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 
 const INSTRUCTIONS: &str = "Diagnoses a Docker Swarm without changing it. Call `run` first, then `why` for the URL or service that fails, \
@@ -36,6 +39,7 @@ pub fn serve(scope: &Scope) -> LocalBoxFuture<'_, Result<ExitCode, ExpectedError
                 "mcp needs --via ssh with --all-nodes, because the other way starts a service",
             ));
         }
+
         let failed = |error: &dyn std::error::Error| {
             ExpectedError::usage(format!("the connection to the MCP client failed: {error}"))
         };
@@ -54,15 +58,17 @@ struct Server(Arc<Mutex<Answers>>);
 
 impl Server {
     /// Works on another thread, so that this one can report progress and notice a cancellation.
-    async fn work(
+    async fn answer(
         &self,
         call: Call,
         context: &RequestContext<RoleServer>,
     ) -> Result<String, String> {
-        let (answers, cancelled) = (Arc::clone(&self.0).lock_owned().await, context.ct.clone());
+        let answers = Arc::clone(&self.0).lock_owned().await;
+        let cancellation = context.ct.clone();
+
         let worked = tokio::task::spawn_blocking(move || {
-            let answer = tokio::runtime::Handle::current()
-                .block_on(cancelled.run_until_cancelled(Box::pin(answers.answer(call))));
+            let answer = cancellation.run_until_cancelled(Box::pin(answers.answer(call)));
+            let answer = tokio::runtime::Handle::current().block_on(answer);
             answer
                 .ok_or("the call was cancelled")?
                 .map_err(|error| error.to_string())
@@ -73,6 +79,7 @@ impl Server {
     }
 }
 
+/// Reports progress until it is dropped. It can only return `None`, so it never wins the `select!` against the answer.
 async fn report_progress(context: &RequestContext<RoleServer>) -> Option<std::convert::Infallible> {
     let token = context.meta.get_progress_token()?;
     for seconds in 1u32.. {
@@ -107,28 +114,31 @@ impl ServerHandler for Server {
         request: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
-        let call = Call::read(&request.name, request.arguments.unwrap_or_default());
-        let narrowing = call.as_ref().map_or("", Call::narrowing);
+        let call = Call::parse(&request.name, request.arguments.unwrap_or_default());
+        let narrowing = call.as_ref().map_or("", Call::advice_if_cut);
         let answer = tokio::select! {
-            answer = async { self.work(call?, &context).await } => answer,
+            answer = async { self.answer(call?, &context).await } => answer,
             Some(never) = report_progress(&context) => match never {},
         };
+
         let result = match answer {
             Ok(text) => CallToolResult::success(vec![ContentBlock::text(format!(
                 "{UNTRUSTED}\n{}",
-                fitted(text, narrowing)
+                cut_to_fit(text, narrowing)
             ))]),
-            Err(error) => CallToolResult::error(vec![ContentBlock::text(fitted(error, ""))]),
+            Err(error) => CallToolResult::error(vec![ContentBlock::text(cut_to_fit(error, ""))]),
         };
         Ok(result.into())
     }
 }
 
-fn fitted(text: String, narrowing: &str) -> String {
-    if text.len() <= LONGEST {
+/// Cuts a long answer after a whole line. `narrowing` tells the client how to ask for less.
+fn cut_to_fit(text: String, narrowing: &str) -> String {
+    if text.len() <= MAX_ANSWER_BYTES {
         return text;
     }
-    let start = String::from_utf8_lossy(&text.as_bytes()[..LONGEST]);
+
+    let start = String::from_utf8_lossy(&text.as_bytes()[..MAX_ANSWER_BYTES]);
     format!(
         "{}\n[The answer is cut here. {narrowing}]",
         start.rsplit_once('\n').map_or(&*start, |(lines, _)| lines)
@@ -139,7 +149,7 @@ fn fitted(text: String, narrowing: &str) -> String {
 mod tests {
     #[test]
     fn a_long_answer_ends_after_a_whole_line_with_advice() {
-        let cut = super::fitted("ééé\n".repeat(9_000), "Ask for less.");
+        let cut = super::cut_to_fit("ééé\n".repeat(9_000), "Ask for less.");
         assert!(
             cut.len() < 15_100 && cut.ends_with("\nééé\n[The answer is cut here. Ask for less.]")
         );

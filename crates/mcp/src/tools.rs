@@ -46,7 +46,7 @@ pub(super) enum Change {
 }
 
 impl Call {
-    pub(super) fn read(tool: &str, arguments: JsonObject) -> Result<Self, String> {
+    pub(super) fn parse(tool: &str, arguments: JsonObject) -> Result<Self, String> {
         for (name, value) in &arguments {
             let longest = if name == "text" {
                 LONGEST_TEXT
@@ -57,12 +57,13 @@ impl Call {
                 return Err(format!("{name} is longer than {longest} bytes"));
             }
         }
+
         serde_json::from_value(json!({ tool: arguments }))
             .map_err(|error| format!("cannot call {tool}: {error}"))
     }
 
-    /// What to do about an answer that is cut.
-    pub(super) fn narrowing(&self) -> &'static str {
+    /// Tells the client how to ask for less if the answer had to be cut.
+    pub(super) fn advice_if_cut(&self) -> &'static str {
         match self {
             Self::Run {} | Self::Why { .. } | Self::Preflight { .. } => {
                 "Call `why` with one service or node."
@@ -75,23 +76,43 @@ impl Call {
     }
 }
 
-/// `required` says how many of the first arguments must be given.
-fn tool(
+struct Argument {
     name: &'static str,
     description: &'static str,
-    required: usize,
-    arguments: &[(&str, &str)],
-) -> Tool {
-    let property = |(name, about): &(&str, &str)| {
-        (
-            (*name).to_owned(),
-            json!({"type": "string", "description": about}),
-        )
-    };
+    is_required: bool,
+}
+
+fn required(name: &'static str, description: &'static str) -> Argument {
+    Argument {
+        name,
+        description,
+        is_required: true,
+    }
+}
+
+fn optional(name: &'static str, description: &'static str) -> Argument {
+    Argument {
+        name,
+        description,
+        is_required: false,
+    }
+}
+
+fn tool(name: &'static str, description: &'static str, arguments: &[Argument]) -> Tool {
+    let mut properties = JsonObject::new();
+    let mut required_names = Vec::new();
+    for argument in arguments {
+        let property = json!({"type": "string", "description": argument.description});
+        properties.insert(argument.name.to_owned(), property);
+        if argument.is_required {
+            required_names.push(argument.name);
+        }
+    }
+
     let schema = json!({
         "type": "object",
-        "properties": JsonObject::from_iter(arguments.iter().map(property)),
-        "required": Vec::from_iter(arguments.iter().take(required).map(|(name, _)| name)),
+        "properties": properties,
+        "required": required_names,
         "additionalProperties": false,
     });
     let annotations = ToolAnnotations::new()
@@ -112,7 +133,6 @@ pub(super) fn all() -> Vec<Tool> {
         tool(
             "run",
             "Start here. Lists the root causes that the checks find, and the nodes and services of the swarm.",
-            0,
             &[],
         ),
         tool(
@@ -120,18 +140,16 @@ pub(super) fn all() -> Vec<Tool> {
             "Follows one thing hop by hop, and gives the cause and the remedy. For a URL, each examined node may send one GET to the \
              swarm's published port. If the proxy forwards it and it fails, the GET is repeated at up to 4 tasks of each of up to 8 \
              backends. Do not pass a URL whose GET changes data.",
-            1,
             &[
-                ("what", "A service, stack or node, `:PORT`, or a URL"),
-                ("target", "`NAME:PORT` that this service connects to"),
+                required("what", "A service, stack or node, `:PORT`, or a URL"),
+                optional("target", "`NAME:PORT` that this service connects to"),
             ],
         ),
         tool(
             "show",
             "All facts about one object. For a service: settings, last update, tasks, connections, limits, data, log and configs. \
              For a node: addresses, routes, MTUs, firewall and disks.",
-            0,
-            &[(
+            &[optional(
                 "name",
                 "A service, stack, node, network or volume; leave it out for a list",
             )],
@@ -139,10 +157,9 @@ pub(super) fn all() -> Vec<Tool> {
         tool(
             "logs",
             "The end of the log of a service, or the warnings of a node's engine, with repeated lines folded.",
-            1,
             &[
-                ("name", "A service or node"),
-                (
+                required("name", "A service or node"),
+                optional(
                     "containing",
                     "Only lines with this text, in any letter case",
                 ),
@@ -151,28 +168,25 @@ pub(super) fn all() -> Vec<Tool> {
         tool(
             "timeline",
             "Past outages, elections, crashes and updates.",
-            0,
             &[
-                (
+                optional(
                     "since",
                     "Such as `2h`, `03:00` (UTC) or RFC 3339; the default is 24h",
                 ),
-                ("until", "The end, in the same forms"),
+                optional("until", "The end, in the same forms"),
             ],
         ),
         tool(
             "explain",
             "Explains an error message, a log or the ID of a check.",
-            1,
-            &[("text", "The text itself")],
+            &[required("text", "The text itself")],
         ),
         tool(
             "preflight",
             "Predicts what a change would break, without making it.",
-            2,
             &[
-                ("change", "`drain`, `reboot` or `upgrade`"),
-                ("target", "The node, or the version of the engine"),
+                required("change", "`drain`, `reboot` or `upgrade`"),
+                required("target", "The node, or the version of the engine"),
             ],
         ),
     ]
