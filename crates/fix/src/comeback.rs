@@ -1,8 +1,9 @@
-//! What a restart of dockerd does not bring back by itself: an unlocked manager, and plain containers.
+//! After a restart of dockerd, unlocks the manager and starts the plain containers again. dockerd does neither by itself.
 
-use crate::FixContext;
+use crate::api::{items, path_segment, swarm_state, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::ops::{Operation, items, path_segment, swarm_state, text};
+use crate::ops::Operation;
 use crate::raft::node_key;
 use hyper::Method;
 use serde_json::{Value, json};
@@ -24,14 +25,14 @@ pub(crate) async fn read_node_key(context: &FixContext<'_>) -> Option<Vec<u8>> {
 
 /// Tries the key on this manager's own files, and keeps it for the restart.
 ///
-/// The engine would hand the key out, but then nobody might have it if the doctor is killed halfway.
+/// The key comes from the user rather than the engine, so that the user still has it if the doctor is killed halfway.
 pub(crate) async fn keep_unlock_key(key: &str, context: &FixContext<'_>) -> Result<()> {
     let key = key.trim();
     let file = read_node_key(context).await.unwrap_or_default();
     let is_right = if node_key::is_fips(&file) {
         context.get("/swarm/unlockkey").await?["UnlockKey"] == key
     } else {
-        node_key::unlocked(&file, key).is_some()
+        node_key::decrypt(&file, key).is_some()
     };
     if !is_right {
         return Err(FixError::Refused(format!(
@@ -56,12 +57,13 @@ pub(crate) async fn plain_containers<'o>(
     }
 }
 
-/// The oldest comes first, because the newer ones may depend on it.
+/// The IDs of the running containers that are not swarm tasks. The oldest comes first, because newer ones may depend on it.
 pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<String> {
     // A request would start a stopped engine through its socket.
     if context.system.engine_pid().is_none() {
         return Vec::new();
     }
+
     let listed = context.get("/containers/json").await.unwrap_or_default();
     let plain = items(&listed)
         .filter(|container| container["Labels"]["com.docker.swarm.task.id"].is_null());
@@ -73,8 +75,12 @@ pub(crate) async fn running_plain_containers(context: &FixContext<'_>) -> Vec<St
     ids
 }
 
-/// Unlocks the manager and starts the containers. It prints what fails, and the comparison after the fix counts that.
-pub(crate) async fn bring_back(containers: &[String], context: &FixContext<'_>, console: &Console) {
+/// Unlocks the manager and starts the containers. Failures are only printed, because the comparison after the fix finds them.
+pub(crate) async fn unlock_and_start_containers(
+    containers: &[String],
+    context: &FixContext<'_>,
+    console: &Console,
+) {
     if let Err(error) = unlock(context, console).await {
         console.say(
             MessageKind::Bad,
@@ -88,6 +94,7 @@ pub(crate) async fn bring_back(containers: &[String], context: &FixContext<'_>, 
         for id in containers {
             errors.extend(start_container(id, context, console).await.err());
         }
+
         if errors.is_empty() || context.system.uptime() >= deadline {
             for error in errors {
                 console.say(
@@ -119,6 +126,7 @@ async fn start_container(id: &str, context: &FixContext<'_>, console: &Console) 
     let Some(container) = context.find(&format!("{path}/json")).await? else {
         return Ok(());
     };
+
     if container["State"]["Running"] != true {
         context
             .change(Method::POST, &format!("{path}/start"), &Value::Null)

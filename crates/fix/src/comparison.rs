@@ -1,16 +1,13 @@
-//! Compares the swarm after a fix with the forecast: what has vanished, and what the fix can be blamed for.
+//! Compares the swarm before and after a fix, to find the losses that the fix has caused and its forecast did not name.
 
-use crate::job::Job;
+use crate::preview::Preview;
 use std::collections::BTreeSet;
-use swarm_checks::forecast::{Forecast, Impact, LossKind};
+use swarm_checks::forecast::{Forecast, Impact, LossKind, Pin};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_facts::inventory::MountKind;
-use swarm_facts::service::RestartCondition;
-use swarm_facts::service::Service;
-use swarm_facts::service::Task;
+use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{Host, NodeName, Snapshot, UpdateState};
-use swarm_facts::{TaskState, Timestamp};
+use swarm_facts::{Host, NodeName, Snapshot, TaskState, Timestamp, UpdateState};
 use swarm_model::tasks::local_data::{LocalData, holders};
 use swarm_model::tasks::purpose::{Purpose, purpose};
 use swarm_model::tasks::state::Phase;
@@ -26,41 +23,48 @@ const STAYS_DOWN: [LossKind; 4] = [
     LossKind::Image,
 ];
 
-/// The state on which a plan was made. The default knows none, and takes everything to be in reach.
+/// The state of the swarm when a plan was made. The default has no such state, and blames the fix for any change.
 #[derive(Default)]
 pub(crate) struct Comparison {
     before: Option<Snapshot>,
     impacts: Vec<Impact>,
     /// The nodes on which dockerd may have stopped.
     restarted: BTreeSet<NodeName>,
+    /// The names of the services that the plan updates.
     updated: BTreeSet<String>,
     /// The services that the plan has pinned, so that they run with their data or not at all.
     pinned: BTreeSet<String>,
+    /// The losses that the user has accepted.
     accepted: Forecast,
     /// The plain containers that came back, and have done their work since.
     pub(crate) finished: BTreeSet<String>,
 }
 
+/// The swarm before and after the fix.
+struct Contexts<'a> {
+    before: CheckContext<'a>,
+    after: CheckContext<'a>,
+}
+
 impl Comparison {
-    pub(crate) fn new(jobs: &[Job], before: Snapshot, accepted: &Forecast) -> Self {
-        let mut comparison = Self {
+    pub(crate) fn new(before: Snapshot, accepted: &Forecast) -> Self {
+        Self {
             before: Some(before),
             accepted: accepted.clone(),
             ..Self::default()
-        };
-        for job in jobs {
-            comparison.impacts.extend_from_slice(&job.preview.impacts);
-            comparison
-                .updated
-                .extend(job.preview.updated_services().map(str::to_owned));
-            comparison
-                .pinned
-                .extend(job.work.pins.iter().map(|pin| pin.service.clone()));
-            if job.preview.impacts.contains(&Impact::RestartEngine) {
-                comparison.restarted.insert(job.node.clone());
-            }
         }
-        comparison
+    }
+
+    /// Adds the part of the fix that one node applies.
+    pub(crate) fn add_plan(&mut self, node: &NodeName, preview: &Preview, pins: &[Pin]) {
+        self.impacts.extend_from_slice(&preview.impacts);
+        self.updated
+            .extend(preview.updated_services().map(str::to_owned));
+        self.pinned
+            .extend(pins.iter().map(|pin| pin.service.clone()));
+        if preview.impacts.contains(&Impact::RestartEngine) {
+            self.restarted.insert(node.clone());
+        }
     }
 
     /// Whether the plan stops anything that could fail to come back.
@@ -73,30 +77,14 @@ impl Comparison {
         let Some(before) = &self.before else {
             return true;
         };
-        let is_excused = |name: &str| {
-            self.has_accepted(name, &STAYS_DOWN) || self.is_deployed_by_others(name, facts)
-        };
-
-        let mut subjects = vec![vital.part.subject()];
-        if let Part::Route(to) | Part::Dependency(to) = &vital.part {
-            subjects.push(Subject::workload(&to.server));
-        }
-        if vital.state() == swarm_diagnosis::why::State::Broken {
-            let causes = after.findings.iter().filter(|cause| {
-                cause
-                    .findings()
-                    .any(|finding| vital.is_explained_by(finding))
-            });
-            subjects.extend(causes.map(|cause| cause.finding.subject.clone()));
-        }
-        if subjects
+        let is_excused = involved_subjects(vital, after)
             .iter()
-            .any(|subject| matches!(subject, Subject::Service(name) if is_excused(name)))
-        {
+            .any(|subject| self.is_excused(subject, facts));
+        if is_excused {
             return false;
         }
 
-        // The file that is edited beside a rule or a service only makes that change last.
+        // If a plan edits a file along with a firewall rule or a service, the file only makes that change last.
         let is_narrow =
             |impact: &Impact| matches!(impact, Impact::EditFirewall(_) | Impact::UpdateService(_));
         let has_narrow_change = self.impacts.iter().any(is_narrow);
@@ -111,26 +99,29 @@ impl Comparison {
         })
     }
 
-    /// The first thing that is gone although the forecast did not name it, as a clause.
+    /// Whether the user has accepted the outage of this service, or someone else is deploying it.
+    fn is_excused(&self, subject: &Subject, facts: &Snapshot) -> bool {
+        let Subject::Service(name) = subject else {
+            return false;
+        };
+        self.has_accepted(name, &STAYS_DOWN) || self.is_deployed_by_others(name, facts)
+    }
+
+    /// Describes the first unexpected loss, as a clause.
     pub(crate) fn vanished(&self, after: &Snapshot) -> Option<String> {
         let before = self.before.as_ref()?;
-        for old in before
+        let mut restarted = before
             .hosts
             .iter()
-            .filter(|host| self.restarted.contains(&host.name))
-        {
-            let Some(new) = after.hosts.iter().find(|host| host.name == old.name) else {
-                return Some(format!("{} does not answer", old.name));
-            };
-            if let Some(what) = self
-                .lost_membership(old, new)
-                .or_else(|| self.lost_container(old, new))
-            {
-                return Some(what);
-            }
+            .filter(|host| self.restarted.contains(&host.name));
+        if let Some(loss) = restarted.find_map(|host| self.lost_on_host(host, after)) {
+            return Some(loss);
         }
 
-        let contexts = [before, after].map(CheckContext::new);
+        let contexts = Contexts {
+            before: CheckContext::new(before),
+            after: CheckContext::new(after),
+        };
         before.services.items().iter().find_map(|service| {
             self.lost_data(service, &contexts)
                 .or_else(|| self.lost_tasks(service, &contexts))
@@ -139,11 +130,20 @@ impl Comparison {
         })
     }
 
+    fn lost_on_host(&self, old: &Host, after: &Snapshot) -> Option<String> {
+        let Some(new) = after.hosts.iter().find(|host| host.name == old.name) else {
+            return Some(format!("{} does not answer", old.name));
+        };
+        self.lost_membership(old, new)
+            .or_else(|| self.lost_container(old, new))
+    }
+
     fn lost_membership(&self, old: &Host, new: &Host) -> Option<String> {
         let name = &old.name;
-        old.info
-            .peek()
-            .filter(|info| info.swarm.state == LocalState::Active)?;
+        if old.info.peek()?.swarm.state != LocalState::Active {
+            return None;
+        }
+
         match new.info.peek()?.swarm.state {
             LocalState::Inactive | LocalState::Error => {
                 Some(format!("{name} is no longer in the swarm"))
@@ -160,7 +160,9 @@ impl Comparison {
 
         for before in &old.inventory.peek()?.plain {
             let name = &before.name;
-            if self.finished.contains(name) || self.has_accepted(name, &[LossKind::Container]) {
+            let may_be_gone =
+                self.finished.contains(name) || self.has_accepted(name, &[LossKind::Container]);
+            if may_be_gone {
                 continue;
             }
 
@@ -181,13 +183,17 @@ impl Comparison {
         None
     }
 
+    /// A service with a single replica leaves its local data behind if its task moves to another node.
     fn lost_data<'a>(
         &self,
         old: &'a Service,
-        [before, after]: &[CheckContext<'a>; 2],
+        Contexts { before, after }: &Contexts<'a>,
     ) -> Option<String> {
         let name = &old.name;
-        let data = LocalData::kept_by(old).filter(|_| old.replicas == Some(1) && !old.job)?;
+        if old.replicas != Some(1) || old.job {
+            return None;
+        }
+        let data = LocalData::kept_by(old)?;
         if self.pinned.contains(name)
             || self.has_accepted(name, &[LossKind::LocalData])
             || self.is_deployed_by_others(name, after.snapshot)
@@ -205,7 +211,7 @@ impl Comparison {
         (is_touched && has_moved).then(|| format!("{name} runs on {}, without {data}", now.name))
     }
 
-    /// Without a digest, a new task pulls its tag again. IDs are compared on one node only, because equal images differ in them elsewhere.
+    /// Without a digest, a new task pulls its tag again. Image IDs are compared per node, because the same image can have another ID elsewhere.
     fn lost_image(&self, old: &Service, before: &Snapshot, after: &Snapshot) -> Option<String> {
         let name = &old.name;
         let is_same_tag = find_service(name, after)?.image == old.image && !old.image.contains('@');
@@ -217,7 +223,8 @@ impl Comparison {
         }
 
         for host in &after.hosts {
-            if !self.restarted.contains(&host.name) && !self.updated.contains(name) {
+            let is_touched = self.restarted.contains(&host.name) || self.updated.contains(name);
+            if !is_touched {
                 continue;
             }
 
@@ -240,28 +247,37 @@ impl Comparison {
         before: &CheckContext<'a>,
         after: &Snapshot,
     ) -> bool {
-        let state = before.state_of(service);
-        let nodes = nodes_of(
-            state.running.iter().filter_map(|id| before.task(id)),
-            before,
-        );
-        let uses = |server: &String| {
-            *server != service.name
-                && may_use(&Subject::workload(&service.name), server, before.snapshot)
-        };
+        let client = Subject::workload(&service.name);
+        let was_on_restarted_node = !self.restarted_nodes_of(service, before).is_empty();
+        let uses_updated_server = self
+            .updated
+            .iter()
+            .any(|server| *server != service.name && may_use(&client, server, before.snapshot));
 
-        let is_in_reach =
-            nodes.iter().any(|node| self.restarted.contains(node)) || self.updated.iter().any(uses);
-        is_in_reach
-            && state.phase != Phase::AfterCrash
+        (was_on_restarted_node || uses_updated_server)
+            && before.state_of(service).phase != Phase::AfterCrash
             && !self.is_deployed_by_others(&service.name, after)
+    }
+
+    /// The restarted nodes on which a service had a running task.
+    fn restarted_nodes_of<'a>(
+        &self,
+        service: &'a Service,
+        before: &CheckContext<'a>,
+    ) -> Vec<NodeName> {
+        let state = before.state_of(service);
+        let tasks = state.running.iter().filter_map(|id| before.task(id));
+        nodes_of(tasks, before)
+            .into_iter()
+            .filter(|node| self.restarted.contains(node))
+            .collect()
     }
 
     /// A client that crashes while its server restarts comes back with new anonymous volumes.
     fn lost_anonymous_volume<'a>(
         &self,
         old: &'a Service,
-        [before, after]: &[CheckContext<'a>; 2],
+        Contexts { before, after }: &Contexts<'a>,
     ) -> Option<String> {
         let name = &old.name;
         if !self.was_disturbed(old, before, after.snapshot)
@@ -270,13 +286,10 @@ impl Comparison {
             return None;
         }
 
-        let state = before.state_of(old);
-        let failed = state
-            .running
-            .iter()
-            .filter_map(|id| after.task(id))
-            .filter(|task| task.state == TaskState::Failed);
-        let failed: Vec<_> = failed.filter_map(|task| task.container.as_ref()).collect();
+        let failed = newly_failed_tasks(old, before, after)
+            .into_iter()
+            .filter_map(|task| task.container.as_ref())
+            .collect::<Vec<_>>();
 
         let containers = before
             .snapshot
@@ -294,98 +307,66 @@ impl Comparison {
         ))
     }
 
-    /// Counts the tasks itself, because the vital of a service may have been broken or not selected before.
-    fn lost_tasks<'a>(
+    /// Whether a service was disturbed by the fix, and has to get its tasks back.
+    fn must_recover<'a>(
         &self,
         old: &'a Service,
-        [before, after]: &[CheckContext<'a>; 2],
-    ) -> Option<String> {
+        Contexts { before, after }: &Contexts<'a>,
+    ) -> bool {
         let name = &old.name;
-        let state = before.state_of(old);
-        let nodes = nodes_of(
-            state.running.iter().filter_map(|id| before.task(id)),
-            before,
-        );
         // A task that is meant to finish is lost only if it has failed.
-        let has_failed = state
-            .running
-            .iter()
-            .filter_map(|id| after.task(id))
-            .any(|task| task.state == TaskState::Failed);
+        let has_failed = !newly_failed_tasks(old, before, after).is_empty();
         let is_meant_to_run = purpose(old, before) == Purpose::Run
-            || has_failed && old.restart == RestartCondition::None;
+            || (has_failed && old.restart == RestartCondition::None);
         let waits_for_worker = self.pinned.contains(name) && self.impacts.contains(&Impact::Move);
-        if !self.was_disturbed(old, before, after.snapshot)
-            || !is_meant_to_run
-            || waits_for_worker
-            || self.has_accepted(name, &STAYS_DOWN)
-        {
+
+        self.was_disturbed(old, before, after.snapshot)
+            && is_meant_to_run
+            && !waits_for_worker
+            && !self.has_accepted(name, &STAYS_DOWN)
+    }
+
+    /// Counts the tasks directly, because the vital of the service may have been broken or not selected before the fix.
+    fn lost_tasks<'a>(&self, old: &'a Service, contexts: &Contexts<'a>) -> Option<String> {
+        let Contexts { before, after } = contexts;
+        // Without the list of tasks, every service would seem to have lost them.
+        if !self.must_recover(old, contexts) || after.snapshot.tasks.peek().is_none() {
             return None;
         }
 
-        after.snapshot.tasks.peek()?;
+        let name = &old.name;
         let new = find_service(name, after.snapshot)?;
-        let is_up = |task: &&Task| {
-            task.desired == TaskState::Running
-                && matches!(task.state, TaskState::Running | TaskState::Starting)
+        let tasks_up: Vec<&Task> = after.tasks_of(new).filter(|task| is_up(task)).collect();
+        let up = tasks_up.len();
+        let had = before.state_of(old).running.len();
+
+        let lacks_tasks = match old.replicas {
+            Some(wanted) => up < had.min(wanted as usize),
+            // No other node takes over the task of a global service, so it has to be back on each restarted node.
+            None => {
+                let up_on = nodes_of(tasks_up, after);
+                self.restarted_nodes_of(old, before)
+                    .iter()
+                    .any(|node| !up_on.contains(node))
+            }
         };
-        let up = after.tasks_of(new).filter(is_up).count();
-        // A global service has no other node to take over, so only the restarted ones count.
-        let expected = match old.replicas {
-            Some(wanted) => state.running.len().min(wanted as usize),
-            None => 0,
-        };
-        let up_on = nodes_of(after.tasks_of(new).filter(is_up), after);
-        let lacks_node = old.replicas.is_none()
-            && nodes
-                .iter()
-                .any(|node| self.restarted.contains(node) && !up_on.contains(node));
-        (up < expected || lacks_node).then(|| {
-            format!(
-                "{name} runs {up} of the {} tasks that it had",
-                state.running.len()
-            )
-        })
+        lacks_tasks.then(|| format!("{name} runs {up} of the {had} tasks that it had"))
     }
 
     /// A service that the plan has updated, if swarm is still replacing its tasks and the new ones work.
     pub(crate) fn update_under_way<'a>(&self, after: &'a Snapshot) -> Option<&'a str> {
         let ctx = CheckContext::new(after);
-        let is_under_way = |service: &&'a Service| {
-            let states: Vec<TaskState> = ctx
-                .tasks_of(service)
-                .filter(|task| task.unplaced_template == service.unplaced_template)
-                .map(|task| task.state.clone())
-                .collect();
-
-            // Swarm also calls it updating while it watches the last new task.
-            let has_old_task = ctx.tasks_of(service).any(|task| {
-                task.desired == TaskState::Running
-                    && task.unplaced_template != service.unplaced_template
-            });
-
-            self.updated.contains(&service.name)
-                && service.update_state() == UpdateState::Updating
-                && has_old_task
-                && states.contains(&TaskState::Running)
-                && !states
-                    .iter()
-                    .any(|state| matches!(state, TaskState::Failed | TaskState::Rejected))
-        };
-        let service = after.services.items().iter().find(is_under_way)?;
+        let service = after.services.items().iter().find(|service| {
+            is_update_progressing(service, &ctx) && self.updated.contains(&service.name)
+        })?;
         Some(&service.name)
     }
 
     /// When the facts of a node were taken, by its own clock.
     pub(crate) fn measured_at(&self, node: &NodeName) -> Option<Timestamp> {
-        Some(
-            self.before
-                .as_ref()?
-                .hosts
-                .iter()
-                .find(|host| host.name == *node)?
-                .taken,
-        )
+        let hosts = &self.before.as_ref()?.hosts;
+        let host = hosts.iter().find(|host| host.name == *node)?;
+        Some(host.taken)
     }
 
     fn has_accepted(&self, object: &str, kinds: &[LossKind]) -> bool {
@@ -421,6 +402,63 @@ impl Comparison {
     }
 }
 
+fn is_up(task: &Task) -> bool {
+    task.desired == TaskState::Running
+        && matches!(task.state, TaskState::Running | TaskState::Starting)
+}
+
+/// The tasks of a service that ran before the fix, and have failed since.
+fn newly_failed_tasks<'a>(
+    service: &'a Service,
+    before: &CheckContext<'a>,
+    after: &CheckContext<'a>,
+) -> Vec<&'a Task> {
+    let state = before.state_of(service);
+    state
+        .running
+        .iter()
+        .filter_map(|id| after.task(id))
+        .filter(|task| task.state == TaskState::Failed)
+        .collect()
+}
+
+/// The subject of a vital, the server that it leads to, and the subjects of the causes that have broken it.
+fn involved_subjects(vital: &Vital, diagnosis: &Diagnosis) -> Vec<Subject> {
+    let mut subjects = vec![vital.part.subject()];
+    if let Part::Route(to) | Part::Dependency(to) = &vital.part {
+        subjects.push(Subject::workload(&to.server));
+    }
+    if vital.state() == swarm_diagnosis::why::State::Broken {
+        for cause in &diagnosis.findings {
+            if cause
+                .findings()
+                .any(|finding| vital.is_explained_by(finding))
+            {
+                subjects.push(cause.finding.subject.clone());
+            }
+        }
+    }
+    subjects
+}
+
+fn is_update_progressing<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let (new, old): (Vec<&Task>, Vec<&Task>) = ctx
+        .tasks_of(service)
+        .partition(|task| task.unplaced_template == service.unplaced_template);
+
+    // Swarm also reports "updating" while it only watches the last new task.
+    let has_old_task = old.iter().any(|task| task.desired == TaskState::Running);
+    let new_task_runs = new.iter().any(|task| task.state == TaskState::Running);
+    let new_task_failed = new
+        .iter()
+        .any(|task| matches!(task.state, TaskState::Failed | TaskState::Rejected));
+
+    service.update_state() == UpdateState::Updating
+        && has_old_task
+        && new_task_runs
+        && !new_task_failed
+}
+
 fn find_service<'a>(name: &str, facts: &'a Snapshot) -> Option<&'a Service> {
     facts
         .services
@@ -441,16 +479,17 @@ fn running_images<'a>(service: &str, node: &NodeName, facts: &'a Snapshot) -> BT
         .collect()
 }
 
-/// Whether a workload shares a network with the server. A plain container is taken to do so.
+/// Whether a workload shares a network with the server. A plain container is assumed to share one.
 fn may_use(client: &Subject, server: &str, facts: &Snapshot) -> bool {
     let Subject::Service(client) = client else {
         return false;
     };
-    let both = find_service(client, facts).zip(find_service(server, facts));
-    both.is_none_or(|(client, server)| {
-        client
-            .networks
-            .iter()
-            .any(|network| server.networks.contains(network))
-    })
+    let (Some(client), Some(server)) = (find_service(client, facts), find_service(server, facts))
+    else {
+        return true;
+    };
+    client
+        .networks
+        .iter()
+        .any(|network| server.networks.contains(network))
 }

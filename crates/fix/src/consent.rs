@@ -1,41 +1,41 @@
-//! Whether a plan may be applied: by what the command line allows, and by the answer at the terminal.
+//! Decides whether a plan may be applied, from the command line and from the answer at the terminal.
 
-use crate::FixContext;
-use crate::Interrupts;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
+use crate::signals::Interrupts;
+use std::io::IsTerminal as _;
 use swarm_facts::NodeName;
 use swarm_options::Level;
 use swarm_terminal::Console;
 
-/// What the command line says about consent.
+/// The options that give consent in advance.
 #[derive(Clone, Copy)]
 pub struct Permission<'a> {
     /// `--yes`.
     pub yes: bool,
-    /// The level that was named.
+    /// The level in `--fix=LEVEL`.
     pub level: Option<Level>,
     /// `--confirm`.
     pub confirm: &'a [String],
 }
 
-/// What becomes of a plan.
+/// Whether the command line allows a plan.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Consent {
-    /// It is applied.
     Given,
-    /// It is not applied, and why.
+    /// The plan is not allowed, for this reason.
     Withheld(String),
-    /// A person is asked.
+    /// The user has to be asked.
     Asked {
-        /// What has to be typed instead of `y`; for destructive plans.
+        /// For a destructive plan, the name to type instead of `y`.
         name: Option<String>,
     },
 }
 
 impl Permission<'_> {
-    /// What is allowed without another word.
+    /// The highest level that may be applied.
     pub(super) fn limit(&self) -> Level {
-        // Asked one by one, a person is the limit; unattended, only what is safe needs no level.
+        // At a terminal the user confirms each fix, so every level is offered. Unattended, only safe fixes are the default.
         self.level.unwrap_or(if self.yes {
             Level::Safe
         } else {
@@ -61,6 +61,7 @@ impl Permission<'_> {
                 name: (level == Level::Destructive).then(|| here.to_string()),
             };
         }
+
         let confirmed = |given: &String| {
             let names = [Some(here.as_str()), cluster];
             given
@@ -77,6 +78,16 @@ impl Permission<'_> {
     }
 }
 
+/// Fails if a confirmation is needed and there is no terminal. `hint` says how a script agrees instead.
+pub(crate) fn ensure_terminal(hint: &str) -> Result<()> {
+    if std::io::stdin().is_terminal() {
+        return Ok(());
+    }
+    Err(FixError::Refused(format!(
+        "standard input is not a terminal, so nothing can be confirmed. Nothing was changed; {hint}"
+    )))
+}
+
 /// Fails unless a person agrees. `hint` says how a script agrees instead.
 pub(crate) async fn ask_at_terminal(
     what: &str,
@@ -85,16 +96,16 @@ pub(crate) async fn ask_at_terminal(
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<()> {
-    crate::ensure_answerable(false, hint)?;
-    if confirmed(console, &context.interrupts, what, &context.here, name).await? {
+    ensure_terminal(hint)?;
+    if ask_yes_or_no(console, &context.interrupts, what, &context.here, name).await? {
         Ok(())
     } else {
         Err(FixError::Declined)
     }
 }
 
-/// Asks until the answer is clear; whether it is yes.
-pub(crate) async fn confirmed(
+/// Asks until the answer is clear, and returns whether it is yes.
+pub(crate) async fn ask_yes_or_no(
     console: &Console,
     interrupts: &Interrupts,
     what: &str,
@@ -105,6 +116,7 @@ pub(crate) async fn confirmed(
         Some(name) => format!("{what} on {here}? Type {name} to confirm [n]"),
         None => format!("{what} on {here}? [y/n]"),
     };
+
     loop {
         let answer = tokio::select! {
             answer = console.ask(&question) => answer,

@@ -7,14 +7,15 @@ pub use crate::consent::Permission;
 pub use crate::preview::Preview;
 
 use crate::consent::Consent;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Record;
 use crate::ops::Planned;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use swarm_checks::forecast::{Forecast, Loss, LossKind, Site};
 use swarm_facts::{NodeName, Snapshot};
 use swarm_model::CheckContext;
+use swarm_options::Level;
 
 /// The forecast of some plans, bound to their digests.
 pub struct Assessment {
@@ -22,7 +23,7 @@ pub struct Assessment {
     digests: Vec<String>,
 }
 
-/// What is asked for, and what the command line allows.
+/// The level that a plan needs, and the permission that the command line gives.
 pub struct Terms<'a> {
     pub(crate) permission: Permission<'a>,
     pub(crate) level: Level,
@@ -32,7 +33,7 @@ pub struct Terms<'a> {
     pub(crate) node: &'a NodeName,
     /// `--confirm` may name the cluster in place of the node.
     pub(crate) cluster: Option<&'a str>,
-    /// The option that sets the level, up to its value.
+    /// The option that sets the level, without its value, such as `--fix=`.
     pub(crate) level_option: &'a str,
 }
 
@@ -100,12 +101,9 @@ impl Assessment {
         let mut plan = Vec::new();
         let mut digests = Vec::new();
         for (node, preview) in previews {
-            plan.extend(
-                preview
-                    .impacts
-                    .iter()
-                    .map(|impact| (Site::named(node, &ctx), impact.clone())),
-            );
+            for impact in &preview.impacts {
+                plan.push((Site::named(node, &ctx), impact.clone()));
+            }
             digests.push(preview.digest.clone());
         }
         Self {
@@ -126,20 +124,18 @@ impl Assessment {
         Ok(Self::new([(&context.here, preview)], &facts))
     }
 
-    /// What the plans will cost.
+    /// The losses that the plans will cause.
     pub fn forecast(&self) -> &Forecast {
         &self.forecast
     }
 
-    /// For an undo. Whoever asks for it asks for the earlier settings, so their faults are warnings.
-    pub(crate) fn expecting_the_old_problem(
-        mut self,
-        is_its_object: impl Fn(&str) -> bool,
-    ) -> Self {
-        let is_old_problem = |loss: &mut Loss| {
-            !loss.is_unknown
-                && (loss.kind == LossKind::NewError
-                    || loss.kind == LossKind::Task && is_its_object(&loss.object))
+    /// Turns the losses that an undo is expected to cause into warnings. The user has asked for the old settings, faults included.
+    pub(crate) fn tolerating_old_problem(mut self, is_fixed_object: impl Fn(&str) -> bool) -> Self {
+        let is_old_problem = |loss: &mut Loss| match loss.kind {
+            _ if loss.is_unknown => false,
+            LossKind::NewError => true,
+            LossKind::Task => is_fixed_object(&loss.object),
+            _ => false,
         };
         for loss in self.forecast.losses.extract_if(.., is_old_problem) {
             self.forecast
@@ -166,10 +162,10 @@ impl Assessment {
 
         if let Consent::Asked { name } = terms.consent(terms.level) {
             let first_loss = losses.iter().find(|loss| !loss.matters_only_unattended());
-            ask(name
+            let name_to_type = name
                 .as_deref()
-                .or(first_loss.map(|loss| loss.object.as_str())))
-            .await?;
+                .or(first_loss.map(|loss| loss.object.as_str()));
+            ask(name_to_type).await?;
         } else {
             ensure_accepted_by_script(losses, terms)?;
         }
@@ -233,14 +229,15 @@ impl Clearance {
     /// Hands a plan to the executor.
     ///
     /// # Errors
-    /// If it is none of the plans that were decided.
+    /// If the decision was about another plan.
     pub fn admit(&self, planned: Planned) -> Result<Cleared<Planned>> {
-        self.ensure_covers(&planned.digest())
-            .map(|()| Cleared(planned))
+        self.ensure_covers(&planned.digest())?;
+        Ok(Cleared(planned))
     }
 
     pub(crate) fn admit_undo(&self, record: Record) -> Result<Cleared<Record>> {
-        self.ensure_covers(&record.id).map(|()| Cleared(record))
+        self.ensure_covers(&record.id)?;
+        Ok(Cleared(record))
     }
 
     fn ensure_covers(&self, digest: &String) -> Result<()> {

@@ -1,46 +1,38 @@
-//! Why a fix did not go on. Decisions match on the variant and never on a message.
+//! The errors of a fix. Callers match on the variant, never on the message.
 
+use crate::signals::Signal;
 use std::io;
 use std::path::PathBuf;
 use swarm_facts::GapReason;
+use swarm_terminal::error::ExpectedError;
 use thiserror::Error;
 
-/// A result of a fix.
 pub type Result<T> = std::result::Result<T, FixError>;
 
-/// Why something could not be done.
+/// The result of a whole command, whose error is ready to be printed.
+pub(crate) type Expected<T> = std::result::Result<T, ExpectedError>;
+
 #[derive(Debug, Error)]
 pub enum FixError {
     /// A system call failed.
     #[error("failed to {action} {}: {source}", path.display())]
     Io {
-        /// The verb.
+        /// A verb, such as "read".
         action: &'static str,
-        /// The file or directory.
         path: PathBuf,
-        /// The error of the system.
         source: io::Error,
     },
     /// A file must not be changed.
     #[error("{} is not changed: {reason}", path.display())]
-    Protected {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        reason: String,
-    },
-    /// The state is not the one that was planned for.
+    Protected { path: PathBuf, reason: String },
+    /// An object has changed since the plan was made.
     #[error("{what} was changed by another program meanwhile and stays as it is")]
-    Changed {
-        /// What.
-        what: String,
-    },
+    Changed { what: String },
     /// A program failed.
     #[error("`{command}` {failure}")]
     Command {
         /// The program and its arguments.
         command: String,
-        /// How it failed.
         failure: CommandFailure,
     },
     /// The engine does not answer at all.
@@ -51,10 +43,9 @@ pub enum FixError {
     Api {
         /// Method and path.
         request: String,
-        /// Its answer.
         why: GapReason,
     },
-    /// It would be wrong or dangerous here.
+    /// The change would be wrong or dangerous here.
     #[error("{0}")]
     Refused(String),
     /// The command line allows only milder changes.
@@ -63,31 +54,36 @@ pub enum FixError {
     /// The user has said no.
     #[error("it was not confirmed")]
     Declined,
-    /// An operation ended without the state that it is for.
+    /// An operation did not reach its target state.
     #[error("{0}")]
     Failed(String),
     /// A signal asked swarm-doctor to end.
     #[error("{0} was received")]
-    Interrupted(super::Signal),
+    Interrupted(Signal),
 }
 
 /// How a program failed.
 #[derive(Debug, Error)]
 pub enum CommandFailure {
-    /// It could not be started.
     #[error("could not be started: {0}")]
     Start(io::Error),
-    /// It was killed after its time limit.
+    /// The program was killed after this many seconds.
     #[error("did not end within {0} s")]
     TimedOut(u64),
-    /// It ended with an error.
-    #[error("failed with {}: {output}", status.map_or_else(|| "a signal".to_owned(), |code| format!("status {code}")))]
+    #[error("failed with {}: {output}", describe_status(*status))]
     Exit {
         /// The exit status; none after a signal.
         status: Option<i32>,
         /// The end of its output.
         output: String,
     },
+}
+
+fn describe_status(status: Option<i32>) -> String {
+    match status {
+        Some(code) => format!("status {code}"),
+        None => "a signal".to_owned(),
+    }
 }
 
 impl FixError {
@@ -101,7 +97,7 @@ impl FixError {
         }
     }
 
-    /// The HTTP status with which the engine refused a request.
+    /// Whether the engine answered a request with an HTTP error.
     pub(super) fn refused_by_engine(&self) -> bool {
         matches!(
             self,
@@ -113,12 +109,48 @@ impl FixError {
     }
 
     /// Whether the engine has given up waiting for its own swarm component.
-    pub(super) fn is_deadline_of_engine(&self) -> bool {
-        matches!(self, Self::Api { why: GapReason::Refused { what, .. }, .. } if what.contains("context deadline exceeded"))
+    pub(super) fn is_engine_timeout(&self) -> bool {
+        match self {
+            Self::Api {
+                why: GapReason::Refused { what, .. },
+                ..
+            } => what.contains("context deadline exceeded"),
+            _ => false,
+        }
     }
 
     /// Whether a program ran and answered with this exit status.
     pub(super) fn exited_with(&self, code: i32) -> bool {
-        matches!(self, Self::Command { failure: CommandFailure::Exit { status: Some(status), .. }, .. } if *status == code)
+        match self {
+            Self::Command {
+                failure: CommandFailure::Exit { status, .. },
+                ..
+            } => *status == Some(code),
+            _ => false,
+        }
+    }
+}
+
+impl From<Signal> for FixError {
+    fn from(signal: Signal) -> Self {
+        Self::Interrupted(signal)
+    }
+}
+
+impl From<Signal> for ExpectedError {
+    fn from(signal: Signal) -> Self {
+        FixError::from(signal).into()
+    }
+}
+
+impl From<FixError> for ExpectedError {
+    fn from(error: FixError) -> Self {
+        match error {
+            FixError::Interrupted(signal) => {
+                let message = format!("interrupted by {signal}; nothing was being changed");
+                Self::interrupted(&message, signal.exit_code())
+            }
+            error => Self::refused(error.to_string()),
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! What a fix has to achieve: its problem is gone, the vitals that it had broken hold, and no other has broken.
+//! Judges whether a fix has worked: its problem is gone, the vitals that the problem broke hold again, and no other vital has broken.
 
 use crate::comparison::Comparison;
 use crate::error::{FixError, Result};
@@ -14,12 +14,12 @@ use swarm_model::{Severity, Subject};
 
 /// How much longer a fix waits for a swarm that is still starting.
 pub(crate) const STARTING_GRACE: Duration = Duration::from_secs(100);
-/// The same for a member of a cluster, such as NiFi.
+/// How much longer a fix waits for a member of a cluster, such as NiFi, to join.
 const JOINING_GRACE: Duration = Duration::from_secs(600);
 /// How much longer an outage may last than its cause.
 const RECOVERY_GRACE: Duration = Duration::from_secs(45);
 
-/// What an examination after a fix shows.
+/// The verdict of the examination after a fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verification {
     /// The problem is gone, and what it had broken works.
@@ -50,40 +50,43 @@ impl Verification {
     }
 }
 
+/// A verdict, and how much longer than the operations' own time it may take to improve. `None` if waiting will not help.
+type Judgement = (Verification, Option<Duration>);
+
 pub(crate) struct Goal {
     pub(crate) problem: Problem,
     /// The broken vitals that the problem explains.
     restores: BTreeSet<Part>,
-    /// The services whose vitals all count. A new task or address gives those new names.
+    /// The services of which every vital counts, because a new task or address renames their vitals.
     services: BTreeSet<Subject>,
+    /// The vitals that held before the fix.
     held: BTreeSet<Part>,
     /// The other root causes. What they break is not held against this fix.
     others: BTreeSet<Problem>,
     /// The problems of earlier fixes, which have to stay away.
     pub(crate) resolved: BTreeSet<Problem>,
-    /// What the fix can reach, and what was there before it.
+    /// The swarm before the fix, and the parts of it that the fix can affect.
     pub(crate) comparison: Comparison,
-    /// What the comparison has found to be gone, as a clause.
+    /// A clause that names what the fix has unexpectedly lost.
     pub(crate) vanished: Option<String>,
 }
 
 impl Goal {
-    /// For an interrupted fix, of which no earlier examination is left.
+    /// The goal of an interrupted fix, whose earlier examination is lost.
     pub(crate) fn without_vitals(problem: Problem) -> Self {
-        let (restores, services, held, others, resolved) = Default::default();
         Self {
             problem,
-            restores,
-            services,
-            held,
-            others,
-            resolved,
+            restores: BTreeSet::new(),
+            services: BTreeSet::new(),
+            held: BTreeSet::new(),
+            others: BTreeSet::new(),
+            resolved: BTreeSet::new(),
             comparison: Comparison::default(),
             vanished: None,
         }
     }
 
-    /// For a root cause of `before`, and a fix that changes these services.
+    /// The goal of a fix for a root cause in `before`. `changed` names the services that the fix changes.
     pub(crate) fn new<'s>(
         cause: &Cause,
         changed: impl IntoIterator<Item = &'s str>,
@@ -92,7 +95,9 @@ impl Goal {
         let mut goal = Self::without_vitals(Problem::of(&cause.finding));
         for vital in before.vitals.iter() {
             match vital.state() {
-                State::Holds => drop(goal.held.insert(vital.part.clone())),
+                State::Holds => {
+                    goal.held.insert(vital.part.clone());
+                }
                 State::Broken
                     if explains(cause, vital)
                         && !leads_to_other_down_node(vital, cause, before) =>
@@ -102,11 +107,13 @@ impl Goal {
                 _ => {}
             }
         }
+
         goal.services
             .extend(changed.into_iter().map(Subject::workload));
         if let Subject::Service(_) = cause.finding.subject {
             goal.services.insert(cause.finding.subject.clone());
         }
+
         goal.others.extend(
             before
                 .findings
@@ -137,17 +144,13 @@ impl Goal {
             .map(|vital| vital.part.clone())
             .filter(|part| !self.restores.contains(part))
             .collect();
+
         self.others
             .extend(now.findings.iter().map(|cause| Problem::of(&cause.finding)));
         self.others.remove(&self.problem);
     }
 
-    /// The verdict, with the time beyond that of the operations in which it may still improve. `None` if waiting will not help.
-    pub(crate) fn judge(
-        &self,
-        after: &Diagnosis,
-        facts: &Snapshot,
-    ) -> (Verification, Option<Duration>) {
+    pub(crate) fn judge(&self, after: &Diagnosis, facts: &Snapshot) -> Judgement {
         if let Some(what) = &self.vanished {
             return (Verification::Harmed(format!("since the fix, {what}")), None);
         }
@@ -158,75 +161,89 @@ impl Goal {
             );
             return (Verification::Unknown(why), Some(Duration::ZERO));
         }
-        if let Some(why) = self.failure(after) {
+        if let Some(why) = self.find_remaining_problem(after) {
             return (Verification::Failed(why), Some(Duration::ZERO));
         }
-        let concerned = after.vitals.iter().filter(|vital| {
-            self.aims_at(vital)
-                || self.held.contains(&vital.part)
-                    && self.comparison.is_in_reach(vital, after, facts)
-                || vital.health == Health::Starting && self.is_peer(vital, after)
-        });
-        let (foreign, own): (Vec<&Vital>, _) = concerned
-            .clone()
-            .filter(|vital| vital.state() == State::Broken)
-            .partition(|vital| self.has_other_cause(vital, after));
-        let not_enough = |vital: &Vital| {
-            Verification::NotEnough(format!("its cause is gone, but {}", vital.part.failure()))
-        };
-        if let Some(vital) = own.iter().find(|vital| self.held.contains(&vital.part)) {
-            return (
-                Verification::Harmed(format!("since the fix, {}", vital.part.failure())),
-                Some(RECOVERY_GRACE),
-            );
-        }
-        if let Some(vital) = own.first() {
-            return (not_enough(vital), Some(RECOVERY_GRACE));
-        }
-        if let Some(vital) = foreign
-            .iter()
-            .find(|vital| self.restores.contains(&vital.part))
-        {
-            return (not_enough(vital), None);
-        }
 
-        let awaited = concerned
-            .clone()
-            .filter(|vital| vital.gap().is_some() || self.aims_at(vital) && vital.is_awaited());
-        if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
-            return (
-                Verification::Unknown(vital.evidence.clone()),
-                Some(grace_for(vital)),
-            );
-        }
-        if let Some(why) = self.problem.why_unseen(after) {
-            let grace = if after.is_starting() {
-                STARTING_GRACE
-            } else {
-                Duration::ZERO
-            };
-            return (Verification::Unknown(why), Some(grace));
-        }
-        match concerned
-            .clone()
-            .find(|vital| self.is_unproven(vital) && !self.is_closed_otherwise(vital, after))
-        {
-            Some(vital) => {
-                let why = format!(
-                    "nothing shows yet that {}: {}",
-                    vital.part.success(),
-                    vital.evidence
-                );
-                (
-                    Verification::Unknown(why),
-                    vital.failed_hops().next().map(|_| Duration::ZERO),
-                )
-            }
-            None => (Verification::Fixed, None),
-        }
+        let concerned: Vec<&Vital> = after
+            .vitals
+            .iter()
+            .filter(|vital| self.is_concerned(vital, after, facts))
+            .collect();
+        self.judge_broken(&concerned, after)
+            .or_else(|| self.judge_pending(&concerned, after))
+            .or_else(|| self.judge_unproven(&concerned, after))
+            .unwrap_or((Verification::Fixed, None))
     }
 
-    /// What was broken and is seen to work now, as a clause. The last kind of vital is the nearest to the users.
+    /// Whether the fix should restore this vital, may have broken it, or has to wait for it.
+    fn is_concerned(&self, vital: &Vital, after: &Diagnosis, facts: &Snapshot) -> bool {
+        self.aims_at(vital)
+            || (self.held.contains(&vital.part) && self.comparison.is_in_reach(vital, after, facts))
+            || (vital.health == Health::Starting && self.is_peer(vital, after))
+    }
+
+    fn judge_broken(&self, concerned: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+        let (with_other_cause, unexplained): (Vec<&Vital>, Vec<&Vital>) = concerned
+            .iter()
+            .copied()
+            .filter(|vital| vital.state() == State::Broken)
+            .partition(|vital| self.has_other_cause(vital, after));
+
+        if let Some(vital) = unexplained
+            .iter()
+            .find(|vital| self.held.contains(&vital.part))
+        {
+            let why = format!("since the fix, {}", vital.part.failure());
+            return Some((Verification::Harmed(why), Some(RECOVERY_GRACE)));
+        }
+        if let Some(vital) = unexplained.first() {
+            return Some((not_enough(vital), Some(RECOVERY_GRACE)));
+        }
+
+        let vital = with_other_cause
+            .iter()
+            .find(|vital| self.restores.contains(&vital.part))?;
+        Some((not_enough(vital), None))
+    }
+
+    /// The verdict if a vital is still awaited, or the check of the problem could not run.
+    fn judge_pending(&self, concerned: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+        let awaited = concerned
+            .iter()
+            .filter(|vital| vital.gap().is_some() || (self.aims_at(vital) && vital.is_awaited()));
+        if let Some(vital) = awaited.max_by_key(|vital| grace_for(vital)) {
+            let why = vital.evidence.clone();
+            return Some((Verification::Unknown(why), Some(grace_for(vital))));
+        }
+
+        let why = self.problem.why_unchecked(after)?;
+        let grace = if after.is_starting() {
+            STARTING_GRACE
+        } else {
+            Duration::ZERO
+        };
+        Some((Verification::Unknown(why), Some(grace)))
+    }
+
+    fn judge_unproven(&self, concerned: &[&Vital], after: &Diagnosis) -> Option<Judgement> {
+        let vital = concerned
+            .iter()
+            .find(|vital| self.is_unproven(vital) && !self.is_closed_otherwise(vital, after))?;
+
+        let why = format!(
+            "nothing shows yet that {}: {}",
+            vital.part.success(),
+            vital.evidence
+        );
+        let may_improve = vital.failed_hops().next().is_some();
+        Some((
+            Verification::Unknown(why),
+            may_improve.then_some(Duration::ZERO),
+        ))
+    }
+
+    /// A clause that names something that was broken and works now. The last vital is chosen, because it is the closest to users.
     pub(crate) fn proof(&self, after: &Diagnosis) -> Option<String> {
         let restored = self
             .restores
@@ -238,18 +255,21 @@ impl Goal {
             .map(|vital| vital.part.success())
     }
 
-    /// Whether it is a member of the same program as one that the fix is about. One member alone is no cluster.
+    /// Whether the vital is a cluster member that runs the same program as one that the fix is about.
     fn is_peer(&self, vital: &Vital, after: &Diagnosis) -> bool {
-        let Part::Member { program: own, .. } = vital.part else {
+        let Part::Member {
+            program: wanted, ..
+        } = vital.part
+        else {
             return false;
         };
         after.vitals.iter().any(|other| {
-            matches!(other.part, Part::Member { program, .. } if program == own)
+            matches!(other.part, Part::Member { program, .. } if program == wanted)
                 && self.aims_at(other)
         })
     }
 
-    /// Whether it is the port of a bystander that a firewall closes on purpose, so that no probe can show it to work.
+    /// Whether the vital is a port of an unrelated service that a firewall closes on purpose. No probe can show that it works.
     fn is_closed_otherwise(&self, vital: &Vital, after: &Diagnosis) -> bool {
         let Part::Port { port, .. } = vital.part else {
             return false;
@@ -268,13 +288,14 @@ impl Goal {
             || self.problem.check == swarm_checks::service::REQUEST_FAILED.id
     }
 
-    fn failure(&self, after: &Diagnosis) -> Option<String> {
+    fn find_remaining_problem(&self, after: &Diagnosis) -> Option<String> {
         if let Some(finding) = self.problem.find(after) {
             return Some(format!(
                 "{} still finds: {}",
                 finding.check, finding.summary
             ));
         }
+
         let returned = self
             .resolved
             .iter()
@@ -295,12 +316,17 @@ impl Goal {
     /// Whether the fix is about a vital that was neither seen to work nor counts as broken.
     fn is_unproven(&self, vital: &Vital) -> bool {
         let is_essential = self.restores.contains(&vital.part)
-            || self.aims_at(vital) && matches!(vital.part, Part::Service(_) | Part::Member { .. });
+            || (self.aims_at(vital)
+                && matches!(vital.part, Part::Service(_) | Part::Member { .. }));
         // A worker cannot ask whether it is Ready, so it goes by its own engine.
         let is_seen_from_inside =
             matches!(vital.part, Part::Node(_)) && vital.failed_hops().next().is_none();
         is_essential && vital.state() == State::Unknown && !is_seen_from_inside
     }
+}
+
+fn not_enough(vital: &Vital) -> Verification {
+    Verification::NotEnough(format!("its cause is gone, but {}", vital.part.failure()))
 }
 
 /// Whether the vital is a link to a node that is down for another reason.
@@ -311,6 +337,7 @@ fn leads_to_other_down_node(vital: &Vital, cause: &Cause, before: &Diagnosis) ->
     let Some(node) = before.vitals.get(&Part::Node(to.clone())) else {
         return false;
     };
+
     let mut others = before
         .findings
         .iter()

@@ -1,8 +1,8 @@
-//! The receipts that an interruption left open, for a run that changes nothing.
+//! Reports interrupted fixes, whose receipts are still open, without changing anything.
 
-use super::journal::{self, Record, StepState};
-use super::lock;
-use super::system::real::RealSystem;
+use crate::journal::{self, Record};
+use crate::lock;
+use crate::system::real::RealSystem;
 use std::path::Path;
 use swarm_checks::interrupted_fix::{InterruptedFixes, OpenReceipt};
 use swarm_examine::fleet::Login;
@@ -12,45 +12,46 @@ use swarm_facts::bundle::Bundle;
 use swarm_model::Findings;
 use swarm_options::{Receipts, Source};
 
-/// The findings about them; `None` if there are none, if a fix is still at work, or if another host is examined.
+/// The findings about interrupted fixes on this host. `None` if there are none, a fix is still running, or another host is examined.
 pub fn interrupted_fixes(source: &Source, state_dir: &Path) -> Option<Findings<'static>> {
     interrupted_fixes_on(&[], source, state_dir)
 }
 
-/// The same, with those that other hosts have reported.
+/// Like [`interrupted_fixes`], but includes the open receipts that `hosts` have reported.
 pub fn interrupted_fixes_on(
     hosts: &[Host],
     source: &Source,
     state_dir: &Path,
 ) -> Option<Findings<'static>> {
-    let own = InterruptedFixes {
+    let local = InterruptedFixes {
         state_dir: state_dir.display().to_string(),
         receipts: open_receipts(source, state_dir),
     };
-    let mut findings = own.findings(&RealSystem::of_files().hostname());
+    let mut findings = local.findings(&RealSystem::of_files().hostname());
+
     for host in hosts {
-        let Some(ids) = host.open_receipts.peek() else {
-            continue;
-        };
-        let receipt = |id: &String| OpenReceipt {
-            id: id.clone(),
-            is_undo: false,
-            operations: vec![format!("its changes on {}", host.name)],
-        };
-        let state_dir = Receipts::default().state_dir.display().to_string();
-        findings.found.extend(
-            InterruptedFixes {
-                state_dir,
-                receipts: ids.iter().map(receipt).collect(),
-            }
-            .findings(&host.name)
-            .found,
-        );
+        if let Some(ids) = host.open_receipts.peek() {
+            let remote = remote_fixes(host, ids);
+            findings.found.extend(remote.findings(&host.name).found);
+        }
     }
     (!findings.found.is_empty()).then_some(findings)
 }
 
-/// Lists them in the bundle that this node sends to another.
+/// Another host reports only the IDs of its open receipts, so their operations are not known.
+fn remote_fixes(host: &Host, ids: &[String]) -> InterruptedFixes {
+    let receipts = ids.iter().map(|id| OpenReceipt {
+        id: id.clone(),
+        is_undo: false,
+        operations: vec![format!("its changes on {}", host.name)],
+    });
+    InterruptedFixes {
+        state_dir: Receipts::default().state_dir.display().to_string(),
+        receipts: receipts.collect(),
+    }
+}
+
+/// Adds the IDs of the open receipts to the bundle that this node sends to another.
 pub fn note_interrupted_fixes(bundle: &mut Bundle, source: &Source) {
     let open = open_receipts(source, &Receipts::from_environment().state_dir);
     let ids = Vec::from_iter(
@@ -67,27 +68,29 @@ pub fn note_interrupted_fixes(bundle: &mut Bundle, source: &Source) {
 }
 
 fn open_receipts(source: &Source, state_dir: &Path) -> Vec<OpenReceipt> {
-    if source.root != Path::new("/") || !matches!(Login::of(source), Ok(None)) {
+    let is_this_host = source.root == Path::new("/") && matches!(Login::of(source), Ok(None));
+    if !is_this_host {
         return Vec::new();
     }
-    let Some(_no_fix_runs) = lock::for_reading(state_dir) else {
+    // A running fix has an open receipt too, and holds this lock.
+    let Some(_lock) = lock::for_reading(state_dir) else {
         return Vec::new();
     };
+
     let records =
         journal::records(&state_dir.join("receipts"), &RealSystem::of_files()).unwrap_or_default();
     let readable = records.into_iter().filter_map(|(_, record)| record.ok());
     readable
         .filter(|record| record.outcome.is_none())
-        .map(open_receipt)
+        .map(describe_open_receipt)
         .collect()
 }
 
-fn open_receipt(record: Record) -> OpenReceipt {
-    let in_effect = record
-        .steps
-        .iter()
-        .filter(|step| step.state != StepState::Reverted);
-    let operations = in_effect.map(|step| step.operation.describe()).collect();
+fn describe_open_receipt(record: Record) -> OpenReceipt {
+    let operations = record
+        .unreverted_steps()
+        .map(|step| step.operation.describe())
+        .collect();
     OpenReceipt {
         id: record.id,
         is_undo: record.is_undo,

@@ -1,10 +1,10 @@
-//! One fix at a time on one node.
+//! Locks the state directory, so that only one fix runs on a node at a time.
 
-use super::error::{FixError, Result};
+use crate::error::{FixError, Result};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{Read as _, Seek as _, Write as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -12,92 +12,25 @@ use std::time::{Duration, Instant};
 
 /// A killed process holds the lock until the kernel has ended it.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
+const WRITABLE_BY_OTHERS: u32 = 0o022;
 
 /// The state directory, locked by this process until it ends.
 #[derive(Debug)]
-pub(super) struct State {
-    /// Where the receipts are.
+pub(super) struct StateLock {
+    /// The directory of the receipts.
     pub(super) receipts: PathBuf,
     _lock: Flock<File>,
 }
 
-impl State {
-    /// Takes the lock, and creates the directory where there is none.
+impl StateLock {
+    /// Takes the lock, and creates the directory if it is missing.
     pub(super) fn lock(directory: &Path) -> Result<Self> {
-        let failed = |error: &dyn std::fmt::Display| {
-            FixError::Refused(format!(
-                "cannot write the journal in {}: {error}. Nothing is changed without a journal; choose another directory \
-                 with --state-dir",
-                directory.display()
-            ))
-        };
-        let user = nix::unistd::geteuid();
-        let nearest = directory
-            .ancestors()
-            .find_map(|path| fs::metadata(path).ok());
-        if !user.is_root()
-            && nearest.is_some_and(|folder| folder.uid() == 0 && folder.mode() & 0o022 == 0)
-        {
-            return Err(failed(&"only root may; run this with sudo"));
-        }
-        let create = |path: &Path| {
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(path)
-                .map_err(|error| failed(&error))
-        };
-        create(directory)?;
-        let metadata = fs::symlink_metadata(directory).map_err(|error| failed(&error))?;
-        if metadata.is_symlink() {
-            return Err(failed(&"it is a symbolic link"));
-        }
-        if metadata.uid() != user.as_raw() || metadata.mode() & 0o022 != 0 {
-            return Err(failed(&"other users can write to it"));
-        }
-        let receipts = directory.join("receipts");
-        create(&receipts)?;
-        for synced in [directory, &directory.join("..")] {
-            File::open(synced)
-                .and_then(|synced| synced.sync_all())
-                .map_err(|error| failed(&error))?;
-        }
-        let mut open = OpenOptions::new();
-        let open = open
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .mode(0o600);
-        let file = open
-            .custom_flags(libc::O_NOFOLLOW)
-            .open(directory.join("lock"))
-            .map_err(|error| failed(&error))?;
-        let since = Instant::now();
-        let mut tried = Flock::lock(file, FlockArg::LockExclusiveNonblock);
-        let mut lock = loop {
-            match tried {
-                Ok(lock) => break lock,
-                Err((file, Errno::EWOULDBLOCK)) if since.elapsed() < LOCK_TIMEOUT => {
-                    thread::sleep(Duration::from_millis(50));
-                    tried = Flock::lock(file, FlockArg::LockExclusiveNonblock);
-                }
-                Err((mut file, Errno::EWOULDBLOCK)) => {
-                    let mut pid = String::new();
-                    drop(file.read_to_string(&mut pid));
-                    let why = format!(
-                        "another swarm-doctor (pid {}) is changing this node",
-                        pid.trim()
-                    );
-                    return Err(FixError::Refused(why));
-                }
-                Err((_, error)) => return Err(failed(&error)),
-            }
-        };
-        let noted = lock.set_len(0).and_then(|()| lock.rewind());
-        noted
-            .and_then(|()| write!(lock, "{}", std::process::id()))
-            .map_err(|error| failed(&error))?;
+        let failed = |error| cannot_write(directory, error);
+
+        let receipts = prepare_directory(directory).map_err(failed)?;
+        let file = open_lock_file(directory).map_err(failed)?;
+        let mut lock = wait_for_lock(file, directory)?;
+        write_own_pid(&mut lock).map_err(failed)?;
         Ok(Self {
             receipts,
             _lock: lock,
@@ -105,7 +38,85 @@ impl State {
     }
 }
 
-/// Lets a fix that starts wait while receipts are read. `None` if one runs, or if none ever has.
+fn cannot_write(directory: &Path, error: impl std::fmt::Display) -> FixError {
+    FixError::Refused(format!(
+        "cannot write the journal in {}: {error}. Nothing is changed without a journal; choose another directory \
+         with --state-dir",
+        directory.display()
+    ))
+}
+
+/// Creates the state directory, checks that no other user can write to it, and returns the directory of the receipts.
+fn prepare_directory(directory: &Path) -> io::Result<PathBuf> {
+    let user = nix::unistd::geteuid();
+    let nearest_existing = directory
+        .ancestors()
+        .find_map(|path| fs::metadata(path).ok());
+    let needs_root = nearest_existing
+        .is_some_and(|folder| folder.uid() == 0 && folder.mode() & WRITABLE_BY_OTHERS == 0);
+    if needs_root && !user.is_root() {
+        return Err(io::Error::other("only root may; run this with sudo"));
+    }
+
+    create_private_directory(directory)?;
+    let metadata = fs::symlink_metadata(directory)?;
+    if metadata.is_symlink() {
+        return Err(io::Error::other("it is a symbolic link"));
+    }
+    if metadata.uid() != user.as_raw() || metadata.mode() & WRITABLE_BY_OTHERS != 0 {
+        return Err(io::Error::other("other users can write to it"));
+    }
+
+    let receipts = directory.join("receipts");
+    create_private_directory(&receipts)?;
+    File::open(directory)?.sync_all()?;
+    File::open(directory.join(".."))?.sync_all()?;
+    Ok(receipts)
+}
+
+fn create_private_directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+fn open_lock_file(directory: &Path) -> io::Result<File> {
+    OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .custom_flags(libc::O_NOFOLLOW)
+        .open(directory.join("lock"))
+}
+
+fn wait_for_lock(mut file: File, directory: &Path) -> Result<Flock<File>> {
+    let started = Instant::now();
+    loop {
+        file = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
+            Ok(lock) => return Ok(lock),
+            Err((file, Errno::EWOULDBLOCK)) => file,
+            Err((_, error)) => return Err(cannot_write(directory, error)),
+        };
+
+        if started.elapsed() >= LOCK_TIMEOUT {
+            let mut pid = String::new();
+            let _ = file.read_to_string(&mut pid);
+            return Err(FixError::Refused(format!(
+                "another swarm-doctor (pid {}) is changing this node",
+                pid.trim()
+            )));
+        }
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
+fn write_own_pid(file: &mut File) -> io::Result<()> {
+    file.set_len(0)?;
+    file.rewind()?;
+    write!(file, "{}", std::process::id())
+}
+
+/// Takes a shared lock, so that no fix starts while receipts are read. `None` if a fix is running, or none has ever run.
 pub(super) fn for_reading(directory: &Path) -> Option<Flock<File>> {
     let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
     let file = OpenOptions::new()
@@ -118,7 +129,7 @@ pub(super) fn for_reading(directory: &Path) -> Option<Flock<File>> {
 
 #[cfg(test)]
 mod tests {
-    use super::State;
+    use super::StateLock;
     use std::fs::{self, Permissions};
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 
@@ -135,10 +146,10 @@ mod tests {
             (&open, "other users can write to it"),
             (&link, "it is a symbolic link"),
         ] {
-            let error = State::lock(directory).unwrap_err().to_string();
+            let error = StateLock::lock(directory).unwrap_err().to_string();
             assert!(error.contains(why), "{error}");
             assert_eq!(fs::read_dir(directory).unwrap().count(), 0);
         }
-        assert!(State::lock(&private).unwrap().receipts.is_dir());
+        assert!(StateLock::lock(&private).unwrap().receipts.is_dir());
     }
 }

@@ -1,8 +1,8 @@
 //! Finds the services whose image tag has moved in its registry. Without a digest, each new task pulls the tag again.
 
-use crate::FixContext;
+use crate::api::{items, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::ops::{items, text};
 use futures_util::future::join_all;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,7 +14,14 @@ const QUESTIONS_AT_ONCE: usize = 50;
 const MAX_QUESTIONS: usize = 200;
 const REGISTRY_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Adds an impact for each such service that has a task on this host, if the impacts replace that task.
+/// The image that a service runs on this host.
+struct RunningImage<'a> {
+    service: &'a str,
+    name: &'a str,
+    id: &'a str,
+}
+
+/// Adds an impact for each service with a moved tag whose task on this host is replaced by the other `impacts`.
 pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
     let restarts = impacts.contains(&Impact::RestartEngine);
     let updated: Vec<String> = impacts
@@ -25,51 +32,53 @@ pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<
         })
         .collect();
 
+    if !restarts && updated.is_empty() {
+        return;
+    }
     // A request would start a stopped engine through its socket.
-    if !restarts && updated.is_empty() || context.system.engine_pid().is_none() {
+    if context.system.engine_pid().is_none() {
         return;
     }
 
-    // The forecast counts containers that cannot be listed as unknown already.
+    // If the containers cannot be listed, the forecast is already unknown.
     let Ok(containers) = context.get("/containers/json").await else {
         return;
     };
-    let mut images = BTreeMap::new();
-    for container in items(&containers) {
-        let name = text(&container["Image"]);
-        if let Some(service) = container["Labels"]["com.docker.swarm.service.name"].as_str()
-            && !name.contains('@')
-            && (restarts || updated.iter().any(|name| name == service))
-        {
-            images.insert(service, (name, text(&container["ImageID"])));
-        }
-    }
+    let mut images = images_without_digest(&containers);
+    images.retain(|image| restarts || updated.iter().any(|name| name == image.service));
 
-    let images: Vec<_> = images.into_iter().collect();
     let (asked, unasked) = images.split_at(images.len().min(MAX_QUESTIONS));
-    for (service, _) in unasked {
+    for image in unasked {
         impacts.push(Impact::PullUnknownImage {
-            service: (*service).to_owned(),
+            service: image.service.to_owned(),
             why: format!("only the tags of {MAX_QUESTIONS} services are looked up"),
         });
     }
 
     for batch in asked.chunks(QUESTIONS_AT_ONCE) {
-        let questions = batch
-            .iter()
-            .map(|(service, (name, id))| impact_of_pull(service, name, id, context));
+        let questions = batch.iter().map(|image| impact_of_pull(image, context));
         impacts.extend(join_all(questions).await.into_iter().flatten());
     }
 }
 
-async fn impact_of_pull(
-    service: &str,
-    name: &str,
-    id: &str,
-    context: &FixContext<'_>,
-) -> Option<Impact> {
-    let service = service.to_owned();
-    match has_tag_moved(name, id, context).await {
+/// One image for each service that names only a tag, sorted by service.
+fn images_without_digest(containers: &Value) -> Vec<RunningImage<'_>> {
+    let mut images = BTreeMap::new();
+    for container in items(containers) {
+        let name = text(&container["Image"]);
+        if let Some(service) = container["Labels"]["com.docker.swarm.service.name"].as_str()
+            && !name.contains('@')
+        {
+            let id = text(&container["ImageID"]);
+            images.insert(service, RunningImage { service, name, id });
+        }
+    }
+    images.into_values().collect()
+}
+
+async fn impact_of_pull(image: &RunningImage<'_>, context: &FixContext<'_>) -> Option<Impact> {
+    let service = image.service.to_owned();
+    match has_tag_moved(image.name, image.id, context).await {
         Ok(has_moved) => has_moved.then_some(Impact::PullOtherImage(service)),
         Err(error) => Some(Impact::PullUnknownImage {
             service,
@@ -80,8 +89,8 @@ async fn impact_of_pull(
 
 /// Asks the registry through the engine.
 async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result<bool> {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/:._-".contains(letter);
-    if !name.chars().chain(id.chars()).all(is_plain) {
+    let is_safe_in_path = |letter: char| letter.is_ascii_alphanumeric() || "/:._-".contains(letter);
+    if !name.chars().chain(id.chars()).all(is_safe_in_path) {
         return Ok(false);
     }
 
@@ -94,8 +103,9 @@ async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result
     let question = format!("/distribution/{name}/json");
     let offered = match tokio::time::timeout(REGISTRY_TIMEOUT, context.get(&question)).await {
         Ok(Ok(offered)) => offered,
+        // No registry is expected to know an image that was built or loaded here.
         _ if !was_pulled(&image, name) => return Ok(false),
-        // A task that cannot pull its tag either starts from the image that is here.
+        // If the task's own pull fails too, it starts from the image that is here.
         Ok(Err(error)) if fails_for_tasks_too(&error) => return Ok(false),
         Ok(Err(error)) => return Err(error),
         Err(_) => {
@@ -103,8 +113,9 @@ async fn has_tag_moved(name: &str, id: &str, context: &FixContext<'_>) -> Result
             return Err(FixError::Failed(format!("no answer within {seconds} s")));
         }
     };
+
     let digest = text(&offered["Descriptor"]["digest"]);
-    Ok(!digests.iter().any(|own| own.ends_with(digest)))
+    Ok(!digests.iter().any(|local| local.ends_with(digest)))
 }
 
 /// The containerd store gives a digest also to an image that was built or loaded here. That digest is the image's ID.
@@ -118,7 +129,7 @@ fn was_pulled(image: &Value, name: &str) -> bool {
     has_foreign_digest || names_registry || image["Identity"]["Pull"].is_array()
 }
 
-/// The engine has answered, and not for the lack of credentials, which a task may have.
+/// Whether a task's pull would fail in the same way. A task may have credentials that we lack, so that error does not count.
 fn fails_for_tasks_too(error: &FixError) -> bool {
     let FixError::Api {
         why: GapReason::Refused { status, what },

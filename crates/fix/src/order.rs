@@ -1,14 +1,17 @@
-//! What the node that talks to the user asks of another one, over ssh.
+//! The orders that the node at the user's terminal sends to other nodes over ssh, and how those nodes carry them out.
 
+use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance, Permission, Preview, Terms};
-use crate::error::{FixError, Result};
+use crate::error::{Expected, FixError, Result};
 use crate::journal::{self, Outcome};
-use crate::lock::State;
+use crate::lock::StateLock;
 use crate::ops::Planned;
+use crate::plan::Plan;
+use crate::restart;
 use crate::sequence::Heading;
+use crate::signals::Interrupts;
 use crate::system::real::RealSystem;
 use crate::work::{HostSteps, Work, Worker};
-use crate::{FixContext, Interrupts, Level, Plan, ensure_here};
 use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,13 +23,13 @@ use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Login;
 use swarm_examine::request::{ExtraFacts, options};
 use swarm_model::Step;
-use swarm_options::{Fix, Run};
+use swarm_options::{Fix, Level, Run};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, Stream, Terminal};
 
-/// The node finishes its operations, or rolls them back, also without the connection.
+/// How long to wait for an answer. The node finishes or rolls back its operations even if the connection is lost.
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// An order may hold a secret, so it is no argument. 1.0.0 sends it as one.
+/// An order may hold a secret, so it is sent on standard input. Version 1.0.0 sends it as an argument.
 const FROM_INPUT: &str = "-";
 const MAX_BYTES: u64 = 1 << 20;
 
@@ -51,7 +54,7 @@ pub(crate) enum Order {
         #[serde(default)]
         is_interrupted: bool,
     },
-    /// The answer is the names of the plain containers that have run to their end since then.
+    /// The answer is the names of the plain containers that have finished since that time.
     FinishedContainers(swarm_facts::Timestamp),
     /// The answer is what the newest receipt has shown. Only 1.0.0 asks for it.
     Recall,
@@ -66,6 +69,7 @@ impl Order {
             .run_with_input(&command, &json!(self).to_string(), TIMEOUT, keeps_program)
             .await
             .map_err(failed)?;
+
         if let Some(why) = output.failure {
             let hint = if matches!(self, Self::Apply { .. }) {
                 ". The change may be in effect; `swarm-doctor run --fix` on that node finishes it"
@@ -74,6 +78,7 @@ impl Order {
             };
             return Err(failed(format!("{why}{hint}")));
         }
+
         let answer: std::result::Result<T, String> = serde_json::from_slice(&output.bytes)
             .map_err(|error| failed(format!("the answer of the node is malformed: {error}")))?;
         answer.map_err(FixError::Failed)
@@ -82,7 +87,7 @@ impl Order {
     async fn carry_out(self, worker: &Worker<'_>, run: &Run) -> Result<Value> {
         match self {
             Self::Preview(work) => {
-                let planned = plan(work, worker, run).await?;
+                let planned = plan_work(work, worker, run).await?;
                 Ok(json!(Preview::new(&planned, worker.context).await?))
             }
             Self::Apply {
@@ -91,20 +96,9 @@ impl Order {
                 clearance,
                 heading,
             } => {
-                let planned = plan(work, worker, run).await?;
-                if planned.digest() != digest {
-                    return Err(FixError::Changed {
-                        what: "the object of this fix".into(),
-                    });
-                }
-                let clearance = match clearance {
-                    Some(clearance) => clearance,
-                    None => decide_alone(&planned, &heading.check, worker.context).await?,
-                };
-                Ok(worker
-                    .apply(&clearance.admit(planned)?, *heading)
-                    .await?
-                    .into())
+                let planned = plan_work(work, worker, run).await?;
+                let receipt = apply(planned, &digest, clearance, *heading, worker).await?;
+                Ok(receipt.into())
             }
             Self::Close {
                 receipt,
@@ -118,57 +112,79 @@ impl Order {
                     failed("it did not help")
                 };
                 let outcome = outcome.or(is_fixed.then_some(Outcome::Fixed));
-                Ok(json!(
-                    worker
-                        .sequence()
-                        .close(&receipt, outcome.ok_or(why))
-                        .await?
-                ))
+                let closed = worker
+                    .sequence()
+                    .close(&receipt, outcome.ok_or(why))
+                    .await?;
+                Ok(json!(closed))
             }
             Self::FinishedContainers(since) => Ok(json!(
-                crate::restart::finished_containers(since, worker.context).await?
+                restart::finished_containers(since, worker.context).await?
             )),
-            Self::Recall => {
-                let newest = journal::records(worker.receipts, worker.context.system)?.pop();
-                let newest = newest.map(|(_, record)| record).transpose()?;
-                Ok(json!(
-                    newest.map(|record| record.begun.shown).unwrap_or_default()
-                ))
-            }
+            Self::Recall => match journal::records(worker.receipts, worker.context.system)?.pop() {
+                Some((_, newest)) => Ok(json!(newest?.begun.shown)),
+                None => Ok(json!(journal::Shown::default())),
+            },
         }
     }
 
-    /// Carries it out on this host, and returns the answer or the error as JSON.
-    async fn serve(self, run: &Run) -> std::result::Result<String, ExpectedError> {
+    /// Carries out the order on this host, and returns the answer or the error as JSON.
+    async fn serve(self, run: &Run) -> Expected<String> {
         let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
-        ensure_here(false, &system)?;
-        let interrupts = Interrupts::default();
-        let work = async {
-            let state = State::lock(&run.fixing.receipts.state_dir)?;
-            let mut context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-            if let Self::Preview(work) | Self::Apply { work, .. } = &self
-                && let Some(rejoin) = &work.rejoin
-            {
-                (context.token, context.manager) = (
-                    Some(Secret(rejoin.token.clone())),
-                    Some(rejoin.manager.clone()),
-                );
-            }
-            let console = &Console::new(Terminal::PLAIN, Stream::Discard);
-            let worker = Worker {
-                context: &context,
+        system.ensure_is_engine_host()?;
 
-                receipts: &state.receipts,
-                console,
-            };
-            Box::pin(self.carry_out(&worker, run)).await
-        };
+        let interrupts = Interrupts::default();
         let answer = interrupts
-            .during(work)
+            .during(self.lock_and_carry_out(&system, &interrupts, run))
             .await
             .map_err(|error| ExpectedError::usage(error.to_string()))?;
         Ok(json!(answer.map_err(|error| error.to_string())).to_string())
     }
+
+    async fn lock_and_carry_out(
+        self,
+        system: &RealSystem,
+        interrupts: &Interrupts,
+        run: &Run,
+    ) -> Result<Value> {
+        let state = StateLock::lock(&run.fixing.receipts.state_dir)?;
+        let mut context = FixContext::new(system, system.hostname(), interrupts.clone()).await;
+        if let Self::Preview(work) | Self::Apply { work, .. } = &self
+            && let Some(rejoin) = &work.rejoin
+        {
+            context.token = Some(Secret(rejoin.token.clone()));
+            context.manager = Some(rejoin.manager.clone());
+        }
+
+        let console = &Console::new(Terminal::PLAIN, Stream::Discard);
+        let worker = Worker {
+            context: &context,
+            receipts: &state.receipts,
+            console,
+        };
+        Box::pin(self.carry_out(&worker, run)).await
+    }
+}
+
+/// Applies a plan if it is the one that was previewed. Returns the ID of its open receipt.
+async fn apply(
+    planned: Planned,
+    previewed_digest: &str,
+    clearance: Option<Clearance>,
+    heading: Heading,
+    worker: &Worker<'_>,
+) -> Result<String> {
+    if planned.digest() != previewed_digest {
+        return Err(FixError::Changed {
+            what: "the object of this fix".into(),
+        });
+    }
+
+    let clearance = match clearance {
+        Some(clearance) => clearance,
+        None => decide_alone(&planned, &heading.check, worker.context).await?,
+    };
+    worker.apply(&clearance.admit(planned)?, heading).await
 }
 
 /// Decides on an order that came without a forecast. Nobody can be asked here, so any loss is a refusal.
@@ -203,27 +219,26 @@ fn failed(why: impl ToString) -> FixError {
     FixError::Failed(why.to_string())
 }
 
-async fn plan(mut work: Work, worker: &Worker<'_>, run: &Run) -> Result<Planned> {
+async fn plan_work(mut work: Work, worker: &Worker<'_>, run: &Run) -> Result<Planned> {
     if let Some(host) = &mut work.host {
-        host.steps = Box::pin(own_steps(host, run)).await?;
+        host.steps = Box::pin(find_local_steps(host, run)).await?;
     }
     worker.plan(&work).await
 }
 
 /// Examines this node, and takes the steps from its own remedy.
-async fn own_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
+async fn find_local_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
     let policy = Policy::of(&run.gate, &[]).map_err(failed)?.for_one();
     let (_, diagnosis) = swarm_examine::examine(run, &policy, ExtraFacts::default())
         .await
         .map_err(failed)?;
-    let (here, level) = (
-        &diagnosis.header.host,
-        if asked.may_disrupt {
-            Level::Disruptive
-        } else {
-            Level::Safe
-        },
-    );
+    let here = &diagnosis.header.host;
+    let level = if asked.may_disrupt {
+        Level::Disruptive
+    } else {
+        Level::Safe
+    };
+
     let found = diagnosis.all_findings().filter(|finding| {
         finding.check == asked.check && (asked.object.is_none() || finding.object == asked.object)
     });
@@ -237,10 +252,7 @@ async fn own_steps(asked: &HostSteps, run: &Run) -> Result<Vec<Step>> {
 ///
 /// # Errors
 /// If the order is malformed, or this is not the host of the engine.
-pub fn serve_order<'a>(
-    order: &'a str,
-    fix: &'a Fix,
-) -> LocalBoxFuture<'a, std::result::Result<String, ExpectedError>> {
+pub fn serve_order<'a>(order: &'a str, fix: &'a Fix) -> LocalBoxFuture<'a, Expected<String>> {
     Box::pin(async move {
         let parsed = match order {
             FROM_INPUT => serde_json::from_reader(std::io::stdin().lock().take(MAX_BYTES)),
@@ -252,14 +264,11 @@ pub fn serve_order<'a>(
     })
 }
 
-/// The same for `--preview`, by which 1.0.0 asks what the fix for a check would change.
+/// Like [`serve_order`], for `--preview`. Version 1.0.0 uses that option to ask what the fix for a check would change.
 ///
 /// # Errors
 /// If this is not the host of the engine.
-pub fn serve_preview<'a>(
-    run: &'a Run,
-    check: &'a str,
-) -> LocalBoxFuture<'a, std::result::Result<String, ExpectedError>> {
+pub fn serve_preview<'a>(run: &'a Run, check: &'a str) -> LocalBoxFuture<'a, Expected<String>> {
     Box::pin(async move {
         let may_disrupt = run.fix.flatten() > Some(Level::Safe);
         let host = HostSteps {

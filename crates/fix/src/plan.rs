@@ -1,4 +1,4 @@
-//! What a fix would do about a finding here, and what it has to leave to others.
+//! Splits the remedy of a finding into the steps that a fix applies on this node, and those that it leaves to others.
 
 use crate::problem::Problem;
 use std::collections::BTreeSet;
@@ -11,13 +11,12 @@ use swarm_options::Level;
 /// The part of a remedy that belongs to this node.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// What it is for.
     pub finding: Finding,
-    /// What is done here, in order.
+    /// The steps that are applied on this node, in order.
     pub here: Vec<Step>,
-    /// What is left to other nodes or to a person.
+    /// The steps that are left to other nodes or to the user.
     pub rest: Vec<Step>,
-    /// Why the fix leaves a destructive remedy to a person.
+    /// Why the evidence is too weak to apply a destructive remedy automatically.
     pub too_weak: Option<&'static str>,
 }
 
@@ -38,7 +37,7 @@ pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> us
 }
 
 impl Plan {
-    /// What to do about each root cause, the first one first.
+    /// A plan for each root cause, in the order of the diagnosis.
     pub fn all(diagnosis: &Diagnosis, here: &NodeName) -> Vec<Self> {
         diagnosis
             .findings
@@ -51,7 +50,7 @@ impl Plan {
         let mut plan = Self::split(finding, here);
         if plan.level() == Level::Destructive
             && !plan.here.is_empty()
-            && let Some(why) = plan.weakness()
+            && let Some(why) = plan.why_too_weak()
         {
             return Self {
                 here: Vec::new(),
@@ -60,12 +59,14 @@ impl Plan {
                 ..plan
             };
         }
-        // The remedy is named after the better steps before the last resort.
+
+        // The remedy's title describes the gentler steps before the forced cluster, so it is replaced.
         if plan.lost_managers().is_some()
             && let Some(remedy) = &mut plan.finding.remedy
         {
             let forced = forced_cluster(here);
-            (remedy.title, remedy.impact) = (forced.title, forced.impact);
+            remedy.title = forced.title;
+            remedy.impact = forced.impact;
         }
         plan
     }
@@ -78,7 +79,7 @@ impl Plan {
             .map_or(&[], |remedy| &remedy.steps)
     }
 
-    /// The managers that it gives up, if it forces a new cluster.
+    /// The managers that the plan gives up, if it forces a new cluster.
     pub(super) fn lost_managers(&self) -> Option<&[String]> {
         match self.here.as_slice() {
             [Step::ForceNewCluster { lost, .. }] => Some(lost),
@@ -86,47 +87,23 @@ impl Plan {
         }
     }
 
-    fn weakness(&self) -> Option<&'static str> {
+    fn why_too_weak(&self) -> Option<&'static str> {
         if self.lost_managers().is_some() && self.finding.confidence < Confidence::High {
             return Some(
                 "the engine has not confirmed yet that there is no leader; try again in a minute",
             );
         }
-        too_weak(&self.finding)
+        why_evidence_is_weak(&self.finding)
     }
 
     fn split(finding: &Finding, here: &NodeName) -> Self {
-        let mut steps = finding
-            .remedy
-            .iter()
-            .flat_map(|remedy| remedy.steps.clone())
-            .collect::<Vec<_>>();
-        let plan = |here, rest| Self {
+        let steps: &[Step] = finding.remedy.as_ref().map_or(&[], |remedy| &remedy.steps);
+        let (local, rest) = split_steps(steps, here);
+        Self {
             finding: finding.clone(),
-            here,
-            rest,
+            here: local.to_vec(),
+            rest: rest.to_vec(),
             too_weak: None,
-        };
-        // The last resort comes after better steps and is not part of them.
-        let last_resort =
-            |step: &Step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here));
-        if let Some(at) = steps.iter().position(last_resort) {
-            let step = steps.remove(at);
-            // The fix prints the later steps when it is done.
-            steps.truncate(at);
-            return plan(vec![step], steps);
-        }
-        let automatic = |step: &&Step| step.target().is(here) && !step.is_manual();
-        let count = steps.iter().take_while(automatic).count();
-        let rest = steps.split_off(count);
-        // Half of what belongs together on one node would leave it between two states.
-        if rest
-            .iter()
-            .any(|step| step.target().is(here) && !step.is_alternative())
-        {
-            plan(Vec::new(), [steps, rest].concat())
-        } else {
-            plan(steps, rest)
         }
     }
 
@@ -138,81 +115,78 @@ impl Plan {
         )
     }
 
-    /// Why `--fix` on this node has not resolved it.
+    /// Explains why `--fix` on this node has not resolved the finding.
     pub(super) fn why_left(&self, here: &NodeName, is_unattended: bool) -> String {
+        if !self.here.is_empty() {
+            return "its fix was declined, or needs a higher level; see above".to_owned();
+        }
+        if let Some(why) = self.too_weak {
+            return why.to_owned();
+        }
+
+        let automatic_start = self.rest.first().filter(|step| !step.is_manual());
+        if let Some(step) = automatic_start
+            && !step.target().is(here)
+        {
+            return format!(
+                "its fix is on {}, which this run has not reached; run it there, or over ssh with --all-nodes",
+                step.target()
+            );
+        }
+
         let manual = self
             .rest
             .iter()
             .find(|step| step.is_manual() && !step.is_alternative());
-        let elsewhere = self
-            .rest
-            .first()
-            .filter(|step| !step.is_manual() && !step.target().is(here));
-        match (&self.too_weak, elsewhere, manual) {
-            _ if !self.here.is_empty() => {
-                "its fix was declined, or needs a higher level; see above".to_owned()
+        let why = match manual {
+            Some(step) if is_unattended => why_step_needs_user(step),
+            Some(_) => "its steps are still open; see above",
+            None if automatic_start.is_some() => {
+                "several nodes have this hostname, so run the fix on the node itself, without --all-nodes"
             }
-            (Some(why), ..) => why.to_string(),
-            (_, Some(step), _) => format!(
-                "its fix is on {}, which this run has not reached; run it there, or over ssh with --all-nodes",
-                step.target()
-            ),
-            (.., Some(step)) if !step.repairs().is_empty() && is_unattended => {
-                "it needs your decision; --fix without --yes asks for it".to_owned()
-            }
-            (.., Some(_)) if !is_unattended => "its steps are still open; see above".to_owned(),
-            (.., Some(step)) if step.effect() == swarm_model::Effect::GrantsAccess => {
-                "the remedy widens access, so it is your decision".to_owned()
-            }
-            (.., Some(step))
-                if step.commands().is_empty() || step.effect() == swarm_model::Effect::Reads =>
-            {
-                "it needs a value or a decision from you".to_owned()
-            }
-            (.., Some(_)) => "its commands need your review, and have no automatic undo".to_owned(),
-            (.., None) if self.rest.first().is_some_and(|step| !step.is_manual()) => "several nodes have this hostname, so run the fix on the node itself, without --all-nodes".to_owned(), (.., None) => "no remedy is known".to_owned(),
-        }
+            None => "no remedy is known",
+        };
+        why.to_owned()
     }
 
-    /// Whether it cannot be rolled back.
+    /// Whether the plan cannot be rolled back.
     pub fn is_final(&self) -> bool {
         self.here
             .iter()
             .any(|step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. }))
     }
 
-    /// Whether other nodes have a necessary part in it.
+    /// Whether the fix is complete only after other nodes have done their steps.
     pub fn is_shared(&self) -> bool {
         self.rest
             .iter()
             .any(|step| matches!(step, Step::Leave { .. } | Step::Join { .. }))
     }
 
-    /// How much it may affect.
+    /// The highest risk among the steps here.
     pub fn level(&self) -> Level {
         self.here
             .iter()
             .map(Level::of)
-            .fold(self.least(), Level::max)
+            .fold(self.minimum_level(), Level::max)
     }
 
-    /// The part of it within a level: what is above, and what follows it, is left to others. Where nothing remains, the plan
-    /// stays as it is.
+    /// Leaves the first step above `level`, and all later ones, to others. If no step would remain, the plan stays as it is.
     pub fn within(mut self, level: Level) -> Self {
         let count = self
             .here
             .iter()
             .take_while(|step| Level::of(step) <= level)
             .count();
-        if count > 0 && self.least() <= level {
+        if count > 0 && self.minimum_level() <= level {
             let left = self.here.split_off(count);
             self.rest = [left, self.rest].concat();
         }
         self
     }
 
-    /// The level that each part of it needs. A destructive remedy is not begun with less consent than it takes to finish it.
-    pub(super) fn least(&self) -> Level {
+    /// The level that any part of the plan needs. A destructive remedy is not begun with less consent than it takes to finish it.
+    pub(super) fn minimum_level(&self) -> Level {
         match self.finding.remedy.as_ref().map(Remedy::risk) {
             Some(Risk::Destructive) => Level::Destructive,
             _ => Level::Safe,
@@ -235,11 +209,51 @@ impl Plan {
     }
 }
 
-/// Why the evidence of a finding does not carry a destructive remedy.
-fn too_weak(finding: &Finding) -> Option<&'static str> {
+/// Returns the steps to apply on this node, and those that are left to others.
+fn split_steps<'a>(steps: &'a [Step], here: &NodeName) -> (&'a [Step], &'a [Step]) {
+    // A forced cluster is the last resort, and replaces the steps before it. The fix prints the later ones when it is done.
+    let forced = steps
+        .iter()
+        .position(|step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here)));
+    if let Some(index) = forced {
+        return (&steps[index..=index], &steps[..index]);
+    }
+
+    let count = steps
+        .iter()
+        .take_while(|step| step.target().is(here) && !step.is_manual())
+        .count();
+    let (local, rest) = steps.split_at(count);
+
+    // Applying only some of this node's steps would leave it between two states.
+    let has_more_here = rest
+        .iter()
+        .any(|step| step.target().is(here) && !step.is_alternative());
+    if has_more_here {
+        (&[], steps)
+    } else {
+        (local, rest)
+    }
+}
+
+fn why_step_needs_user(step: &Step) -> &'static str {
+    if !step.repairs().is_empty() {
+        "it needs your decision; --fix without --yes asks for it"
+    } else if step.effect() == Effect::GrantsAccess {
+        "the remedy widens access, so it is your decision"
+    } else if step.commands().is_empty() || step.effect() == Effect::Reads {
+        "it needs a value or a decision from you"
+    } else {
+        "its commands need your review, and have no automatic undo"
+    }
+}
+
+/// Why the evidence of a finding does not justify a destructive remedy.
+fn why_evidence_is_weak(finding: &Finding) -> Option<&'static str> {
     if finding.confidence < Confidence::High {
         return Some("a destructive fix needs a finding with high confidence");
     }
+
     let sources: BTreeSet<_> = finding
         .evidence()
         .iter()

@@ -1,24 +1,27 @@
-//! What a plan would change: the lines that a person reads, and the impacts that the forecast reads.
+//! Describes a plan before it is applied: as lines for the user, and as impacts for the forecast.
 
+use crate::context::FixContext;
 use crate::error::Result;
-use crate::journal::{Record, StepState};
+use crate::journal::Record;
 use crate::lasting::Expiry;
+use crate::moved_tags;
 use crate::ops::{Operation, Planned, Reversal};
+use crate::restart;
 use crate::spec::diff::ServiceDiff;
-use crate::{FixContext, Level, restart};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
-use swarm_checks::forecast::Impact;
+use swarm_checks::forecast::{Impact, SpecEdit};
+use swarm_options::Level;
 
-/// What some work would change. A person may read it on another node, and the digest binds their consent to it.
+/// The changes that a plan would make. The user may read this on another node, so the digest binds their consent to the plan.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Preview {
     pub(crate) changes: Vec<String>,
     pub(crate) diff: Vec<String>,
     pub(crate) notes: Vec<String>,
-    #[serde(default = "not_stated")]
+    #[serde(default = "unknown_impacts")]
     pub(crate) impacts: Vec<Impact>,
     pub(crate) services: Vec<ServiceDiff>,
     pub(crate) expiries: Vec<Expiry>,
@@ -26,10 +29,11 @@ pub struct Preview {
     pub(crate) cycles_engine: bool,
     pub(crate) undo: Undo,
     pub(crate) settles_within: Duration,
-    /// It covers the state before and after each operation.
+    /// Covers the state before and after each operation.
     pub(crate) digest: String,
 }
 
+/// Whether a plan can be undone. The operation with the greatest value decides.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Undo {
     Unneeded,
@@ -38,7 +42,7 @@ pub(crate) enum Undo {
     Impossible,
 }
 
-fn not_stated() -> Vec<Impact> {
+fn unknown_impacts() -> Vec<Impact> {
     vec![Impact::Unknown(
         "an older swarm-doctor has planned this step, and does not say what it costs".into(),
     )]
@@ -55,32 +59,32 @@ impl Preview {
             impacts.extend(operation.impacts(context).await?);
         }
         restart::add_impacts(&mut impacts, context).await;
-        crate::moved_tags::add_impacts(&mut impacts, context).await;
+        moved_tags::add_impacts(&mut impacts, context).await;
         Ok(Self::with_impacts(planned, impacts))
     }
 
-    /// Only the impacts of reverting a receipt.
+    /// The preview of an undo, which has only impacts.
     pub(crate) async fn of_undo(
         record: &Record,
         receipts: &Path,
         context: &FixContext<'_>,
     ) -> Result<Self> {
-        let saved = receipts.join(&record.id);
+        let receipt_dir = receipts.join(&record.id);
         let mut impacts = Vec::new();
-        for step in record
-            .steps
-            .iter()
-            .rev()
-            .filter(|step| step.state != StepState::Reverted)
-        {
-            for impact in step.operation.impacts_of_revert(&saved, context).await? {
+        for step in record.unreverted_steps().rev() {
+            for impact in step
+                .operation
+                .impacts_of_revert(&receipt_dir, context)
+                .await?
+            {
                 if !only_unpins(&impact, &impacts) {
                     impacts.push(impact);
                 }
             }
         }
+
         restart::add_impacts(&mut impacts, context).await;
-        crate::moved_tags::add_impacts(&mut impacts, context).await;
+        moved_tags::add_impacts(&mut impacts, context).await;
         Ok(Self {
             impacts,
             digest: record.id.clone(),
@@ -88,7 +92,7 @@ impl Preview {
         })
     }
 
-    /// The names of the services that it updates.
+    /// The names of the services that the plan updates.
     pub(crate) fn updated_services(&self) -> impl Iterator<Item = &str> {
         self.impacts.iter().filter_map(|impact| match impact {
             Impact::UpdateService(update) => Some(update.service.as_str()),
@@ -103,6 +107,7 @@ impl Preview {
             Reversal::Revert => Undo::Possible,
             Reversal::Impossible(_) => Undo::Impossible,
         });
+
         Self {
             changes: planned.changes(),
             diff: planned.diff(0),
@@ -122,12 +127,15 @@ impl Preview {
     }
 }
 
-/// Whether it takes a pin away once an earlier step has replaced the tasks. They have got their nodes by then.
+/// Whether an impact only removes a pin after an earlier step has replaced the tasks. That is harmless, because the new
+/// tasks have their nodes by then.
 fn only_unpins(impact: &Impact, earlier: &[Impact]) -> bool {
     let Impact::UpdateService(update) = impact else {
         return false;
     };
-    let is_of_same_service = |other: &Impact| matches!(other, Impact::UpdateService(first) if first.service == update.service);
-    matches!(update.edit, swarm_checks::forecast::SpecEdit::Whole(_))
-        && earlier.iter().any(is_of_same_service)
+    let was_updated = earlier.iter().any(|other| match other {
+        Impact::UpdateService(first) => first.service == update.service,
+        _ => false,
+    });
+    was_updated && matches!(update.edit, SpecEdit::Whole(_))
 }

@@ -1,4 +1,4 @@
-//! What makes findings of two examinations the same problem.
+//! Identifies a problem across examinations, by the check, the subject and the object of its finding.
 
 use crate::journal::Record;
 use std::fmt;
@@ -9,7 +9,7 @@ use swarm_model::{Finding, Subject};
 pub(crate) struct Problem {
     pub(crate) check: String,
     pub(crate) subject: Subject,
-    /// Two entries of the node list can have one hostname.
+    /// Tells apart subjects of the same name, such as two entries of the node list with one hostname.
     pub(crate) object: Option<String>,
 }
 
@@ -25,7 +25,7 @@ impl Problem {
     pub(crate) fn of_receipt(Record { begun, .. }: &Record) -> Self {
         Self {
             check: begun.check.clone(),
-            subject: parsed(&begun.subject),
+            subject: parse_subject(&begun.subject),
             object: begun.shown.object.clone(),
         }
     }
@@ -36,8 +36,8 @@ impl Problem {
             .find(|finding| Self::of(finding) == *self)
     }
 
-    /// Why its check could not look for it, if that is so.
-    pub(crate) fn why_unseen(&self, diagnosis: &Diagnosis) -> Option<String> {
+    /// Why the check could not look for this problem. `None` if it could.
+    pub(crate) fn why_unchecked(&self, diagnosis: &Diagnosis) -> Option<String> {
         let check = &self.check;
         let Some(verdict) = diagnosis
             .verdicts
@@ -59,8 +59,8 @@ impl fmt::Display for Problem {
     }
 }
 
-/// The subject of a receipt.
-fn parsed(text: &str) -> Subject {
+/// Parses a subject as a receipt records it.
+fn parse_subject(text: &str) -> Subject {
     if text == Subject::Cluster.to_string() {
         return Subject::Cluster;
     }
@@ -93,7 +93,7 @@ mod tests {
             Subject::Service("web".into()),
             Subject::Network("ingress".into()),
         ] {
-            assert_eq!(parsed(&subject.to_string()), subject);
+            assert_eq!(parse_subject(&subject.to_string()), subject);
         }
     }
 }

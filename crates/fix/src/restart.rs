@@ -1,11 +1,13 @@
-//! What only this host can say about a restart of its dockerd. Reading it would take too long for each run.
+//! Finds the impacts of restarting dockerd that only this host knows. They take too long to read in an ordinary run.
 
-use crate::FixContext;
+use crate::api::{items, path_segment, swarm_state, text};
 use crate::comeback::read_node_key;
+use crate::context::FixContext;
 use crate::error::Result;
-use crate::ops::{TASKS, items, path_segment, swarm_state, text};
+use crate::ops::TASKS;
 use crate::raft::{is_always_restarted, node_key};
 use serde_json::Value;
+use std::path::Path;
 use swarm_checks::forecast::Impact;
 use swarm_facts::Timestamp;
 
@@ -15,7 +17,7 @@ const MAX_DATABASE_BYTES: u64 = 256 << 20;
 /// The most stopped containers that are inspected, the newest first.
 const MAX_STOPPED: usize = 500;
 
-/// Adds what follows a restart on this host, if the impacts have one.
+/// If `impacts` include a restart of dockerd, adds its consequences on this host.
 pub(crate) async fn add_impacts(impacts: &mut Vec<Impact>, context: &FixContext<'_>) {
     if !impacts.contains(&Impact::RestartEngine) || context.system.engine_pid().is_none() {
         return;
@@ -56,17 +58,10 @@ fn is_started_with_engine(stopped: &Value) -> bool {
     }
 }
 
-/// A worker cannot ask for services, but stores each task with its restart policy.
+/// Finds the tasks that swarm may not restart. A worker cannot list services, but stores each task with its restart policy.
 async fn limited_restarts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
     let path = swarm_state(&context.get("/info").await?).join(TASKS);
-    let is_readable = context
-        .system
-        .size(&path)
-        .is_some_and(|size| size <= MAX_DATABASE_BYTES);
-    let database = is_readable
-        .then(|| context.system.read(&path).ok()?)
-        .flatten()
-        .unwrap_or_default();
+    let database = read_task_database(&path, context).unwrap_or_default();
 
     let mut impacts = Vec::new();
     for container in items(&context.get("/containers/json").await?) {
@@ -82,24 +77,30 @@ async fn limited_restarts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
     Ok(impacts)
 }
 
-/// The names of the plain containers that have started since then, and have ended by themselves with success.
+fn read_task_database(path: &Path, context: &FixContext<'_>) -> Option<Vec<u8>> {
+    if context.system.size(path)? > MAX_DATABASE_BYTES {
+        return None;
+    }
+    context.system.read(path).ok()?
+}
+
+/// The names of the plain containers that started after `since`, and have exited successfully.
 pub(crate) async fn finished_containers(
     since: Timestamp,
     context: &FixContext<'_>,
 ) -> Result<Vec<String>> {
-    let has_finished = |container: &&Value| {
-        let state = &container["State"];
-        state["ExitCode"] == 0
-            && text(&state["StartedAt"])
-                .parse()
-                .is_ok_and(|started: Timestamp| started > since)
-    };
-    Ok(stopped_containers(context)
-        .await?
+    let stopped = stopped_containers(context).await?;
+    Ok(stopped
         .iter()
-        .filter(has_finished)
+        .filter(|container| has_finished(container, since))
         .map(name_of)
         .collect())
+}
+
+fn has_finished(container: &Value, since: Timestamp) -> bool {
+    let state = &container["State"];
+    let started = text(&state["StartedAt"]).parse::<Timestamp>();
+    state["ExitCode"] == 0 && started.is_ok_and(|started| started > since)
 }
 
 async fn stopped_containers(context: &FixContext<'_>) -> Result<Vec<Value>> {
@@ -112,14 +113,8 @@ async fn stopped_containers(context: &FixContext<'_>) -> Result<Vec<Value>> {
 
     let mut inspected = Vec::new();
     for container in items(&listed) {
-        inspected.extend(
-            context
-                .find(&format!(
-                    "/containers/{}/json",
-                    path_segment(text(&container["Id"]))?
-                ))
-                .await?,
-        );
+        let id = path_segment(text(&container["Id"]))?;
+        inspected.extend(context.find(&format!("/containers/{id}/json")).await?);
     }
     Ok(inspected)
 }

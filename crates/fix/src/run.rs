@@ -1,19 +1,21 @@
 //! Applying operations one after the other, and rolling them back. Nothing here asks a person or runs a check.
 
-use super::error::{FixError, Result};
-use super::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
-use super::ops::{Operation, Reversal, settle_new_cluster, start_engine};
-use super::{FixContext, Level, workload};
 use crate::comeback;
+use crate::context::FixContext;
 use crate::decision::Cleared;
-use crate::ops::Planned;
+use crate::error::{FixError, Result};
+use crate::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
+use crate::ops::{Operation, Planned, Reversal, settle_new_cluster, start_engine};
+use crate::system::Identity;
+use crate::workload;
 use std::path::Path;
+use swarm_options::Level;
 use swarm_terminal::{Console, MessageKind};
 
 /// Applies all operations in order. Each is recorded before it begins, with the state that it replaces.
 ///
 /// # Errors
-/// At the first that fails, or after a signal; the caller rolls back.
+/// If an operation fails or a signal arrives. The caller then rolls back.
 pub(super) async fn apply_all(
     planned: &Cleared<Planned>,
     receipt: &mut Receipt<'_>,
@@ -22,31 +24,38 @@ pub(super) async fn apply_all(
 ) -> Result<()> {
     for (index, mut operation) in planned.operations.iter().cloned().enumerate() {
         context.ensure_not_interrupted().await?;
-        operation.save(receipt, context)?;
+        operation.save(&receipt.directory, context)?;
         receipt.note(&Event::Applying {
             operation: Box::new(operation.clone()),
         })?;
+
         announce(&operation, console);
         if let Err(error) = operation.apply(&receipt.directory, context).await {
-            // The first error is the one that counts.
-            drop(receipt.note(&Event::Failed {
-                why: error.to_string(),
-            }));
-            // An operation that was refused changed nothing, so there is nothing of it to roll back.
-            if matches!(error, FixError::Refused(_) | FixError::Changed { .. }) {
-                drop(receipt.note(&Event::Reverted { index }));
-            }
+            record_failure(receipt, index, &error);
             return Err(error);
         }
         receipt.note(&Event::Applied)?;
     }
 
-    comeback::bring_back(&receipt.record()?.begun.containers, context, console).await;
+    comeback::unlock_and_start_containers(&receipt.record()?.begun.containers, context, console)
+        .await;
     Ok(())
 }
 
-/// Rolls back everything that was applied, the last operation first. It goes on where the journal cannot be written or an
-/// operation cannot be reverted, and leaves dockerd running.
+/// Errors of the journal are ignored here, so that they do not hide the operation's own error.
+fn record_failure(receipt: &mut Receipt<'_>, index: usize, error: &FixError) {
+    let _ = receipt.note(&Event::Failed {
+        why: error.to_string(),
+    });
+
+    // A refused operation has changed nothing, so it needs no rollback.
+    if matches!(error, FixError::Refused(_) | FixError::Changed { .. }) {
+        let _ = receipt.note(&Event::Reverted { index });
+    }
+}
+
+/// Rolls back everything that was applied, the last operation first, and leaves dockerd running. It goes on even if the
+/// journal cannot be written or an operation cannot be reverted.
 pub(super) async fn roll_back(
     receipt: &mut Receipt<'_>,
     context: &FixContext<'_>,
@@ -65,21 +74,15 @@ pub(super) async fn revert_all(
 ) -> Result<Outcome> {
     let record = receipt.record()?;
     let mut outcome = Outcome::RolledBack;
+    // The first error of the journal. It is reported at the end, because the rollback has to go on.
     let mut journal = Ok(());
-    let steps = record
-        .steps
-        .iter()
-        .enumerate()
-        .rev()
-        .filter(|(_, step)| step.state != StepState::Reverted);
-    let (last, first): (Vec<_>, Vec<_>) =
-        steps.partition(|(_, step)| step.operation.reversal() == Reversal::RevertLast);
     let mut engine_started = false;
-    for (index, step) in first.into_iter().chain(last) {
+
+    for (index, step) in revert_order(&record) {
         let reversal = step.operation.reversal();
         let result = match reversal {
             Reversal::Unneeded => Ok(()),
-            // dockerd reads its configuration once, however often it was stopped.
+            // One start of dockerd is enough, however often it was stopped.
             Reversal::RevertLast if engine_started => Ok(()),
             Reversal::Impossible(why) if took_effect(step, context).await => {
                 Err(FixError::Refused(why.to_owned()))
@@ -87,6 +90,7 @@ pub(super) async fn revert_all(
             _ => step.operation.revert(&receipt.directory, context).await,
         };
         engine_started |= reversal == Reversal::RevertLast;
+
         match result {
             Ok(()) => journal = journal.and(receipt.note(&Event::Reverted { index })),
             Err(error) => {
@@ -98,7 +102,8 @@ pub(super) async fn revert_all(
             }
         }
     }
-    comeback::bring_back(containers, context, console).await;
+
+    comeback::unlock_and_start_containers(containers, context, console).await;
     if let Err(error) = journal.and(receipt.close(outcome).await) {
         console.say(
             MessageKind::Bad,
@@ -109,15 +114,17 @@ pub(super) async fn revert_all(
     Ok(outcome)
 }
 
-/// Says what is still down: a rollback restores files and settings, and not the tasks that were stopped.
+/// The steps to revert with their indexes, the newest first. Those that start dockerd come at the end.
+fn revert_order(record: &Record) -> Vec<(usize, &RecordedStep)> {
+    let mut steps: Vec<_> = record.steps.iter().enumerate().rev().collect();
+    steps.retain(|(_, step)| step.state != StepState::Reverted);
+    steps.sort_by_key(|(_, step)| step.operation.reversal() == Reversal::RevertLast);
+    steps
+}
+
+/// Says what is still down. A rollback restores files and settings, but not the tasks that were stopped.
 async fn report_outage(record: &Record, context: &FixContext<'_>, console: &Console) {
-    let begun = || {
-        record
-            .steps
-            .iter()
-            .filter(|step| step.state != StepState::Reverted)
-            .map(|step| &step.operation)
-    };
+    let begun = || record.unreverted_steps().map(|step| &step.operation);
     let outage = if begun().any(Operation::cycles_engine) {
         console.say(MessageKind::Plain, "... wait for the tasks");
         workload::wait(context).await
@@ -131,22 +138,18 @@ async fn report_outage(record: &Record, context: &FixContext<'_>, console: &Cons
     }
 }
 
-/// Whether an operation took effect; true where that cannot be seen.
+/// Whether an operation took effect. If that cannot be seen, it is assumed.
 async fn took_effect(step: &RecordedStep, context: &FixContext<'_>) -> bool {
     step.state == StepState::Applied || step.operation.is_applied(context).await.unwrap_or(true)
 }
 
 impl Record {
     /// The operation that cannot be reverted and took effect, with the reason.
-    pub(super) async fn irreversible(
+    pub(super) async fn find_irreversible(
         &self,
         context: &FixContext<'_>,
     ) -> Option<(&Operation, &'static str)> {
-        for step in self
-            .steps
-            .iter()
-            .filter(|step| step.state != StepState::Reverted)
-        {
+        for step in self.unreverted_steps() {
             if let Reversal::Impossible(why) = step.operation.reversal()
                 && took_effect(step, context).await
             {
@@ -158,11 +161,8 @@ impl Record {
 
     /// Whether an operation was begun that cannot be reverted once it took effect.
     pub(super) fn may_be_irreversible(&self) -> bool {
-        let impossible =
-            |step: &RecordedStep| matches!(step.operation.reversal(), Reversal::Impossible(_));
-        self.steps
-            .iter()
-            .any(|step| step.state != StepState::Reverted && impossible(step))
+        self.unreverted_steps()
+            .any(|step| matches!(step.operation.reversal(), Reversal::Impossible(_)))
     }
 
     /// Whether nothing has to be rolled back.
@@ -176,14 +176,14 @@ impl Record {
 
     /// Whether all planned operations took effect, although the fix was interrupted.
     pub async fn is_complete(&self, context: &FixContext<'_>) -> bool {
-        if self.is_undo
-            || self
-                .begun
-                .operations
-                .is_none_or(|planned| self.steps.len() < planned)
-        {
+        let were_all_begun = self
+            .begun
+            .operations
+            .is_some_and(|planned| self.steps.len() >= planned);
+        if self.is_undo || !were_all_begun {
             return false;
         }
+
         for step in &self.steps {
             let effective = match step.state {
                 StepState::Applied => true,
@@ -198,16 +198,16 @@ impl Record {
     }
 }
 
-/// What an interrupted fix is found in.
+/// The state of an interrupted fix after [`recover`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Interrupted {
-    /// It was incomplete and has been rolled back.
+    /// The fix was incomplete and has been rolled back.
     RolledBack(Outcome),
     /// All operations took effect, or one that cannot be reverted was begun: the check has to run again.
     ToVerify,
 }
 
-/// Brings an interrupted fix into the old or the new state.
+/// Finishes an interrupted fix if it is complete or irreversible, and rolls it back otherwise.
 pub(super) async fn recover(
     receipts: &Path,
     record: &Record,
@@ -218,32 +218,33 @@ pub(super) async fn recover(
         step.state == StepState::Begun && matches!(step.operation, Operation::NewCluster(_))
     };
     let was_forcing = record.steps.iter().any(is_forcing);
-    let stopped = was_forcing
+    let may_have_stopped_engine = was_forcing
         || record
             .steps
             .iter()
             .any(|step| step.operation.reversal() == Reversal::RevertLast);
-    if stopped && record.may_be_irreversible() {
-        // Only the engine knows whether it took effect. If it does not start, the operation counts as applied.
-        drop(start_engine(context).await);
+
+    if may_have_stopped_engine && record.may_be_irreversible() {
+        // Only the engine knows whether the operation took effect. If the engine does not start, it counts as applied.
+        let _ = start_engine(context).await;
     }
-    if record.is_complete(context).await || record.irreversible(context).await.is_some() {
-        if stopped {
+
+    if record.is_complete(context).await || record.find_irreversible(context).await.is_some() {
+        if may_have_stopped_engine {
             start_engine(context).await?;
         }
         if was_forcing && let Err(error) = settle_new_cluster(context).await {
             console.say(MessageKind::Bad, &error.to_string());
         }
-        comeback::bring_back(&record.begun.containers, context, console).await;
+        comeback::unlock_and_start_containers(&record.begun.containers, context, console).await;
         return Ok(Interrupted::ToVerify);
     }
+
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
-    Ok(Interrupted::RolledBack(
-        roll_back(&mut receipt, context, console).await?,
-    ))
+    let outcome = roll_back(&mut receipt, context, console).await?;
+    Ok(Interrupted::RolledBack(outcome))
 }
 
-/// Closes a receipt.
 pub(super) async fn close(
     receipts: &Path,
     record: &Record,
@@ -271,42 +272,46 @@ pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) 
     )))
 }
 
-/// Refuses to revert on another host or engine, or where the node belongs to another swarm since.
+/// Refuses to revert on another host or engine, or if the node has changed its swarm since the fix.
 pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>) -> Result<()> {
     let Some(then) = &record.identity else {
         return Ok(());
     };
     let now = context.system.identity().await;
-    let refused = |what: &str| {
-        Err(FixError::Refused(format!(
+    match find_mismatch(record, then, &now) {
+        Some(what) => Err(FixError::Refused(format!(
             "{} cannot be undone: {what}",
             record.id
-        )))
-    };
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn find_mismatch(record: &Record, then: &Identity, now: &Identity) -> Option<&'static str> {
     if now.machine_id != then.machine_id {
-        return refused("it was made on another host");
+        return Some("it was made on another host");
     }
     if !record
         .steps
         .iter()
         .any(|step| step.operation.needs_engine())
     {
-        return Ok(());
+        return None;
     }
-    match (&now.node_id, &then.node_id) {
-        // Whether it is in a swarm is unknown, and a state must not be replaced unseen.
-        (None, _) => refused("the engine does not answer, so its swarm membership is unknown"),
-        (Some(now), Some(then)) if now != then => {
-            refused("this node left or joined a swarm since; its present state would be lost")
-        }
-        _ if now.cluster_id != then.cluster_id
-            && now.cluster_id.as_deref().is_some_and(|id| !id.is_empty())
-            && then.cluster_id.as_deref().is_some_and(|id| !id.is_empty()) =>
-        {
-            refused("this node belongs to another swarm since; its present state would be lost")
-        }
-        _ => Ok(()),
+
+    // A swarm state must not be replaced without knowing what it is.
+    if now.node_id.is_none() {
+        return Some("the engine does not answer, so its swarm membership is unknown");
     }
+    if then.node_id.is_some() && then.node_id != now.node_id {
+        return Some("this node left or joined a swarm since; its present state would be lost");
+    }
+    if let (Some(old), Some(new)) = (then.known_cluster(), now.known_cluster())
+        && old != new
+    {
+        return Some("this node belongs to another swarm since; its present state would be lost");
+    }
+    None
 }
 
 /// Says which operation comes next.

@@ -1,20 +1,20 @@
-//! The commands of plans as a script for the nodes that they are for.
+//! `--emit-script`: writes plans as a shell script with one branch for each node.
 
-use super::plan::Plan;
+use crate::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::engine::EngineAction;
 use swarm_model::{ServiceChange, Step, Target, shell_quote};
 use swarm_options::Level;
 use swarm_terminal::text::clean;
 
-/// What the lines of the script call: dockerd is controlled by what started it, and a fix whose node has other findings or
-/// incomplete checks left did not fail.
+/// A shell function that controls dockerd through systemd or the init script.
 const ENGINE: &str = r#"engine() {
     [ -d /run/systemd/system ] || { /etc/init.d/docker "$1"; return; }
     [ "$1" = reload ] || systemctl reset-failed docker.service docker.socket 2> /dev/null || true
     systemctl "$1" docker
 }
 "#;
+/// A shell function that runs a fix. Exit codes 1 and 3 are no failure: they mean that other findings or incomplete checks are left.
 const FIX: &str = r#"fix() {
     command -v swarm-doctor > /dev/null || { echo "install swarm-doctor here for this: swarm-doctor fix $1" >&2; exit 1; }
     swarm-doctor fix "$1" --level "$2" --yes || case $? in 1 | 3) ;; *) return 1 ;; esac
@@ -24,33 +24,22 @@ const FIX: &str = r#"fix() {
 /// The functions that the script has to define.
 type Functions = BTreeSet<&'static str>;
 
-/// A script of plain sh: on each node it does what is for that node, and nothing on others. What is above the level, needs a
-/// value that only a person knows, or has to be judged by a person stands there as a comment.
+/// Writes a POSIX shell script that runs on each node only the commands for that node. A command is commented out if it is
+/// above the `allowed` level, or needs a value or a decision from the user.
 pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     let mut nodes: BTreeMap<Target, Vec<String>> = BTreeMap::new();
     let mut functions = Functions::new();
     for plan in plans {
-        let steps: Vec<&Step> = plan.steps().iter().collect();
-        let mut targets: Vec<&Target> = Vec::new();
-        for step in &steps {
-            if !targets.contains(&step.target()) {
-                targets.push(step.target());
-            }
+        let mut steps_by_target: BTreeMap<&Target, Vec<&Step>> = BTreeMap::new();
+        for step in plan.steps() {
+            steps_by_target.entry(step.target()).or_default().push(step);
         }
-        for target in targets {
-            let there: Vec<&Step> = steps
-                .iter()
-                .filter(|step| step.target() == target)
-                .copied()
-                .collect();
-            nodes.entry(target.clone()).or_default().extend(lines(
-                plan,
-                &there,
-                allowed,
-                &mut functions,
-            ));
+        for (target, steps) in steps_by_target {
+            let lines = plan_lines(plan, &steps, allowed, &mut functions);
+            nodes.entry(target.clone()).or_default().extend(lines);
         }
     }
+
     let mut text = format!(
         "#!/bin/sh\n# Written by swarm-doctor {} from the facts of {taken}. Read it before you run it.\nset -eu\n",
         env!("CARGO_PKG_VERSION")
@@ -58,29 +47,13 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     for body in functions {
         text.push_str(&format!("\n{body}"));
     }
+
     text.push_str("\ncase \"$(hostname)\" in\n");
     let mut elsewhere = String::new();
     for (target, lines) in nodes {
-        if let Target::Node(node) = &target {
-            let name = shell_quote(node.as_str());
-            // Quoted even where it need not be: a host may be called `esac`.
-            let quote = if name == node.as_str() { "'" } else { "" };
-            text.push_str(&format!("{quote}{name}{quote})\n"));
-            lines
-                .iter()
-                .for_each(|line| text.push_str(&format!("    {line}\n")));
-            text.push_str("    ;;\n");
-        } else {
-            // Which hosts these are is not known here, so that nothing runs.
-            elsewhere.push_str(&format!("\n# On {}:\n", one_line(&target.to_string())));
-            for line in lines {
-                let line = if line.starts_with('#') {
-                    line
-                } else {
-                    comment(&line)
-                };
-                elsewhere.push_str(&format!("{line}\n"));
-            }
+        match &target {
+            Target::Node(node) => text.push_str(&case_branch(node.as_str(), &lines)),
+            _ => elsewhere.push_str(&commented_section(&target, lines)),
         }
     }
     text.push_str("*) echo \"nothing to do on $(hostname)\" ;;\nesac\n");
@@ -88,8 +61,39 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     text
 }
 
+fn case_branch(hostname: &str, lines: &[String]) -> String {
+    let name = shell_quote(hostname);
+    // The name is always quoted, because a host may be called `esac`.
+    let quote = if name == hostname { "'" } else { "" };
+
+    let mut text = format!("{quote}{name}{quote})\n");
+    for line in lines {
+        text.push_str(&format!("    {line}\n"));
+    }
+    text + "    ;;\n"
+}
+
+/// A target such as "any manager" has no hostname to match, so its commands are only comments.
+fn commented_section(target: &Target, lines: Vec<String>) -> String {
+    let mut text = format!("\n# On {}:\n", one_line(&target.to_string()));
+    for line in lines {
+        let line = if line.starts_with('#') {
+            line
+        } else {
+            comment_out(&line)
+        };
+        text.push_str(&format!("{line}\n"));
+    }
+    text
+}
+
 /// The lines of a plan for one target.
-fn lines(plan: &Plan, steps: &[&Step], allowed: Level, functions: &mut Functions) -> Vec<String> {
+fn plan_lines(
+    plan: &Plan,
+    steps: &[&Step],
+    allowed: Level,
+    functions: &mut Functions,
+) -> Vec<String> {
     let (check, subject) = plan.key();
     let mut lines = vec![format!(
         "# {}",
@@ -98,52 +102,66 @@ fn lines(plan: &Plan, steps: &[&Step], allowed: Level, functions: &mut Functions
     let remedy = plan.finding.remedy.as_ref();
     for loss in remedy.iter().flat_map(|remedy| &remedy.losses) {
         lines.push(format!("# {}", one_line(&loss.to_string())));
-        lines.extend(loss.commands.iter().map(|command| comment(command)));
+        lines.extend(loss.commands.iter().map(|command| comment_out(command)));
     }
 
     let level = steps
         .iter()
         .filter(|step| !step.is_manual())
         .map(|step| Level::of(step))
-        .fold(plan.least(), Level::max);
+        .fold(plan.minimum_level(), Level::max);
+    let reason = why_not_run(plan, steps, level, allowed);
+    if let Some(reason) = &reason {
+        lines.push(format!("# Not run: {reason}"));
+    }
+
+    // The steps after a manual one have to wait for it.
     let first_manual = steps
         .iter()
         .position(|step| is_manual(step))
         .unwrap_or(steps.len());
-    // What follows an instruction for a person waits for it; a sequence with a gap must not run up to the gap.
-    let has_gap = first_manual < steps.len() || steps.iter().any(|step| has_placeholder(step));
-    let reason = if level > allowed {
-        Some(format!(
-            "{} and therefore not run; allow it with --fix={}",
-            level.as_str(),
-            level.as_str()
-        ))
-    } else if remedy.is_some_and(|remedy| remedy.losses_of_main_way().next().is_some()) {
-        Some("the loss above needs your decision".to_owned())
-    } else if plan.too_weak.is_some() {
-        plan.too_weak.map(str::to_owned)
-    } else if level == Level::Destructive && has_gap {
-        Some("it needs values that only you know".to_owned())
-    } else {
-        None
-    };
-    if let Some(reason) = &reason {
-        lines.push(format!("# Not run: {reason}"));
-    }
     let by_doctor = steps.iter().any(|step| needs_doctor(step));
-    for (at, step) in steps.iter().enumerate() {
+    for (index, step) in steps.iter().enumerate() {
         lines.push(format!("# {}", one_line(&step.text())));
-        let runs = reason.is_none() && at < first_manual && !has_placeholder(step);
+        let runs = reason.is_none() && index < first_manual && !has_placeholder(step);
         if !runs {
-            lines.extend(step.commands().iter().map(|command| comment(command)));
+            lines.extend(step.commands().iter().map(|command| comment_out(command)));
         } else if !by_doctor {
-            lines.extend(runnable(step, functions));
-        } else if at == 0 {
+            lines.extend(shell_commands(step, functions));
+        } else if index == 0 {
+            // One call of swarm-doctor applies all steps.
             functions.insert(FIX);
             lines.push(format!("fix {} {}", shell_quote(&check), level.as_str()));
         }
     }
     lines
+}
+
+fn why_not_run(plan: &Plan, steps: &[&Step], level: Level, allowed: Level) -> Option<String> {
+    if level > allowed {
+        return Some(format!(
+            "{} and therefore not run; allow it with --fix={}",
+            level.as_str(),
+            level.as_str()
+        ));
+    }
+    if let Some(remedy) = &plan.finding.remedy
+        && remedy.losses_of_main_way().next().is_some()
+    {
+        return Some("the loss above needs your decision".to_owned());
+    }
+    if let Some(why) = plan.too_weak {
+        return Some(why.to_owned());
+    }
+
+    // A destructive sequence must not start if it would stop halfway.
+    let needs_user = steps
+        .iter()
+        .any(|step| is_manual(step) || has_placeholder(step));
+    if level == Level::Destructive && needs_user {
+        return Some("it needs values that only you know".to_owned());
+    }
+    None
 }
 
 fn is_manual(step: &Step) -> bool {
@@ -154,8 +172,8 @@ fn is_manual(step: &Step) -> bool {
         )
 }
 
-/// Whether plain sh cannot do it, so that swarm-doctor applies the whole remedy: it edits no JSON, and cannot write a line break at
-/// the end of a value on one line.
+/// Whether the script has to call swarm-doctor for the whole remedy. A shell cannot edit JSON, and a one-line command cannot
+/// pass a value that ends in a line break.
 fn needs_doctor(step: &Step) -> bool {
     match step {
         Step::EditJson { .. } | Step::RepairJson { .. } => true,
@@ -176,11 +194,11 @@ fn has_placeholder(step: &Step) -> bool {
     }
 }
 
-fn comment(command: &str) -> String {
+fn comment_out(command: &str) -> String {
     format!("#   {}", one_line(command))
 }
 
-fn runnable(step: &Step, functions: &mut Functions) -> Vec<String> {
+fn shell_commands(step: &Step, functions: &mut Functions) -> Vec<String> {
     let action = match step {
         Step::ReloadEngine { .. } => EngineAction::Reload,
         Step::StartEngine { .. } => EngineAction::Start,

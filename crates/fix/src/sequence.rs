@@ -2,14 +2,18 @@
 //!
 //! The caller has a cleared plan, and supplies the verification.
 
+use crate::aftermath::show_aftermath;
+use crate::api::path_segment;
 use crate::comeback;
+use crate::context::FixContext;
 use crate::decision::Cleared;
 use crate::error::{FixError, Result};
 use crate::journal::{self, Event, Receipt, ReceiptHeader};
 use crate::lasting::Expiry;
-use crate::ops::{Operation, path_segment, show_aftermath};
+use crate::ops::Operation;
 use crate::run::{self, Interrupted};
-use crate::{FixContext, show, workload};
+use crate::show;
+use crate::workload;
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 use std::path::Path;
@@ -28,11 +32,11 @@ pub struct Sequence<'a> {
     console: &'a Console,
     /// The uptime at which the wait for the tasks ended, if dockerd was stopped or started.
     pub(crate) engine_cycled: Option<Duration>,
-    /// What is left to do for the resumed fixes that had lost their other half.
+    /// The expiries of resumed fixes that were cut off before their stack file was edited.
     pub(crate) cut_off: Vec<Expiry>,
 }
 
-/// What the receipt records beside the operations.
+/// The description of a fix that its receipt records beside the operations.
 #[derive(Serialize, Deserialize)]
 pub struct Heading {
     /// The id of the check.
@@ -44,13 +48,13 @@ pub struct Heading {
     /// Other nodes have steps to do as well, so this part alone cannot be verified.
     #[serde(default)]
     pub is_shared: bool,
-    /// What the user has agreed to.
+    /// The changes that the user has agreed to.
     pub shown: Shown,
 }
 
 /// A fix that has failed.
 pub struct Attempt {
-    /// How it ended. `None` if a signal came after an irreversible operation: the next run verifies it.
+    /// `None` if a signal came after an irreversible operation. The next run then verifies the fix.
     pub outcome: Option<Outcome>,
     pub(crate) id: String,
     pub(crate) error: FixError,
@@ -59,7 +63,7 @@ pub struct Attempt {
 /// Works out the operations for these steps, and makes sure that their backups fit into a folder.
 ///
 /// # Errors
-/// Where a precondition does not hold. Nothing has been changed then.
+/// If a precondition does not hold. Nothing has been changed then.
 pub async fn prepare(steps: &[Step], backups: &Path, context: &FixContext<'_>) -> Result<Planned> {
     let planned = Planned::new(steps, context).await?;
     planned.ensure_room(backups, context)?;
@@ -81,60 +85,58 @@ impl<'a> Sequence<'a> {
     /// Applies the operations, and returns the id of a receipt that stays open for the verification. If one fails, all are rolled back.
     ///
     /// # Errors
-    /// Where the engine is another one by now, or the journal cannot be written.
+    /// If the engine is another one by now, or the journal cannot be written.
     pub async fn begin(
         &mut self,
         heading: Heading,
         planned: &Cleared<Planned>,
     ) -> Result<ControlFlow<Attempt, String>> {
-        let Self {
-            context, console, ..
-        } = *self;
-        let Heading {
-            check,
-            subject,
-            title,
-            is_shared,
-            shown,
-        } = heading;
-        let identity = context.ensure_same_engine().await?;
-        let header = ReceiptHeader::new(
-            &check,
-            &subject,
-            &title,
-            planned.operations.len(),
-            is_shared,
-            identity,
-            context,
-        );
-        let mut receipt = Receipt::begin(
-            self.receipts,
-            ReceiptHeader {
-                shown,
-                digest: planned.digest(),
-                containers: comeback::plain_containers(&planned.operations, context).await,
-                ..header
-            },
-            context.system,
-        )?;
-        if let Err(error) = run::apply_all(planned, &mut receipt, context, console).await {
-            return self.fail(receipt, error).await.map(ControlFlow::Break);
+        let mut receipt = self.open_receipt(heading, planned).await?;
+        if let Err(error) = run::apply_all(planned, &mut receipt, self.context, self.console).await
+        {
+            return self
+                .roll_back_failed(receipt, error)
+                .await
+                .map(ControlFlow::Break);
         }
+
         if planned.operations.iter().any(Operation::cycles_engine) {
             self.wait_for_tasks().await;
         }
         Ok(ControlFlow::Continue(receipt.id))
     }
 
+    async fn open_receipt(&self, heading: Heading, planned: &Planned) -> Result<Receipt<'a>> {
+        let context = self.context;
+        let identity = context.ensure_same_engine().await?;
+
+        let mut header = ReceiptHeader::new(
+            &heading.check,
+            &heading.subject,
+            &heading.title,
+            planned.operations.len(),
+            identity,
+            context,
+        );
+        header.shared = heading.is_shared;
+        header.shown = heading.shown;
+        header.digest = planned.digest();
+        header.containers = comeback::plain_containers(&planned.operations, context).await;
+        Receipt::begin(self.receipts, header, context.system)
+    }
+
     /// Closes an open receipt with an outcome, or rolls it back because of an error. `None` if it has to stay open.
     ///
     /// # Errors
-    /// Where the journal cannot be read or written.
+    /// If the journal cannot be read or written.
     pub async fn close(&self, id: &str, verified: Result<Outcome>) -> Result<Option<Outcome>> {
         let mut receipt = Receipt::resume(self.receipts, path_segment(id)?, self.context.system)?;
         let record = receipt.record()?;
+        if record.outcome.is_some() {
+            return Ok(record.outcome);
+        }
+
         match verified {
-            _ if record.outcome.is_some() => Ok(record.outcome),
             Ok(outcome) => {
                 if outcome == Outcome::NotFixed {
                     receipt.mark_as_failed();
@@ -143,26 +145,17 @@ impl<'a> Sequence<'a> {
                 show_aftermath(&record, self.receipts, self.context, self.console).await;
                 Ok(Some(outcome))
             }
-            Err(error) => Ok(self.fail(receipt, error).await?.outcome),
+            Err(error) => Ok(self.roll_back_failed(receipt, error).await?.outcome),
         }
     }
 
-    async fn fail(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {
+    async fn roll_back_failed(&self, mut receipt: Receipt<'_>, error: FixError) -> Result<Attempt> {
         let record = receipt.record()?;
-        // Trying again does no harm if the change was never made.
-        if !matches!(
-            error,
-            FixError::Io { .. }
-                | FixError::NoEngine(_)
-                | FixError::Protected { .. }
-                | FixError::Interrupted(_)
-                | FixError::Declined
-                | FixError::Refused(_)
-                | FixError::Changed { .. }
-        ) {
+        if !is_safe_to_retry(&error) {
             receipt.mark_as_failed();
         }
-        if record.irreversible(self.context).await.is_some() {
+
+        if record.find_irreversible(self.context).await.is_some() {
             show_aftermath(&record, self.receipts, self.context, self.console).await;
             if matches!(error, FixError::Interrupted(_)) {
                 return Ok(Attempt {
@@ -172,6 +165,7 @@ impl<'a> Sequence<'a> {
                 });
             }
         }
+
         self.console
             .say(MessageKind::Bad, &format!("Rolling back: {error}"));
         let outcome = run::roll_back(&mut receipt, self.context, self.console).await?;
@@ -185,7 +179,7 @@ impl<'a> Sequence<'a> {
     /// Finishes or rolls back each fix that an earlier process left open, and returns their outcomes.
     ///
     /// # Errors
-    /// Where a receipt is damaged, or comes from another host.
+    /// If a receipt is damaged, or comes from another host.
     pub async fn resume(
         &mut self,
         verify: impl AsyncFn(&Record) -> Result<Verification>,
@@ -197,6 +191,7 @@ impl<'a> Sequence<'a> {
                 open.push(record);
             }
         }
+
         let mut outcomes = Vec::new();
         for record in &open {
             self.console.say(
@@ -225,6 +220,7 @@ impl<'a> Sequence<'a> {
             ..
         } = *self;
         run::ensure_same_host(record, context).await?;
+
         let cycles_engine = record
             .steps
             .iter()
@@ -240,7 +236,8 @@ impl<'a> Sequence<'a> {
         if cycles_engine {
             self.wait_for_tasks().await;
         }
-        let is_irreversible = record.irreversible(context).await.is_some();
+
+        let is_irreversible = record.find_irreversible(context).await.is_some();
         let outcome = if record.begun.shared {
             Outcome::DoneHere
         } else {
@@ -253,18 +250,27 @@ impl<'a> Sequence<'a> {
                 }
             }
         };
-        let lost = &record.begun.shown.expiries_if_cut_off;
-        if !lost.is_empty() {
-            Receipt::resume(receipts, &record.id, context.system)?.note(&Event::CutOff)?;
-            console.say(
-                MessageKind::Bad,
-                "Its stack file may lack the change, so the next deploy may undo it.",
-            );
-            show::to_make_it_last(console, lost);
-            self.cut_off.extend_from_slice(lost);
-        }
+
+        self.note_missing_stack_edit(record)?;
         run::close(receipts, record, outcome, context).await?;
         Ok(outcome)
+    }
+
+    /// Warns if the fix was interrupted before another receipt could edit its stack file.
+    fn note_missing_stack_edit(&mut self, record: &Record) -> Result<()> {
+        let expiries = &record.begun.shown.expiries_if_cut_off;
+        if expiries.is_empty() {
+            return Ok(());
+        }
+
+        Receipt::resume(self.receipts, &record.id, self.context.system)?.note(&Event::CutOff)?;
+        self.console.say(
+            MessageKind::Bad,
+            "Its stack file may lack the change, so the next deploy may undo it.",
+        );
+        show::to_make_it_last(self.console, expiries);
+        self.cut_off.extend_from_slice(expiries);
+        Ok(())
     }
 
     async fn wait_for_tasks(&mut self) {
@@ -283,4 +289,18 @@ impl<'a> Sequence<'a> {
             &format!("{}: {}", record.id, outcome.as_str()),
         );
     }
+}
+
+/// These errors do not show that the change itself is bad, so a later run may try it again.
+fn is_safe_to_retry(error: &FixError) -> bool {
+    matches!(
+        error,
+        FixError::Io { .. }
+            | FixError::NoEngine(_)
+            | FixError::Protected { .. }
+            | FixError::Interrupted(_)
+            | FixError::Declined
+            | FixError::Refused(_)
+            | FixError::Changed { .. }
+    )
 }

@@ -1,7 +1,7 @@
-//! A plan as a person reads it.
+//! Prints plans, their diffs and their forecasts.
 
-use super::plan::Plan;
-use crate::lasting::{Expiry, limit};
+use crate::lasting::{Expiry, describe_duration};
+use crate::plan::Plan;
 use std::io;
 use swarm_facts::NodeName;
 use swarm_model::{Evidence, Finding, Remedy, Risk};
@@ -14,58 +14,72 @@ use swarm_terminal::{Console, MessageKind, risk_line, steps};
 pub fn plan(console: &Console, plan: &Plan, number: usize, difference: &[String]) {
     problem(console, &plan.finding, number);
     let Some(remedy) = &plan.finding.remedy else {
-        return console
-            .write(|writer| writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]));
+        console.write(|writer| writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]));
+        return;
     };
+
     title(console, plan, remedy);
     console.write(|writer| {
         swarm_terminal::losses(writer, 2, remedy)?;
         if !plan.here.is_empty() {
-            let level = plan.level();
-            let style = match level {
-                Level::Safe => Style::Green,
-                Level::Disruptive => Style::Yellow,
-                Level::Destructive => Style::Red,
-            };
-            let undo = if plan.is_final() {
-                " It cannot be undone."
-            } else {
-                ""
-            };
-            let scope = match remedy.risk() {
-                Risk::Disruptive if level == Level::Safe => {
-                    " for the steps here, disruptive with the rest"
-                }
-                _ => "",
-            };
-            let risk = [
-                Span::plain("Risk: "),
-                Span::solid(style, format!("{}{scope}.", level.as_str())),
-                Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
-                Span::plain(sentence(&remedy.impact)),
-                Span::plain(undo),
-            ];
-            writer.flow(Indent(2, 4), &risk)?;
+            write_risk(writer, plan, remedy)?;
             steps(writer, 0, &plan.here)?;
         }
-        diff(writer, difference)?;
+        write_diff(writer, difference)?;
+
+        // For a forced cluster, the title has already listed the other steps.
         if plan.lost_managers().is_none() && !plan.rest.is_empty() {
-            let lead = if plan.here.is_empty() || plan.rest[0].is_alternative() {
-                "By hand:"
-            } else {
-                "Then, by hand:"
-            };
-            writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
-            if plan.here.is_empty() {
-                writer.flow(Indent(2, 4), &[Span::plain(risk_line(remedy))])?;
-            }
-            steps(writer, 0, &plan.rest)?;
+            write_manual_steps(writer, plan, remedy)?;
         }
         Ok(())
     });
 }
 
-/// The title of the remedy. A last resort comes after the better ways.
+fn write_risk(writer: &mut ReportWriter<'_>, plan: &Plan, remedy: &Remedy) -> io::Result<()> {
+    let level = plan.level();
+    let style = match level {
+        Level::Safe => Style::Green,
+        Level::Disruptive => Style::Yellow,
+        Level::Destructive => Style::Red,
+    };
+    let undo = if plan.is_final() {
+        " It cannot be undone."
+    } else {
+        ""
+    };
+    let scope = match remedy.risk() {
+        Risk::Disruptive if level == Level::Safe => " for the steps here, disruptive with the rest",
+        _ => "",
+    };
+
+    let risk = [
+        Span::plain("Risk: "),
+        Span::solid(style, format!("{}{scope}.", level.as_str())),
+        Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
+        Span::plain(sentence(&remedy.impact)),
+        Span::plain(undo),
+    ];
+    writer.flow(Indent(2, 4), &risk)
+}
+
+fn write_manual_steps(
+    writer: &mut ReportWriter<'_>,
+    plan: &Plan,
+    remedy: &Remedy,
+) -> io::Result<()> {
+    let lead = if plan.here.is_empty() || plan.rest[0].is_alternative() {
+        "By hand:"
+    } else {
+        "Then, by hand:"
+    };
+    writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
+    if plan.here.is_empty() {
+        writer.flow(Indent(2, 4), &[Span::plain(risk_line(remedy))])?;
+    }
+    steps(writer, 0, &plan.rest)
+}
+
+/// Prints the title of the remedy. A forced cluster is the last resort, so the gentler steps are listed before it.
 pub(crate) fn title(console: &Console, plan: &Plan, remedy: &Remedy) {
     console.write(|writer| {
         if plan.lost_managers().is_some() && !plan.rest.is_empty() {
@@ -87,11 +101,11 @@ pub(crate) fn title(console: &Console, plan: &Plan, remedy: &Remedy) {
 
 pub(crate) fn evidence(console: &Console, finding: &Finding) {
     console.say(MessageKind::Plain, "Evidence:");
-    console.lines(&finding.evidence().iter().map(shown).collect::<Vec<_>>());
+    let lines: Vec<_> = finding.evidence().iter().map(format_evidence).collect();
+    console.lines(&lines);
 }
 
-/// One piece of evidence, with where it can be seen.
-fn shown(evidence: &Evidence) -> String {
+fn format_evidence(evidence: &Evidence) -> String {
     match evidence {
         Evidence::Line {
             source, line, text, ..
@@ -127,56 +141,67 @@ pub(crate) fn changes(
         for change in changes {
             writer.flow(Indent(4, 6), &[Span::new(Style::Bold, change.as_str())])?;
         }
-        diff(writer, &shortened(difference))
+        write_diff(writer, &shorten_diff(difference))
     });
 }
 
-/// Leaves out the middle of what a long line has in common with its replacement.
-fn shortened(difference: &[String]) -> Vec<String> {
-    const WIDTH: usize = 74;
-    const KEPT: usize = 14;
-    let cut = |common: &[char]| match common.len() {
-        length if length > 2 * KEPT + 3 => format!(
-            "{}...{}",
-            String::from_iter(&common[..KEPT]),
-            String::from_iter(&common[length - KEPT..])
-        ),
-        _ => String::from_iter(common),
-    };
+/// Shortens each long line of a diff that is directly followed by its replacement.
+fn shorten_diff(difference: &[String]) -> Vec<String> {
     let mut lines = difference.to_vec();
-    for (at, pair) in difference.windows(2).enumerate() {
-        let Some((old, new)) = pair[0].strip_prefix('-').zip(pair[1].strip_prefix('+')) else {
-            continue;
-        };
-        let [old, new] = [old, new].map(|line| Vec::from_iter(line.chars()));
-        let start = old
-            .iter()
-            .zip(&new)
-            .take_while(|(old, new)| old == new)
-            .count();
-        let end = old[start..]
-            .iter()
-            .rev()
-            .zip(new[start..].iter().rev())
-            .take_while(|(old, new)| old == new)
-            .count();
-        if start > 0 && old.len().max(new.len()) >= WIDTH {
-            let short = |sign: char, line: &[char]| {
-                let (own, after) = line[start..].split_at(line.len() - start - end);
-                format!(
-                    "{sign}{}{}{}",
-                    cut(&line[..start]),
-                    String::from_iter(own),
-                    cut(after)
-                )
-            };
-            (lines[at], lines[at + 1]) = (short('-', &old), short('+', &new));
+    for (index, pair) in difference.windows(2).enumerate() {
+        if let Some(old) = pair[0].strip_prefix('-')
+            && let Some(new) = pair[1].strip_prefix('+')
+            && let Some((old, new)) = elide_common_parts(old, new)
+        {
+            lines[index] = format!("-{old}");
+            lines[index + 1] = format!("+{new}");
         }
     }
     lines
 }
 
-fn diff(writer: &mut ReportWriter<'_>, difference: &[String]) -> io::Result<()> {
+/// Shortens the common prefix and suffix of two lines. `None` if the lines fit, or begin differently.
+fn elide_common_parts(old: &str, new: &str) -> Option<(String, String)> {
+    const WIDTH: usize = 74;
+
+    let old: Vec<char> = old.chars().collect();
+    let new: Vec<char> = new.chars().collect();
+    let prefix = count_equal(old.iter(), new.iter());
+    if prefix == 0 || old.len().max(new.len()) < WIDTH {
+        return None;
+    }
+    let suffix = count_equal(old[prefix..].iter().rev(), new[prefix..].iter().rev());
+
+    Some((
+        elide_ends(&old, prefix, suffix),
+        elide_ends(&new, prefix, suffix),
+    ))
+}
+
+fn count_equal<'a, I: Iterator<Item = &'a char>>(old: I, new: I) -> usize {
+    old.zip(new).take_while(|(old, new)| old == new).count()
+}
+
+fn elide_ends(line: &[char], prefix: usize, suffix: usize) -> String {
+    let (start, rest) = line.split_at(prefix);
+    let (changed, end) = rest.split_at(rest.len() - suffix);
+    elide_middle(start) + &String::from_iter(changed) + &elide_middle(end)
+}
+
+fn elide_middle(text: &[char]) -> String {
+    const KEPT: usize = 14;
+
+    if text.len() <= 2 * KEPT + "...".len() {
+        return String::from_iter(text);
+    }
+    format!(
+        "{}...{}",
+        String::from_iter(&text[..KEPT]),
+        String::from_iter(&text[text.len() - KEPT..])
+    )
+}
+
+fn write_diff(writer: &mut ReportWriter<'_>, difference: &[String]) -> io::Result<()> {
     for line in difference {
         let style = match line.as_bytes().first() {
             Some(b'+') => Style::Green,
@@ -188,9 +213,9 @@ fn diff(writer: &mut ReportWriter<'_>, difference: &[String]) -> io::Result<()> 
     Ok(())
 }
 
-/// Says before a fix how long it will last.
+/// Prints how long a fix will last.
 pub(crate) fn duration(console: &Console, expiries: &[Expiry]) {
-    let duration = match limit(expiries) {
+    let duration = match describe_duration(expiries) {
         Some(limit) => Span::new(Style::Yellow, format!("{limit}.")),
         None => Span::plain("through reboots and deploys."),
     };

@@ -1,5 +1,5 @@
-//! SIGINT, SIGTERM and SIGHUP while a fix runs: the current operation ends, what was begun is rolled back, and the process
-//! ends with the exit code of the signal.
+//! Catches SIGINT, SIGTERM and SIGHUP during a fix. The current operation then finishes, the fix is rolled back, and the
+//! process exits with the code of the signal.
 
 use std::cell::Cell;
 use std::fmt;
@@ -20,7 +20,7 @@ pub enum Signal {
 }
 
 impl Signal {
-    /// The exit code of a process that it ended.
+    /// The exit code of a process that this signal has ended.
     pub fn exit_code(self) -> ExitCode {
         match self {
             Self::Hangup => ExitCode::HungUp,
@@ -40,20 +40,23 @@ impl fmt::Display for Signal {
     }
 }
 
-/// The first signal that came.
+/// Remembers the first signal. Clones share their state.
 #[derive(Clone, Default)]
-pub struct Interrupts(Rc<(Cell<Option<Signal>>, Notify)>);
+pub struct Interrupts {
+    first: Rc<Cell<Option<Signal>>>,
+    arrival: Rc<Notify>,
+}
 
 impl Interrupts {
-    /// Runs `work` while it listens; without it the default action of a signal ends the process in the middle of an
-    /// operation.
+    /// Catches signals while `work` runs. Otherwise a signal would end the process in the middle of an operation.
     ///
     /// # Errors
-    /// Where the handlers cannot be installed.
+    /// If the handlers cannot be installed.
     pub(super) async fn during<T>(&self, work: impl Future<Output = T>) -> std::io::Result<T> {
         let mut hangup = signal(SignalKind::hangup())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
+
         let mut work = std::pin::pin!(work);
         loop {
             let signal = tokio::select! {
@@ -67,7 +70,7 @@ impl Interrupts {
         }
     }
 
-    /// Runs work that changes nothing, until it ends or a signal comes.
+    /// Runs `work`, but abandons it if a signal arrives. So `work` must not change anything.
     pub(super) async fn unless_caught<T>(
         &self,
         work: impl Future<Output = T>,
@@ -80,21 +83,21 @@ impl Interrupts {
 
     /// Records a signal.
     pub fn raise(&self, signal: Signal) {
-        if self.0.0.get().is_none() {
-            self.0.0.set(Some(signal));
+        if self.first.get().is_none() {
+            self.first.set(Some(signal));
         }
-        self.0.1.notify_waiters();
+        self.arrival.notify_waiters();
     }
 
-    /// The signal that came, if one did.
+    /// The first signal, if one has arrived.
     pub fn caught(&self) -> Option<Signal> {
-        self.0.0.get()
+        self.first.get()
     }
 
     /// Waits for a signal.
     pub async fn wait(&self) -> Signal {
         loop {
-            let notified = self.0.1.notified();
+            let notified = self.arrival.notified();
             if let Some(signal) = self.caught() {
                 return signal;
             }

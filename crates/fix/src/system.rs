@@ -1,14 +1,16 @@
-//! Everything that a fix reads and changes. Nothing else in `fix` touches the host: what decides and what acts can be
-//! run on a fake host, where each durable act can fail or be the last.
+//! The interface through which a fix reads and changes the host. Tests implement it with a fake host, on which any write
+//! can fail or be the last one before a crash.
 
 mod copy;
 mod file;
+mod foreign;
 mod interfaces;
 mod program;
 pub mod real;
 pub(crate) mod replay;
 
-use super::error::Result;
+use crate::api::text;
+use crate::error::Result;
 use futures_util::future::LocalBoxFuture;
 use hyper::Method;
 use serde_json::Value;
@@ -17,159 +19,107 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_checks::forecast::StrandedData;
-use swarm_facts::Snapshot;
-use swarm_facts::Timestamp;
 use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
+use swarm_facts::{Snapshot, Timestamp};
 
-/// A result that has to be waited for.
+/// A boxed future, so that [`System`] can be a trait object.
 pub type Pending<'a, T> = LocalBoxFuture<'a, T>;
 
-/// The host and its engine.
+/// The host and its engine. A method that changes a file returns only once the change is on disk.
 pub trait System {
-    /// The content of a configuration file that may be replaced; none where there is no such file.
+    /// Reads a configuration file that is going to be replaced. `None` if it does not exist.
     ///
     /// # Errors
-    /// Where it may not be replaced: a link, a directory, another user's file in /etc.
+    /// If the file must not be replaced, such as a link, a directory or another user's file in /etc.
     fn config(&self, path: &Path) -> Result<Option<Vec<u8>>>;
 
-    /// Replaces a configuration file as a whole, if it still is `before`; owner, mode and attributes stay.
+    /// Replaces a configuration file atomically, and keeps its owner, mode and attributes. `None` stands for a missing file.
     ///
     /// # Errors
-    /// Where it was changed meanwhile or cannot be written.
+    /// If the content is no longer `before`, or the file cannot be written.
     fn replace(&self, path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) -> Result<()>;
 
-    /// The content of a file; none where there is no such file.
-    ///
-    /// # Errors
-    /// Where it cannot be read.
+    /// Reads a file. `None` if it does not exist.
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>>;
 
-    /// The size of a file in bytes; none where there is no such file.
+    /// The size of a file in bytes. `None` if it does not exist.
     fn size(&self, path: &Path) -> Option<u64>;
 
-    /// Whether there is such a directory.
     fn is_directory(&self, path: &Path) -> bool;
 
-    /// Removes a file; on disk when it returns.
-    ///
-    /// # Errors
-    /// Where it cannot be removed.
     fn remove_file(&self, path: &Path) -> Result<()>;
 
-    /// Creates a directory for root alone; false where it exists.
-    ///
-    /// # Errors
-    /// Where it cannot be created.
+    /// Creates a directory that only root can read. Returns false if it already exists.
     fn create_directory(&self, path: &Path) -> Result<bool>;
 
-    /// Creates a file for root alone; on disk when it returns.
-    ///
-    /// # Errors
-    /// Where it exists or cannot be written.
+    /// Creates a file that only root can read. Fails if it already exists.
     fn create(&self, path: &Path, content: &[u8]) -> Result<()>;
 
-    /// Appends to a file, all or nothing; on disk when it returns.
-    ///
-    /// # Errors
-    /// Where it cannot be written.
+    /// Appends all of `content` to a file, or nothing.
     fn append(&self, path: &Path, content: &[u8]) -> Result<()>;
 
-    /// Makes a file shorter; on disk when it returns.
-    ///
-    /// # Errors
-    /// Where it cannot be written.
     fn truncate(&self, path: &Path, length: u64) -> Result<()>;
 
-    /// The names in a directory, sorted; none where there is no such directory.
-    ///
-    /// # Errors
-    /// Where it cannot be read.
+    /// The sorted names in a directory. A missing directory counts as empty.
     fn list(&self, directory: &Path) -> Result<Vec<String>>;
 
-    /// Copies a directory for root alone and compares the copy; on disk when it returns.
-    ///
-    /// # Errors
-    /// Where it cannot be copied.
+    /// Copies a directory without the file `except`, and verifies the copy. Only root can read it.
     fn copy_tree(&self, from: &Path, to: &Path, except: Option<&str>) -> Result<()>;
 
-    /// Tests whether [`Self::copy_tree`] would find room in a folder.
-    ///
-    /// # Errors
-    /// If it would not.
+    /// Fails if [`Self::copy_tree`] would not find enough room in `folder`.
     fn ensure_room_for_copy(&self, from: &Path, folder: &Path) -> Result<()>;
 
-    /// Puts a copy of a directory in the place of another one.
-    ///
-    /// # Errors
-    /// Where it cannot be copied.
+    /// Replaces the contents of the directory `place` with those of `copy`.
     fn install_tree(&self, copy: &Path, place: &Path) -> Result<()>;
 
     /// The value of a kernel parameter.
-    ///
-    /// # Errors
-    /// Where there is no such parameter.
     fn sysctl(&self, key: &str) -> Result<String>;
 
     /// Sets a kernel parameter until the next boot.
-    ///
-    /// # Errors
-    /// Where the kernel refuses it.
     fn set_sysctl(&self, key: &str, to: &str) -> Result<()>;
 
-    /// How many users a loaded kernel module has; none where it is not loaded.
+    /// The use count of a kernel module. `None` if it is not loaded.
     fn module_users(&self, name: &str) -> Option<u64>;
 
-    /// Runs a program to its end, without a shell; its standard output.
+    /// Runs a program without a shell, and returns its standard output.
     ///
     /// # Errors
-    /// Where it cannot be started, does not end in time or fails.
+    /// If the program cannot be started, does not end in time, or fails.
     fn run(&self, argv: &[String], limit: Duration) -> Result<String>;
 
-    /// Whether this host has an address.
+    /// Whether an address belongs to this host.
     fn holds(&self, addr: IpAddr) -> bool;
 
-    /// The addresses of an interface of this host.
     fn interface_addresses(&self, name: &str) -> Vec<IpAddr>;
 
     /// Whether a packet to this address would leave this host.
     fn has_route(&self, to: SocketAddr) -> bool;
 
-    /// The kernel's neighbour entry of an address.
-    ///
-    /// # Errors
-    /// Where the kernel does not answer.
+    /// The kernel's neighbour entry for an address.
     fn neighbour(&self, addr: IpAddr) -> io::Result<Option<NeighbourStatus>>;
 
-    /// Whether a TCP port of this host can be bound.
-    ///
-    /// # Errors
-    /// Where it cannot.
+    /// Fails if a TCP port of this host cannot be bound.
     fn can_bind(&self, port: u16) -> io::Result<()>;
 
-    /// The pid of dockerd on this host.
+    /// The pid of dockerd. `None` if it is not running.
     fn engine_pid(&self) -> Option<u32>;
 
-    /// What starts and stops dockerd on this host.
     fn service_manager(&self) -> Option<ServiceManager>;
 
     /// Makes the service manager forget failed starts of dockerd. systemd refuses a start after three within a minute.
     fn reset_start_limit(&self);
 
     /// Sends SIGHUP to dockerd.
-    ///
-    /// # Errors
-    /// Where there is no such process.
     fn reload_engine(&self, pid: u32) -> Result<()>;
 
-    /// Who and where the engine and this host are.
     fn identity(&self) -> Pending<'_, Identity>;
 
-    /// Why changes by this process would not reach the host of the engine.
+    /// Why changes by this process would not reach the host of the engine. `None` if they would.
     fn foreign(&self) -> Option<String>;
 
-    /// A request to the engine; null where the answer has no body.
+    /// Sends a request to the engine. An answer without a body gives null.
     fn api<'a>(
         &'a self,
         method: Method,
@@ -177,7 +127,7 @@ pub trait System {
         body: &'a Value,
     ) -> Pending<'a, Result<Value>>;
 
-    /// Whether the engine answers.
+    /// Fails if the engine does not answer.
     fn ping(&self) -> Pending<'_, Result<()>>;
 
     /// Tries to connect to a TCP port.
@@ -186,22 +136,13 @@ pub trait System {
     /// Asks a manager for the root CA of its swarm.
     fn greet(&self, addr: SocketAddr, limit: Duration) -> Pending<'_, TlsHandshake>;
 
-    /// The end of the raft log below the swarm state of an engine; none where there is no log.
-    ///
-    /// # Errors
-    /// Where it cannot be read.
+    /// The end of the raft log in a swarm state. `None` if there is no log.
     fn raft_log(&self, state: &Path) -> Result<Option<RaftLog>>;
 
     /// How often the root CA was rotated on demand, according to the raft log below a swarm state.
-    ///
-    /// # Errors
-    /// Where the log cannot be read or decrypted.
     fn forced_rotations(&self, state: &Path) -> Result<u64>;
 
-    /// What running tasks keep on the other managers, according to the raft log below a swarm state.
-    ///
-    /// # Errors
-    /// Where the log cannot be read or decrypted.
+    /// The data that running tasks keep on the other managers, according to the raft log in a swarm state.
     fn data_on_other_managers(&self, state: &Path) -> Result<Vec<StrandedData>>;
 
     /// The facts that a forecast needs, whichever checks the user has selected.
@@ -210,17 +151,15 @@ pub trait System {
     /// The log of the engine, as far as it can be read.
     fn engine_log(&self) -> Pending<'_, Option<Log>>;
 
-    /// The time.
     fn now(&self) -> Timestamp;
 
     /// A clock that never goes back.
     fn uptime(&self) -> Duration;
 
-    /// Waits.
     fn sleep(&self, time: Duration) -> Pending<'_, ()>;
 }
 
-/// What the kernel's neighbour table says about an address.
+/// An entry of the kernel's neighbour table.
 #[derive(Clone, Copy, Debug)]
 pub struct NeighbourStatus {
     /// The kernel asked and no host answered.
@@ -229,7 +168,7 @@ pub struct NeighbourStatus {
     pub confirmed: Duration,
 }
 
-/// What starts and stops dockerd.
+/// The program that starts and stops dockerd.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ServiceManager {
     /// systemd, with the unit of dockerd.
@@ -264,15 +203,28 @@ impl ServiceManager {
     }
 }
 
-/// Which engine on which boot of which host.
+/// Identifies an engine, its host and the current boot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Identity {
-    /// The node id of the engine; empty in no swarm; none where the engine does not answer.
+    /// Empty outside a swarm, and `None` if the engine does not answer.
     pub node_id: Option<String>,
-    /// The id of the cluster; empty in no swarm and on a worker.
+    /// Empty outside a swarm and on a worker.
     pub cluster_id: Option<String>,
-    /// The machine id of this host.
     pub machine_id: String,
-    /// The boot id of this host's kernel.
     pub boot_id: String,
+}
+
+impl Identity {
+    /// The IDs that the engine reports in `/info`. Those of the host are left empty.
+    fn from_info(info: &Value) -> Self {
+        Self {
+            node_id: Some(text(&info["Swarm"]["NodeID"]).to_owned()),
+            cluster_id: Some(text(&info["Swarm"]["Cluster"]["ID"]).to_owned()),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn known_cluster(&self) -> Option<&str> {
+        self.cluster_id.as_deref().filter(|id| !id.is_empty())
+    }
 }

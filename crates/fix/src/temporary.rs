@@ -1,4 +1,4 @@
-//! The fixes that a reboot of this host would undo.
+//! Reports the fixes that a reboot of this host would undo.
 
 use crate::journal::{self, Outcome};
 use crate::lasting::Until;
@@ -10,38 +10,36 @@ use swarm_examine::fleet::Login;
 use swarm_model::Findings;
 use swarm_options::Source;
 
-/// The findings about them. `None` unless `node` is the name of this host, and its receipts can be read.
+/// The findings about temporary fixes. `None` unless `node` is this host and its receipts can be read.
 pub async fn temporary_fixes(
     node: &str,
     source: &Source,
     state_dir: &Path,
 ) -> Option<Findings<'static>> {
     let system = RealSystem::of_files();
-    let (host, boot) = (system.hostname(), system.identity().await.boot_id);
-    if host.as_str() != node
-        || source.root != Path::new("/")
-        || !matches!(Login::of(source), Ok(None))
-    {
+    let host = system.hostname();
+    let boot = system.identity().await.boot_id;
+    let is_this_host = host.as_str() == node
+        && source.root == Path::new("/")
+        && matches!(Login::of(source), Ok(None));
+    if !is_this_host {
         return None;
     }
+
+    let records = journal::records(&state_dir.join("receipts"), &system).ok()?;
     let mut out = Findings::new(&META);
-    for record in journal::records(&state_dir.join("receipts"), &system)
-        .ok()?
-        .into_iter()
-        .flat_map(|(_, record)| record)
-    {
-        let is_in_effect = record.outcome != Some(Outcome::RolledBack)
-            && record
-                .begun
-                .identity
-                .is_some_and(|then| then.boot_id == boot);
-        let expiries = record
+    for record in records.into_iter().filter_map(|(_, record)| record.ok()) {
+        let is_of_this_boot = record
             .begun
-            .shown
-            .expiries
-            .iter()
-            .filter(|expiry| expiry.until == Until::Reboot);
-        let steps: Vec<_> = expiries.map(|expiry| expiry.step((&host).into())).collect();
+            .identity
+            .is_some_and(|then| then.boot_id == boot);
+        let is_in_effect = is_of_this_boot && record.outcome != Some(Outcome::RolledBack);
+
+        let expiries = record.begun.shown.expiries.iter();
+        let steps: Vec<_> = expiries
+            .filter(|expiry| expiry.until == Until::Reboot)
+            .map(|expiry| expiry.step((&host).into()))
+            .collect();
         if is_in_effect && !steps.is_empty() {
             report(&record.id, &record.begun.title, steps, &host, &mut out);
         }

@@ -1,127 +1,221 @@
-//! Undoing a fix: with the same levels, the same confirmation and the same refusals as the fix.
+//! `undo`: reverts a fix, with the same levels, confirmations and refusals as the fix itself.
 
-use super::consent::Permission;
-use super::error::{FixError, Result};
-use super::journal::{self, Event, Outcome, Receipt, Record, StepState};
-use super::ops::{Reversal, check_undo, undo_notes};
-use super::run;
-use super::{FixContext, Level};
 use crate::comeback;
-use crate::consent::ask_at_terminal;
+use crate::consent::{Permission, ask_at_terminal};
+use crate::context::FixContext;
 use crate::decision::{Assessment, Cleared, Terms};
+use crate::ended::Ended;
+use crate::error::{Expected, FixError, Result};
+use crate::history::{history, last_fix};
+use crate::journal::{self, Event, Outcome, Receipt, Record};
+use crate::lock::StateLock;
+use crate::ops::{Operation, Reversal, check_undo, undo_notes};
 use crate::preview::Preview;
 use crate::problem::Problem;
+use crate::run;
+use crate::show;
+use crate::signals::Interrupts;
+use crate::system::real::RealSystem;
+use futures_util::future::LocalBoxFuture;
 use std::io::IsTerminal as _;
 use std::path::Path;
 use swarm_checks::forecast::Impact;
+use swarm_examine::request::{ExtraFacts, options};
 use swarm_model::Subject;
-use swarm_options::Confirmation;
-use swarm_terminal::Console;
+use swarm_options::{Confirmation, Level, Receipts, Source};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 
-/// What was decided about an undo.
-pub(super) enum Decision {
-    /// There is nothing to do, and why.
-    Nothing(String),
-    /// It may go on after this consent; what it would do, the last operation first, and its side effects.
-    Ready {
-        record: Box<Record>,
-        level: Level,
-        lines: Vec<String>,
-        notes: Vec<String>,
-    },
-}
-
-/// What undoing a receipt would do here.
+/// Undoes one fix. If no receipt is named, it offers the last fix at a terminal, and otherwise lists the receipts.
 ///
 /// # Errors
-/// Where it is refused.
-pub(super) async fn plan(receipts: &Path, id: &str, context: &FixContext<'_>) -> Result<Decision> {
-    let record = find(receipts, id, context)?;
+/// If the undo is refused.
+pub fn undo<'a>(
+    receipt: Option<&'a str>,
+    source: &'a Source,
+    receipts: &'a Receipts,
+    confirmation: &'a Confirmation,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, Expected<Ended>> {
+    Box::pin(async move {
+        let may_offer = receipt.is_none() && !confirmation.yes && std::io::stdin().is_terminal();
+        let last = if may_offer { last_fix(receipts)? } else { None };
+        let Some(id) = receipt.or(last.as_deref()) else {
+            return list_receipts(receipts, console);
+        };
+
+        let interrupts = Interrupts::default();
+        let work = async {
+            let system = RealSystem::new(options(source, ExtraFacts::default())?);
+            system.ensure_is_engine_host()?;
+            let state = StateLock::lock(&receipts.state_dir)?;
+            let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
+            undo_receipt(id, &state.receipts, confirmation, &context, console).await
+        };
+        interrupts
+            .during(work)
+            .await
+            .map_err(|error| ExpectedError::usage(error.to_string()))?
+    })
+}
+
+fn list_receipts(receipts: &Receipts, console: &Console) -> Expected<Ended> {
+    let (lines, _) = history(receipts)?;
+    console.say(
+        MessageKind::Plain,
+        "Name the receipt to undo: swarm-doctor undo RECEIPT",
+    );
+    console.lines(&lines);
+    Ok(Ended::with_exit(ExitCode::Usage, String::new()))
+}
+
+/// Shows how a receipt would be undone, asks for consent, and undoes it. The caller holds the lock.
+///
+/// # Errors
+/// If the undo is refused.
+pub async fn undo_receipt(
+    id: &str,
+    receipts: &Path,
+    confirmation: &Confirmation,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Expected<Ended> {
+    let record = find_record(receipts, id, context)?;
     if record.outcome == Some(Outcome::RolledBack) {
-        return Ok(Decision::Nothing(format!("{id} is rolled back already.")));
+        let summary = format!("{id} is rolled back already.");
+        return Ok(Ended::with_exit(ExitCode::Healthy, summary));
     }
-    if let Some((operation, why)) = record.irreversible(context).await {
-        return Err(FixError::Refused(format!(
-            "{id} cannot be undone: {}: {why}",
-            operation.describe()
-        )));
-    }
+    ensure_reversible(&record, context).await?;
     if record.needs_no_undo() && record.outcome.is_some() {
-        return Ok(Decision::Nothing(format!("{id} has nothing to undo.")));
+        let summary = format!("{id} has nothing to undo.");
+        return Ok(Ended::with_exit(ExitCode::Healthy, summary));
     }
-    run::ensure_same_engine(&record, context).await?;
-    let pending: Vec<_> = record
-        .steps
-        .iter()
-        .rev()
-        .filter(|step| step.state != StepState::Reverted)
-        .collect();
-    let reverted = |reversal| matches!(reversal, Reversal::Revert | Reversal::RevertLast);
-    let operations: Vec<_> = pending
-        .iter()
-        .map(|step| &step.operation)
-        .filter(|operation| reverted(operation.reversal()))
-        .collect();
-    // Of a change that is half done, as much as possible is rolled back.
-    if !matches!(record.outcome, None | Some(Outcome::PartlyRolledBack)) {
-        let refused =
-            |why| FixError::Refused(format!("{id} cannot be undone: {why}. Nothing was changed"));
-        check_undo(&operations, context).await.map_err(refused)?;
-    }
-    let notes = undo_notes(&operations);
+
+    let operations = operations_to_revert(&record);
+    ensure_nothing_changed(&record, &operations, context).await?;
+    let assessment = assess(receipts, &record, context).await?;
+    show_undo(&record, &operations, console);
+    show::forecast(console, assessment.forecast());
+
+    let restored = operations.len();
     let level = operations
         .iter()
         .map(|operation| operation.level())
         .max()
         .unwrap_or(Level::Safe);
-    let lines = operations
+    let Some(cleared) =
+        get_consent(assessment, record, level, confirmation, context, console).await?
+    else {
+        return Ok(Ended::with_exit(
+            ExitCode::Refused,
+            "Nothing was changed.".into(),
+        ));
+    };
+
+    if revert_receipt(receipts, &cleared, context, console).await? == Outcome::RolledBack {
+        let summary = format!("Undone: {restored} of {restored} operations of {id}.");
+        Ok(Ended::with_exit(ExitCode::Healthy, summary))
+    } else {
+        let summary = format!("{id} is only partly undone.");
+        Ok(Ended::with_exit(ExitCode::Refused, summary))
+    }
+}
+
+fn find_record(receipts: &Path, id: &str, context: &FixContext<'_>) -> Result<Record> {
+    for (name, record) in journal::records(receipts, context.system)? {
+        if name == id {
+            return record;
+        }
+    }
+    Err(FixError::Refused(format!(
+        "there is no receipt {id:?}; list them with: swarm-doctor history"
+    )))
+}
+
+async fn ensure_reversible(record: &Record, context: &FixContext<'_>) -> Result<()> {
+    let id = &record.id;
+    match record.find_irreversible(context).await {
+        Some((operation, why)) => Err(FixError::Refused(format!(
+            "{id} cannot be undone: {}: {why}",
+            operation.describe()
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The newest operation comes first.
+fn operations_to_revert(record: &Record) -> Vec<&Operation> {
+    record
+        .unreverted_steps()
+        .rev()
+        .map(|step| &step.operation)
+        .filter(|operation| {
+            matches!(
+                operation.reversal(),
+                Reversal::Revert | Reversal::RevertLast
+            )
+        })
+        .collect()
+}
+
+/// Refuses if the engine, a service or a file has changed since the fix.
+async fn ensure_nothing_changed(
+    record: &Record,
+    operations: &[&Operation],
+    context: &FixContext<'_>,
+) -> Result<()> {
+    run::ensure_same_engine(record, context).await?;
+
+    // A half-done change is rolled back as far as possible, even if one of its objects has changed.
+    if matches!(record.outcome, None | Some(Outcome::PartlyRolledBack)) {
+        return Ok(());
+    }
+
+    let id = &record.id;
+    check_undo(operations, context).await.map_err(|why| {
+        FixError::Refused(format!("{id} cannot be undone: {why}. Nothing was changed"))
+    })
+}
+
+fn show_undo(record: &Record, operations: &[&Operation], console: &Console) {
+    let Record { id, begun, .. } = record;
+    let headline = format!(
+        "{id}: {} on {}: {}",
+        begun.check, begun.subject, begun.title
+    );
+    console.say(MessageKind::Plain, &headline);
+
+    console.say(MessageKind::Plain, "Undoing it brings that problem back:");
+    let lines: Vec<_> = operations
         .iter()
         .map(|operation| operation.describe_revert())
         .collect();
-    Ok(Decision::Ready {
-        record: Box::new(record),
-        level,
-        lines,
-        notes,
-    })
-}
-
-/// The receipt with this id.
-fn find(receipts: &Path, id: &str, context: &FixContext<'_>) -> Result<Record> {
-    let all = journal::records(receipts, context.system)?;
-    let found = all
-        .into_iter()
-        .find(|(name, _)| name == id)
-        .map(|(_, record)| record);
-    found.unwrap_or_else(|| {
-        Err(FixError::Refused(format!(
-            "there is no receipt {id:?}; list them with: swarm-doctor history"
-        )))
-    })
+    console.lines(&lines);
+    for note in undo_notes(operations) {
+        console.say(MessageKind::Plain, &note);
+    }
 }
 
 /// Forecasts the undo of a receipt.
-pub(super) async fn assess(
-    receipts: &Path,
-    record: &Record,
-    context: &FixContext<'_>,
-) -> Result<Assessment> {
+async fn assess(receipts: &Path, record: &Record, context: &FixContext<'_>) -> Result<Assessment> {
     let preview = Preview::of_undo(record, receipts, context).await?;
     let subject = Problem::of_receipt(record).subject;
-    let is_its_object = |name: &str| {
-        subject == Subject::workload(name)
-            || preview.updated_services().any(|service| service == name)
-            || preview
-                .impacts
-                .contains(&Impact::StopContainer(name.to_owned()))
-    };
-    Ok(Assessment::of_this_host(&preview, context)
-        .await?
-        .expecting_the_old_problem(is_its_object))
+    let assessment = Assessment::of_this_host(&preview, context).await?;
+    Ok(assessment.tolerating_old_problem(|name| is_fixed_object(name, &subject, &preview)))
+}
+
+/// Whether the fix was about this service or container, or has changed it.
+fn is_fixed_object(name: &str, subject: &Subject, preview: &Preview) -> bool {
+    *subject == Subject::workload(name)
+        || preview.updated_services().any(|service| service == name)
+        || preview
+            .impacts
+            .contains(&Impact::StopContainer(name.to_owned()))
 }
 
 /// Gets the consent to an undo. `None` if the user declines.
-pub(super) async fn decide(
+async fn get_consent(
     assessment: Assessment,
     record: Record,
     level: Level,
@@ -131,7 +225,7 @@ pub(super) async fn decide(
 ) -> Result<Option<Cleared<Record>>> {
     let has_terminal = std::io::stdin().is_terminal();
     // A script that names the receipt has confirmed an undo that restarts nothing.
-    let yes = confirmation.yes || level == Level::Safe && !has_terminal;
+    let yes = confirmation.yes || (level == Level::Safe && !has_terminal);
     let permission = Permission {
         yes,
         level: confirmation.level,
@@ -156,11 +250,7 @@ pub(super) async fn decide(
     }
 }
 
-/// Undoes it.
-///
-/// # Errors
-/// Where the journal cannot be read.
-pub(super) async fn apply(
+async fn revert_receipt(
     receipts: &Path,
     record: &Cleared<Record>,
     context: &FixContext<'_>,
@@ -169,7 +259,7 @@ pub(super) async fn apply(
     let containers =
         comeback::plain_containers(record.steps.iter().map(|step| &step.operation), context).await;
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
-    // Neither a full disk nor an unversioned journal, which has no such record, prevents an undo.
-    drop(receipt.note(&Event::Undoing));
+    // The error is ignored, because neither a full disk nor an unversioned journal, which lacks this event, may prevent an undo.
+    let _ = receipt.note(&Event::Undoing);
     run::revert_all(&mut receipt, &containers, context, console).await
 }

@@ -1,6 +1,7 @@
-//! What a fix cannot vouch for: tasks that are not back, and earlier findings whose subject went out of sight.
+//! Keeps the report after a fix from looking healthy too early. While tasks are not back, an earlier finding may be missing
+//! only because its check cannot see them.
 
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::workload::{self, Outage};
 use std::time::Duration;
 use swarm_diagnosis::judge::{Diagnosis, Status, Verdict};
@@ -10,7 +11,7 @@ use swarm_model::{Finding, Severity, Subject};
 /// The id under which the report of a fix lists the tasks that it waited for.
 const TASKS_NOT_BACK: &str = "change/tasks-not-running";
 
-/// What the checks cannot see after dockerd was stopped or started.
+/// The tasks that the checks cannot see after dockerd was stopped or started.
 #[derive(Default)]
 pub(crate) struct OutOfSight {
     outage: Option<Outage>,
@@ -33,14 +34,8 @@ pub(crate) fn vanished<'a>(earlier: &'a [Finding], now: &Diagnosis) -> Vec<&'a F
 impl OutOfSight {
     /// The services that ran in full before, and lack tasks now.
     pub(crate) fn between(before: &Diagnosis, after: &Diagnosis) -> Self {
-        let short = |diagnosis: &Diagnosis| -> Vec<String> {
-            let services = diagnosis.services.iter().flat_map(|map| &map.services);
-            services
-                .filter(|service| service.tasks.len() < service.wanted)
-                .map(|service| service.name.clone())
-                .collect()
-        };
-        let (known, mut down) = (short(before), short(after));
+        let known = services_lacking_tasks(before);
+        let mut down = services_lacking_tasks(after);
         down.retain(|name| !known.contains(name));
         Self {
             outage: (!down.is_empty()).then_some(Outage::Services(down)),
@@ -52,33 +47,34 @@ impl OutOfSight {
         self.outage.is_some()
     }
 
+    /// Asks the engine of this host which tasks are down or have left.
     pub(crate) async fn now(context: &FixContext<'_>) -> Self {
-        let local = workload::local_services(context).await.unwrap_or_default();
-        let departed = context
-            .ran_here
-            .iter()
-            .flat_map(|before| before.difference(&local))
-            .cloned()
-            .collect();
+        let local = context.local_services().await.unwrap_or_default();
+        let departed = match &context.ran_here {
+            Some(before) => before.difference(&local).cloned().collect(),
+            None => Vec::new(),
+        };
         Self {
             outage: workload::outage(context).await,
             departed,
         }
     }
 
-    /// Marks the diagnosis as incomplete where it proves nothing yet. Returns a line for each open point.
+    /// Marks the checks that prove nothing yet as unknown. Returns a line for each open point.
     pub(crate) fn note(&self, earlier: &[Finding], diagnosis: &mut Diagnosis) -> Vec<String> {
         let mut lines = Vec::new();
         for finding in vanished(earlier, diagnosis) {
-            let Some(why) = self.hides(finding, diagnosis) else {
+            // If its check can see the subject, the problem is really gone.
+            let Some(why) = self.why_hidden(finding, diagnosis) else {
                 continue;
             };
             lines.push(format!(
                 "Still open: {} ({}). It could not be checked again: {why}.",
                 finding.summary, finding.check
             ));
-            leave_open(finding, why, diagnosis);
+            mark_as_unknown(finding, why, diagnosis);
         }
+
         if let Some(outage) = &self.outage {
             lines.push(format!("Not finished: {outage}."));
             diagnosis.verdicts.push(Verdict {
@@ -86,7 +82,7 @@ impl OutOfSight {
                 title: "tasks have not started again after a fix".into(),
                 healthy: "".into(),
                 status: Status::Unknown,
-                unknown: vec![(Subject::Cluster, gap(outage.to_string()))],
+                unknown: vec![(Subject::Cluster, undecidable_gap(outage.to_string()))],
                 took: Duration::ZERO,
             });
         } else if diagnosis.is_starting() {
@@ -96,7 +92,7 @@ impl OutOfSight {
     }
 
     /// Why the check of a finding cannot see its subject.
-    fn hides(&self, finding: &Finding, diagnosis: &Diagnosis) -> Option<String> {
+    fn why_hidden(&self, finding: &Finding, diagnosis: &Diagnosis) -> Option<String> {
         let verdict = diagnosis
             .verdicts
             .iter()
@@ -107,6 +103,7 @@ impl OutOfSight {
         {
             return Some(gap.why.to_string());
         }
+
         match (&finding.subject, &self.outage) {
             (Subject::Service(_) | Subject::Network(_), Some(outage)) => Some(outage.to_string()),
             (Subject::Service(name), None) if self.departed.contains(name) => {
@@ -117,7 +114,15 @@ impl OutOfSight {
     }
 }
 
-fn leave_open(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
+fn services_lacking_tasks(diagnosis: &Diagnosis) -> Vec<String> {
+    let services = diagnosis.services.iter().flat_map(|map| &map.services);
+    services
+        .filter(|service| service.tasks.len() < service.wanted)
+        .map(|service| service.name.clone())
+        .collect()
+}
+
+fn mark_as_unknown(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
     let verdict = diagnosis
         .verdicts
         .iter_mut()
@@ -125,11 +130,13 @@ fn leave_open(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
     let Some(verdict) = verdict.filter(|verdict| !verdict.is_open()) else {
         return;
     };
-    verdict.unknown.push((finding.subject.clone(), gap(what)));
+    verdict
+        .unknown
+        .push((finding.subject.clone(), undecidable_gap(what)));
     verdict.status = verdict.status.max(Status::Unknown);
 }
 
-fn gap(what: String) -> Gap {
+fn undecidable_gap(what: String) -> Gap {
     let source = Source {
         need: FactGroup::Tasks,
         artifact: String::new(),

@@ -1,13 +1,11 @@
-//! One node's part in a fix.
+//! Describes one node's part in a fix, and plans and applies it on this host.
 
-use crate::FixContext;
 use crate::comeback;
+use crate::context::FixContext;
 use crate::decision::Cleared;
 use crate::error::{FixError, Result};
-use crate::journal::failures;
-use crate::journal::{self, Outcome};
-use crate::ops::Operation;
-use crate::ops::Planned;
+use crate::journal::{self, Outcome, failures};
+use crate::ops::{Operation, Planned};
 use crate::sequence::{Heading, Sequence};
 use crate::spec::diff::ServiceDiff;
 use serde::{Deserialize, Serialize};
@@ -17,16 +15,17 @@ use swarm_checks::forecast::{Impact, Pin};
 use swarm_model::{Repair, Step};
 use swarm_terminal::Console;
 
+/// The changes that are asked of one node. They can be sent to it over ssh.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Work {
-    /// Whether it only prevents losses of the work that follows.
+    /// Whether this work only prevents the losses of the work that follows.
     pub(crate) is_safeguard: bool,
     /// The pins that the forecast has asked for.
     pub(crate) pins: Vec<Pin>,
     /// The key that unlocks this manager after its restart.
     pub(crate) unlock_key: Option<String>,
-    /// What the caller does around these operations, and the forecast has to include.
+    /// The impacts of what the caller does around these operations. The forecast has to include them.
     pub(crate) further_impacts: Vec<Impact>,
     pub(crate) host: Option<HostSteps>,
     pub(crate) rejoin: Option<Rejoin>,
@@ -47,7 +46,7 @@ pub(crate) struct HostSteps {
 /// A worker leaves the swarm, and joins it again at the new address of its manager.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Rejoin {
-    /// The ID under which the manager lists it.
+    /// The worker's old node ID.
     pub(crate) id: String,
     pub(crate) availability: String,
     pub(crate) manager: String,
@@ -57,24 +56,15 @@ pub(crate) struct Rejoin {
 /// Does work on this host, whichever node has asked for it. The caller holds the lock on the receipts.
 pub(crate) struct Worker<'a> {
     pub(crate) context: &'a FixContext<'a>,
-
     pub(crate) receipts: &'a Path,
     pub(crate) console: &'a Console,
 }
 
 impl Worker<'_> {
-    /// The operations, once all that they need is known to be there. Changes nothing.
+    /// Turns work into operations and checks their preconditions, without changing anything.
     pub(crate) async fn plan(&self, work: &Work) -> Result<Planned> {
         let context = self.context;
-        for (id, record) in journal::records(self.receipts, context.system)? {
-            if record?.outcome.is_none() {
-                let why = format!(
-                    "the fix {id} was interrupted; first run `swarm-doctor run --fix` on {}",
-                    context.here
-                );
-                return Err(FixError::Refused(why));
-            }
-        }
+        self.ensure_no_open_receipt()?;
         if let Some(key) = &work.unlock_key {
             comeback::keep_unlock_key(key, context).await?;
         }
@@ -82,7 +72,7 @@ impl Worker<'_> {
         let mut planned = Planned::with_pins(work.pins.clone());
         planned.further_impacts.clone_from(&work.further_impacts);
         for step in work.host.iter().flat_map(|host| &host.steps) {
-            planned.step(step, context).await?;
+            planned.add_step(step, context).await?;
         }
         if let Some(rejoin) = &work.rejoin {
             planned
@@ -90,18 +80,18 @@ impl Worker<'_> {
                 .await?;
         }
         for repair in &work.repairs {
-            planned.repair(repair, context).await?;
+            planned.add_repair(repair, context).await?;
         }
         for (path, diff) in &work.stack_edits {
             planned.write_stack_file(path, diff, context)?;
         }
         planned.put_other_pins_first(context).await?;
 
-        if planned
+        let changes_availability = planned
             .operations
             .iter()
-            .any(|operation| matches!(operation, Operation::Availability(_)))
-        {
+            .any(|operation| matches!(operation, Operation::Availability(_)));
+        if changes_availability {
             planned.notes.extend(self.earlier_pins()?);
         }
         planned.ensure_room(self.receipts, context)?;
@@ -111,13 +101,25 @@ impl Worker<'_> {
         Ok(planned)
     }
 
-    /// A sentence on each pin of an earlier fix. It may be why a service waits for a drained node.
+    fn ensure_no_open_receipt(&self) -> Result<()> {
+        for (id, record) in journal::records(self.receipts, self.context.system)? {
+            if record?.outcome.is_none() {
+                return Err(FixError::Refused(format!(
+                    "the fix {id} was interrupted; first run `swarm-doctor run --fix` on {}",
+                    self.context.here
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// A note on each pin of an earlier fix, because a pin may be why a service waits for a drained node.
     fn earlier_pins(&self) -> Result<Vec<String>> {
         let mut notes = Vec::new();
         for (id, record) in journal::records(self.receipts, self.context.system)? {
             for step in record?.steps {
-                if let (Operation::Service(edit), journal::StepState::Applied) =
-                    (&step.operation, step.state)
+                if step.state == journal::StepState::Applied
+                    && let Operation::Service(edit) = &step.operation
                     && let Some(service) = edit.pinned_service()
                 {
                     notes.push(format!(
@@ -129,7 +131,7 @@ impl Worker<'_> {
         Ok(notes)
     }
 
-    /// Returns the id of a receipt that is still open.
+    /// Applies a plan, and returns the ID of its receipt, which stays open for the verification.
     pub(crate) async fn apply(
         &self,
         planned: &Cleared<Planned>,
@@ -140,7 +142,7 @@ impl Worker<'_> {
             ControlFlow::Break(failed) => Err(FixError::Failed(format!(
                 "{}. {}",
                 failed.error,
-                fate(&failed.id, failed.outcome)
+                describe_outcome(&failed.id, failed.outcome)
             ))),
         }
     }
@@ -150,8 +152,8 @@ impl Worker<'_> {
     }
 }
 
-/// What has become of the receipt of a failed fix.
-pub(crate) fn fate(id: &str, outcome: Option<Outcome>) -> String {
+/// Says what has become of the receipt of a failed fix.
+pub(crate) fn describe_outcome(id: &str, outcome: Option<Outcome>) -> String {
     match outcome {
         Some(outcome) => format!("{id} is {}", outcome.as_str()),
         None => format!(

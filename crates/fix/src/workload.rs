@@ -1,9 +1,8 @@
-//! Whether the tasks run again after dockerd was stopped or started. Checks are silent about a task that does not exist yet.
+//! Waits for the tasks after dockerd was stopped or started. The checks cannot do that, because they ignore tasks that do not exist yet.
 
-use crate::FixContext;
+use crate::api::{items, services_of, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::ops::{items, text};
-use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
@@ -17,14 +16,14 @@ use swarm_model::placement::satisfies;
 const RUNNING_CONTAINERS: &str = "/containers/json";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What does not run.
+/// The reason to believe that tasks are down.
 #[derive(Debug)]
 pub(crate) enum Outage {
     /// The engine cannot say what runs.
     Unknown(FixError),
     /// The node has no session with a manager yet.
     Connecting,
-    /// Its swarm component is locked or has failed.
+    /// The node's swarm component is locked or has failed.
     SwarmStopped,
     /// These services lack tasks.
     Services(Vec<String>),
@@ -33,7 +32,7 @@ pub(crate) enum Outage {
 }
 
 impl Outage {
-    /// How long it is worth waiting for its end.
+    /// How long it is worth waiting for the outage to end.
     fn patience(&self) -> Duration {
         match self {
             Self::SwarmStopped | Self::Unknown(FixError::NoEngine(_)) => Duration::ZERO,
@@ -63,21 +62,6 @@ impl fmt::Display for Outage {
     }
 }
 
-/// The services that have a running container on this node; `None` if the engine does not list them.
-pub(crate) async fn local_services(context: &FixContext<'_>) -> Option<BTreeSet<String>> {
-    context
-        .get(RUNNING_CONTAINERS)
-        .await
-        .ok()
-        .map(|containers| services_of(&containers))
-}
-
-fn services_of(containers: &Value) -> BTreeSet<String> {
-    let names = items(containers)
-        .filter_map(|container| container["Labels"]["com.docker.swarm.service.name"].as_str());
-    names.map(str::to_owned).collect()
-}
-
 /// Waits for the tasks, and returns what is still down at the time limit or at a signal.
 pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
     let began = context.system.uptime();
@@ -92,7 +76,7 @@ pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
     }
 }
 
-/// What is down now.
+/// The current outage, or `None` if all tasks run.
 pub(crate) async fn outage(context: &FixContext<'_>) -> Option<Outage> {
     ask_engine(context)
         .await
@@ -106,14 +90,14 @@ async fn ask_engine(context: &FixContext<'_>) -> Result<Option<Outage>> {
         "inactive" => Ok(None),
         "pending" => Ok(Some(Outage::Connecting)),
         "active" if swarm["ControlAvailable"] == true => {
-            on_manager(text(&swarm["NodeID"]).into(), context).await
+            find_outage_on_manager(text(&swarm["NodeID"]).into(), context).await
         }
-        "active" => on_worker(context).await,
+        "active" => find_outage_on_worker(context).await,
         _ => Ok(Some(Outage::SwarmStopped)),
     }
 }
 
-async fn on_worker(context: &FixContext<'_>) -> Result<Option<Outage>> {
+async fn find_outage_on_worker(context: &FixContext<'_>) -> Result<Option<Outage>> {
     let running = services_of(&context.get(RUNNING_CONTAINERS).await?);
     let missing: Vec<String> = match &context.ran_here {
         Some(before) => before.difference(&running).cloned().collect(),
@@ -126,7 +110,7 @@ async fn on_worker(context: &FixContext<'_>) -> Result<Option<Outage>> {
     Ok((!missing.is_empty()).then_some(Outage::NotBackOnWorker(missing)))
 }
 
-async fn on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outage>> {
+async fn find_outage_on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outage>> {
     let lists = [
         context.get("/nodes").await?,
         context.get("/services").await?,
@@ -134,6 +118,7 @@ async fn on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outag
     ];
     let lists = lists.map(|list| list.to_string().into_bytes());
     let snapshot = Snapshot::from_lists(context.here.clone(), context.system.now(), lists);
+
     let containers = context.get(RUNNING_CONTAINERS).await?;
     let containers = items(&containers)
         .map(|container| text(&container["Id"]))
@@ -148,7 +133,7 @@ async fn on_manager(id: NodeId, context: &FixContext<'_>) -> Result<Option<Outag
         .map_err(|gap| FixError::Failed(gap.why.to_string()))
 }
 
-/// What this manager knows better than swarm's lists, which lag behind a restart.
+/// The manager's own view of its tasks. Swarm's lists lag behind after a restart.
 struct RestartedManager<'a> {
     id: NodeId,
     /// The IDs of its running containers.
@@ -163,6 +148,7 @@ impl RestartedManager<'_> {
         if !is_ready(&self.id, ctx) {
             return Ok(Some(Outage::Connecting));
         }
+
         let down = ctx
             .snapshot
             .services
@@ -174,16 +160,10 @@ impl RestartedManager<'_> {
     }
 
     fn waits_for<'a>(&self, service: &'a Service, ctx: &CheckContext<'a>) -> bool {
-        let is_lost = |node: &Node| {
-            node.state == NodeState::Down || node.wants_manager && node.manager.is_none()
-        };
-        let nodes = ctx.snapshot.nodes.items().iter();
-        if nodes
-            .filter(|node| satisfies(&service.placement.constraints, node))
-            .all(is_lost)
-        {
+        if !has_possible_node(service, ctx) {
             return false;
         }
+
         let state = ctx.state_of(service);
         let ran_here = self
             .ran_here
@@ -211,6 +191,19 @@ impl RestartedManager<'_> {
     }
 }
 
+/// Whether a node that the service's constraints allow is neither down nor a former manager.
+fn has_possible_node(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let nodes = ctx.snapshot.nodes.items().iter();
+    nodes
+        .filter(|node| satisfies(&service.placement.constraints, node))
+        .any(|node| !is_lost(node))
+}
+
+fn is_lost(node: &Node) -> bool {
+    let is_former_manager = node.wants_manager && node.manager.is_none();
+    node.state == NodeState::Down || is_former_manager
+}
+
 fn is_ready(id: &NodeId, ctx: &CheckContext<'_>) -> bool {
     matches!(ctx.node(id), Ok(Some(node)) if node.state == NodeState::Ready)
 }
@@ -218,7 +211,7 @@ fn is_ready(id: &NodeId, ctx: &CheckContext<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     #[test]
     fn a_task_runs_only_with_its_container_and_on_a_ready_node() {

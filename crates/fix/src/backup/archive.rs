@@ -16,12 +16,12 @@ use swarm_os::sha256;
 const FORMAT: u32 = 1;
 const MANIFEST: &str = "manifest.json";
 const STATE: &str = "swarm";
-/// The most bytes and files that a swarm state is taken to have, and the most bytes of a manifest.
+/// Limits on what is unpacked: the size and file count of the swarm state, and the size of the manifest.
 const MAX_BYTES: u64 = 16 << 30;
 const MAX_FILES: usize = 10_000;
 const MAX_MANIFEST: u64 = 4 << 20;
 
-/// What a backup says of itself.
+/// The content of `manifest.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Manifest {
     format: u32,
@@ -46,19 +46,22 @@ pub(super) struct Origin {
 }
 
 /// The files of a swarm state that a backup needs besides the raft log, each with its size and the time of its last change.
-fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, SystemTime)>> {
+fn list_other_files(
+    state: &Path,
+    folder: &Path,
+) -> io::Result<BTreeMap<PathBuf, (u64, SystemTime)>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(state.join(folder))? {
         let entry = entry?;
-        let (path, metadata) = (folder.join(entry.file_name()), entry.metadata()?);
+        let path = folder.join(entry.file_name());
+        let metadata = entry.metadata()?;
+
         // The engine creates the task database again, and lost+found belongs to the file system.
-        if ["raft", "worker", "lost+found"]
-            .map(Path::new)
-            .contains(&path.as_path())
-        {
+        if matches!(path.to_str(), Some("raft" | "worker" | "lost+found")) {
             continue;
-        } else if metadata.is_dir() {
-            files.append(&mut listing(state, &path)?);
+        }
+        if metadata.is_dir() {
+            files.append(&mut list_other_files(state, &path)?);
         } else if metadata.is_file() {
             files.insert(path, (metadata.len(), metadata.modified()?));
         }
@@ -67,49 +70,57 @@ fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, Sy
 }
 
 /// Computes the digest of what is read through it.
-struct Digesting<R>(R, swarm_os::sha256::Context);
+struct Digesting<R> {
+    reader: R,
+    digest: sha256::Context,
+}
+
+impl<R> Digesting<R> {
+    fn new(reader: R) -> Self {
+        Self {
+            reader,
+            digest: sha256::start(),
+        }
+    }
+
+    fn finish(self) -> String {
+        sha256::hex(self.digest.finish())
+    }
+}
 
 impl<R: Read> Read for Digesting<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.0.read(buffer)?;
-        self.1.update(&buffer[..count]);
+        let count = self.reader.read(buffer)?;
+        self.digest.update(&buffer[..count]);
         Ok(count)
     }
 }
 
 /// Packs the verified part of the raft log, with the keys of that moment. The engine may append to the log meanwhile.
 pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result<()> {
-    let before = listing(state, Path::new(""))?;
+    let before = list_other_files(state, Path::new(""))?;
     let log = Log::read(state)?;
+
     let mut encoder = zstd::Encoder::new(out, 1)?;
     encoder.include_checksum(true)?;
     let mut tar = tar::Builder::new(encoder);
-    let mut append = |path: &Path, size: u64, content: &mut dyn Read| {
-        let mut header = tar::Header::new_gnu();
-        header.set_size(size);
-        header.set_mode(0o600);
-        header.set_mtime(origin.taken.as_second().unsigned_abs());
-        tar.append_data(&mut header, path, content)
-    };
+
     let mut files = BTreeMap::new();
-    for (path, size) in before
-        .iter()
-        .map(|(path, (size, _))| (path, size))
-        .chain(&log.files)
-    {
+    let other_files = before.iter().map(|(path, (size, _))| (path, size));
+    for (path, size) in other_files.chain(&log.files) {
         let file = File::open(state.join(path))?;
-        let (name, mut content) = (
-            Path::new(STATE).join(path),
-            Digesting(file.take(*size), swarm_os::sha256::start()),
-        );
-        append(&name, *size, &mut content)?;
-        files.insert(name, sha256::hex(content.1.finish()));
+        let name = Path::new(STATE).join(path);
+        let mut content = Digesting::new(file.take(*size));
+        tar.append_data(&mut tar_header(*size, origin), &name, &mut content)?;
+        files.insert(name, content.finish());
     }
-    if listing(state, Path::new(""))? != before {
+
+    if list_other_files(state, Path::new(""))? != before {
         return Err(io::Error::other(
             "its keys or settings changed during each copy, which --stop prevents",
         ));
     }
+
     let manifest = Manifest {
         format: FORMAT,
         origin: origin.clone(),
@@ -117,11 +128,20 @@ pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result
         files,
     };
     let text = serde_json::to_vec_pretty(&manifest)?;
-    append(Path::new(MANIFEST), text.len() as u64, &mut text.as_slice())?;
+    let mut header = tar_header(text.len() as u64, origin);
+    tar.append_data(&mut header, MANIFEST, text.as_slice())?;
     tar.into_inner()?.finish()?.flush()
 }
 
-/// A backup that was read back whole, in a directory for root alone. The directory goes with it.
+fn tar_header(size: u64, origin: &Origin) -> tar::Header {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(size);
+    header.set_mode(0o600);
+    header.set_mtime(origin.taken.as_second().unsigned_abs());
+    header
+}
+
+/// A verified backup in a directory that only root can read. Dropping it removes the directory.
 pub(super) struct Unpacked {
     directory: PathBuf,
     pub(super) manifest: Manifest,
@@ -134,8 +154,9 @@ impl Unpacked {
         if directory.exists() {
             fs::remove_dir_all(&directory)?;
         }
+
         let unpacked = unpack(archive, &directory);
-        // The first error is the one that counts.
+        // A failed clean-up must not hide why the unpacking failed.
         let manifest = unpacked.inspect_err(|_| drop(fs::remove_dir_all(&directory)))?;
         Ok(Self {
             directory,
@@ -143,7 +164,7 @@ impl Unpacked {
         })
     }
 
-    /// The swarm state in it.
+    /// The folder with the swarm state.
     pub(super) fn state(&self) -> PathBuf {
         self.directory.join(STATE)
     }
@@ -151,25 +172,30 @@ impl Unpacked {
 
 impl Drop for Unpacked {
     fn drop(&mut self) {
-        // What stays is readable for root alone, and goes with the next use.
-        drop(fs::remove_dir_all(&self.directory));
+        // If this fails, only root can read the leftovers, and the next use removes them.
+        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 
 fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
     let mut tar = tar::Archive::new(zstd::Decoder::new(archive)?);
-    let (mut files, mut manifest, mut bytes) = (BTreeMap::new(), Vec::new(), 0_u64);
-    // Raw entries: an extended header of any length is not read into memory.
+    let mut files = BTreeMap::new();
+    let mut manifest = Vec::new();
+    let mut bytes = 0_u64;
+
+    // With raw entries, tar does not read extended headers of unlimited length into memory.
     for entry in tar.entries()?.raw(true) {
         let entry = entry?;
         let path = entry.path()?.into_owned();
         bytes = bytes.saturating_add(entry.size());
         if bytes > MAX_BYTES || files.len() > MAX_FILES {
             return Err(damaged("it is larger than a swarm state can be"));
-        } else if path == Path::new(MANIFEST) && manifest.is_empty() {
+        }
+        if path == Path::new(MANIFEST) && manifest.is_empty() {
             entry.take(MAX_MANIFEST).read_to_end(&mut manifest)?;
             continue;
         }
+
         let is_inside = path.starts_with(STATE)
             && path
                 .components()
@@ -179,33 +205,54 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
                 "it is not a backup of a swarm: it has {path:?}"
             )));
         }
-        let place = directory.join(&path);
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(place.parent().unwrap_or(directory))?;
-        let mut content = Digesting(entry, swarm_os::sha256::start());
-        io::copy(
-            &mut content,
-            &mut File::options()
-                .write(true)
-                .create_new(true)
-                .mode(0o600)
-                .open(place)?,
-        )?;
-        files.insert(path, sha256::hex(content.1.finish()));
+        let digest = extract_file(entry, directory, &path)?;
+        files.insert(path, digest);
     }
-    // The checksum of the whole stands at its end.
+
+    // zstd verifies its checksum only when the end of the stream is read.
     io::copy(&mut tar.into_inner().take(MAX_MANIFEST), &mut io::sink())?;
-    let version: serde_json::Value =
-        serde_json::from_slice(&manifest).map_err(|_| damaged("it has no manifest"))?;
-    if version["format"] != FORMAT {
+
+    let manifest = parse_manifest(&manifest)?;
+    verify(directory, &files, &manifest)?;
+    Ok(manifest)
+}
+
+/// Writes a new private file at `path` below `directory`, and returns its digest.
+fn extract_file(content: impl Read, directory: &Path, path: &Path) -> io::Result<String> {
+    let target = directory.join(path);
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(target.parent().unwrap_or(directory))?;
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(target)?;
+
+    let mut content = Digesting::new(content);
+    io::copy(&mut content, &mut file)?;
+    Ok(content.finish())
+}
+
+fn parse_manifest(text: &[u8]) -> io::Result<Manifest> {
+    let json: serde_json::Value =
+        serde_json::from_slice(text).map_err(|_| damaged("it has no manifest"))?;
+    if json["format"] != FORMAT {
         return Err(damaged(format!(
             "it has format {}; use the swarm-doctor that wrote it",
-            version["format"]
+            json["format"]
         )));
     }
-    let manifest: Manifest = serde_json::from_value(version)?;
+    Ok(serde_json::from_value(json)?)
+}
+
+/// Compares the digests of the unpacked files and the end of the raft log with the manifest.
+fn verify(
+    directory: &Path,
+    files: &BTreeMap<PathBuf, String>,
+    manifest: &Manifest,
+) -> io::Result<()> {
     let differs = |path: &&PathBuf| files.get(*path) != manifest.files.get(*path);
     if let Some(path) = files.keys().chain(manifest.files.keys()).find(differs) {
         return Err(damaged(format!(
@@ -213,11 +260,12 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
             path.display()
         )));
     }
+
     Log::read(&directory.join(STATE))?;
     if raft_log(&directory.join(STATE))? != Some(manifest.raft) {
         return Err(damaged("its raft log does not end where the manifest says"));
     }
-    Ok(manifest)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! Whether the files of this manager hold every change that the swarm has acknowledged.
 //!
-//! Reading cannot show that: a leader that was cut off still answers for a while, and a removal leaves no version behind. So
-//! the manager saves its own node unchanged. That needs a quorum, and raft orders it after all earlier changes.
+//! A read cannot prove that, because a leader that was cut off still answers for a while, and a removal leaves no version
+//! to compare. So we save the manager's own node unchanged. That write needs a quorum, and raft orders it after all earlier changes.
 
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::Log;
 use hyper::Method;
@@ -15,38 +15,52 @@ use std::time::Duration;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Waits until the log in `state` has all changes up to now. The error says why that is not known.
+/// Waits until the log in `state` has all changes up to now. An error says why the log may be out of date.
 pub(super) async fn confirm(state: &Path, info: &Value, context: &FixContext<'_>) -> Result<()> {
-    let unknown = |why: &str| Err(FixError::Failed(why.to_owned()));
-    match info["Swarm"]["LocalNodeState"].as_str() {
-        None => return unknown("dockerd does not answer"),
-        Some("locked") => return unknown("the manager is locked"),
+    ensure_running_manager(info)?;
+
+    let node_id = info["Swarm"]["NodeID"].as_str().unwrap_or_default();
+    let commit = save_with_retries(&format!("/nodes/{}", node_id), context).await?;
+    wait_for_commit(state, commit, context).await
+}
+
+fn ensure_running_manager(info: &Value) -> Result<()> {
+    let why = match info["Swarm"]["LocalNodeState"].as_str() {
+        None => "dockerd does not answer",
+        Some("locked") => "the manager is locked",
         Some(_) if info["Swarm"]["ControlAvailable"] != true => {
-            return unknown("the engine is not running as a manager");
+            "the engine is not running as a manager"
         }
-        Some(_) => {}
-    }
-    let node = format!(
-        "/nodes/{}",
-        info["Swarm"]["NodeID"].as_str().unwrap_or_default()
-    );
+        Some(_) => return Ok(()),
+    };
+    Err(FixError::Failed(why.to_owned()))
+}
+
+async fn save_with_retries(path: &str, context: &FixContext<'_>) -> Result<u64> {
     let deadline = context.system.uptime() + WRITE_TIMEOUT;
-    let commit = loop {
-        match save_unchanged(&node, context).await {
-            Ok(commit) => break commit,
+    loop {
+        match save_unchanged(path, context).await {
+            Ok(commit) => return Ok(commit),
             // Another update of the node came first, or the managers are electing a leader.
             Err(_) if context.system.uptime() < deadline => {
                 context.system.sleep(RETRY_INTERVAL).await
             }
-            Err(error) => return unknown(&format!("no leader confirmed it ({error})")),
+            Err(error) => {
+                return Err(FixError::Failed(format!(
+                    "no leader confirmed it ({error})"
+                )));
+            }
         }
-    };
+    }
+}
+
+async fn wait_for_commit(state: &Path, commit: u64, context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + WRITE_TIMEOUT;
     while !Log::read(state).is_ok_and(|log| log.commit() >= commit) {
         if context.system.uptime() >= deadline {
-            return unknown(&format!(
+            return Err(FixError::Failed(format!(
                 "the manager has not caught up with entry {commit} of the leader"
-            ));
+            )));
         }
         context.system.sleep(RETRY_INTERVAL).await;
     }
@@ -55,18 +69,14 @@ pub(super) async fn confirm(state: &Path, info: &Value, context: &FixContext<'_>
 
 /// Returns the new version of the node, which is the commit index that the leader had before the write.
 async fn save_unchanged(path: &str, context: &FixContext<'_>) -> Result<u64> {
-    let version = |node: &Value| {
-        node["Version"]["Index"]
-            .as_u64()
-            .ok_or_else(|| FixError::Failed("the node has no version".into()))
-    };
     let node = context.get(path).await?;
-    context
-        .change(
-            Method::POST,
-            &format!("{path}/update?version={}", version(&node)?),
-            &node["Spec"],
-        )
-        .await?;
-    version(&context.get(path).await?)
+    let update = format!("{path}/update?version={}", version_of(&node)?);
+    context.change(Method::POST, &update, &node["Spec"]).await?;
+    version_of(&context.get(path).await?)
+}
+
+fn version_of(node: &Value) -> Result<u64> {
+    node["Version"]["Index"]
+        .as_u64()
+        .ok_or_else(|| FixError::Failed("the node has no version".into()))
 }

@@ -1,4 +1,4 @@
-//! `backup` and `restore`: the swarm state of a manager as one file, and a new cluster from it.
+//! `backup` saves the swarm state of a manager in one file, and `restore` creates a new cluster from that file.
 
 mod archive;
 mod freshness;
@@ -10,16 +10,20 @@ pub(crate) use relocate::relocate;
 pub use restore::restore;
 pub use save::save;
 
-use super::error::Result;
-use super::journal::{self, Outcome, Receipt, ReceiptHeader};
-use super::lock::State;
-use super::ops::{Operation, Planned, show_aftermath};
-use super::system::real::RealSystem;
-use super::{FixContext, Interrupts, run};
+use crate::aftermath::show_aftermath;
 use crate::comeback;
 use crate::consent::ask_at_terminal;
+use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance, Cleared, Preview, Terms};
-use crate::error::FixError;
+use crate::error::{Expected, FixError, Result};
+use crate::journal::{self, Outcome, Receipt, ReceiptHeader};
+use crate::lock::StateLock;
+use crate::ops::{Operation, Planned};
+use crate::run;
+use crate::show;
+use crate::signals::Interrupts;
+use crate::system::System as _;
+use crate::system::real::RealSystem;
 use serde_json::{Value, json};
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -30,8 +34,6 @@ use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
 
-type Expected<T> = std::result::Result<T, ExpectedError>;
-
 /// Runs `work` on the host of the engine. A signal ends it between two operations.
 async fn on_this_host(
     source: &Source,
@@ -39,21 +41,24 @@ async fn on_this_host(
 ) -> Expected<ExitCode> {
     let interrupts = Interrupts::default();
     let system = RealSystem::new(options(source, ExtraFacts::default())?);
-    if let Some(why) = super::System::foreign(&system) {
+    if let Some(why) = system.foreign() {
         return Err(ExpectedError::usage(format!(
             "it works only on the host of the engine, and {why}"
         )));
     }
-    let work =
-        async { work(FixContext::new(&system, system.hostname(), interrupts.clone()).await).await };
+
+    let work = async {
+        let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
+        work(context).await
+    };
     interrupts
         .during(work)
         .await
         .map_err(|error| ExpectedError::usage(error.to_string()))?
 }
 
-/// What the engine says of itself. If it does not answer, only its data root: the named one, or the one in its settings.
-async fn info(
+/// The engine's `/info`. If the engine is down, the result has only the data root, from `--data-root` or from dockerd's settings.
+async fn engine_info(
     source: &Source,
     data_root: Option<&Path>,
     context: &FixContext<'_>,
@@ -65,20 +70,21 @@ async fn info(
     {
         return Ok(info);
     }
+
     let root = match data_root {
         Some(named) => named
             .canonicalize()
             .map_err(|error| ExpectedError::file("open", named, &error))?,
         None => {
-            swarm_collect::data_root(&Session::open(options(source, ExtraFacts::default())?).await)
-                .await
+            let session = Session::open(options(source, ExtraFacts::default())?).await;
+            swarm_collect::data_root(&session).await
         }
     };
     // The engine reports its data root with links resolved.
     Ok(json!({"DockerRootDir": root.canonicalize().unwrap_or(root).to_string_lossy()}))
 }
 
-/// Whether an error of a copy is about the disk that is written, and not about what is read.
+/// Whether a copy failed because of its target disk, rather than its source.
 fn is_unwritable(error: &io::Error) -> bool {
     matches!(
         error.kind(),
@@ -86,27 +92,22 @@ fn is_unwritable(error: &io::Error) -> bool {
     )
 }
 
-/// Forecasts a plan, and shows both.
-async fn show(
+/// Prints a plan with its forecast.
+async fn show_plan(
     title: &str,
     planned: &Planned,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Assessment> {
     let assessment = assess(planned, context).await?;
+
     console.say(MessageKind::Plain, &format!("{title}:"));
-    crate::show::forecast(console, assessment.forecast());
-    console.lines(
-        &planned
-            .operations
-            .iter()
-            .map(Operation::describe)
-            .collect::<Vec<_>>(),
-    );
-    planned
-        .notes
-        .iter()
-        .for_each(|note| console.say(MessageKind::Plain, note));
+    show::forecast(console, assessment.forecast());
+    let operations: Vec<_> = planned.operations.iter().map(Operation::describe).collect();
+    console.lines(&operations);
+    for note in &planned.notes {
+        console.say(MessageKind::Plain, note);
+    }
     Ok(assessment)
 }
 
@@ -133,20 +134,25 @@ pub(crate) async fn agree(
         })
 }
 
-/// Brings each fix that was interrupted into its old or its new state.
-async fn recover(state: &State, context: &FixContext<'_>, console: &Console) -> Result<()> {
+/// Finishes or rolls back each interrupted fix.
+async fn recover_interrupted(
+    state: &StateLock,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Result<()> {
     for (id, record) in journal::records(&state.receipts, context.system)? {
-        let Some(record) = Some(record?).filter(|record| record.outcome.is_none()) else {
+        let record = record?;
+        if record.outcome.is_some() {
             continue;
-        };
+        }
+
         console.say(
             MessageKind::Bad,
             &format!("An earlier change was interrupted: {id}"),
         );
         run::ensure_same_host(&record, context).await?;
-        if run::recover(&state.receipts, &record, context, console).await?
-            == run::Interrupted::ToVerify
-        {
+        let recovered = run::recover(&state.receipts, &record, context, console).await?;
+        if recovered == run::Interrupted::ToVerify {
             run::close(&state.receipts, &record, Outcome::Unverified, context).await?;
             show_aftermath(&record, &state.receipts, context, console).await;
         }
@@ -154,34 +160,30 @@ async fn recover(state: &State, context: &FixContext<'_>, console: &Console) -> 
     Ok(())
 }
 
-/// Applies operations through the journal, and rolls them back where one fails. `containers` are those that the caller has stopped.
+/// Applies operations through the journal, and rolls them back if one fails. `containers` are those that the caller has stopped.
 async fn apply<'a>(
-    (command, title): (&str, &str),
+    command: &str,
+    title: &str,
     planned: &Cleared<Planned>,
     mut containers: Vec<String>,
-    state: &State,
+    state: &StateLock,
     context: &FixContext<'a>,
     console: &Console,
 ) -> Expected<Receipt<'a>> {
-    let (count, identity) = (planned.operations.len(), context.system.identity().await);
-    let begun = ReceiptHeader::new(
+    let count = planned.operations.len();
+    let identity = context.system.identity().await;
+    let mut header = ReceiptHeader::new(
         command,
         context.here.as_str(),
         title,
         count,
-        false,
         identity,
         context,
     );
     containers.extend(comeback::plain_containers(&planned.operations, context).await);
-    let mut receipt = Receipt::begin(
-        &state.receipts,
-        ReceiptHeader {
-            containers,
-            ..begun
-        },
-        context.system,
-    )?;
+    header.containers = containers;
+    let mut receipt = Receipt::begin(&state.receipts, header, context.system)?;
+
     let applied = run::apply_all(planned, &mut receipt, context, console).await;
     if let Err(error) = applied.and(context.ensure_not_interrupted().await) {
         console.say(MessageKind::Bad, &format!("Failed: {error}. Rolling back."));
@@ -195,6 +197,7 @@ async fn apply<'a>(
             None => ExpectedError::refused(ending),
         });
     }
+
     receipt.close(Outcome::Fixed).await?;
     Ok(receipt)
 }

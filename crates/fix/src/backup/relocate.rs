@@ -1,11 +1,13 @@
 //! `--fix --advertise-addr`: moves the only manager to its new address, by a backup and a restore.
 
 use super::restore::{Move, restore_for};
-use super::{Expected, save};
-use crate::FixContext;
+use super::save;
+use crate::api::swarm_state;
 use crate::comeback;
+use crate::context::FixContext;
 use crate::decision::Cleared;
-use crate::ops::{Planned, start_engine, stop_engine, swarm_state};
+use crate::error::Expected;
+use crate::ops::{Planned, start_engine, stop_engine};
 use swarm_model::remedy::Relocation;
 use swarm_options::{Backup, Fixing, Restore, Source};
 use swarm_terminal::error::ExpectedError;
@@ -14,7 +16,7 @@ use swarm_terminal::{Console, MessageKind};
 
 /// Moves the swarm, once its forecast is decided. The backup stays in `file`.
 pub(crate) async fn relocate(
-    Relocation { old, new: addr, .. }: &Relocation,
+    relocation: &Relocation,
     _cleared: &Cleared<Planned>,
     file: std::path::PathBuf,
     source: &Source,
@@ -22,25 +24,26 @@ pub(crate) async fn relocate(
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<()> {
-    let refused = |why: &str| ExpectedError::refused(format!("the swarm was not moved: {why}"));
-    let (source, receipts) = (source.clone(), fixing.receipts.clone());
     let backup = Backup {
         file: Some(file.clone()),
         force: false,
         stop: false,
         yes: true,
         data_root: None,
-        source,
-        receipts,
+        source: source.clone(),
+        receipts: fixing.receipts.clone(),
     };
     if save(&backup, console).await? != ExitCode::Healthy {
-        return Err(refused("its backup may be out of date"));
+        return Err(ExpectedError::refused(
+            "the swarm was not moved: its backup may be out of date".into(),
+        ));
     }
+
     let request = Restore {
         file,
-        advertise_addr: Some(addr.to_string()),
-        // The manager that had this address is this host, whoever answers there now.
-        lost: vec![old.to_string()],
+        advertise_addr: Some(relocation.new.to_string()),
+        // The old address was this manager's own, so a host that answers there now is no rival.
+        lost: vec![relocation.old.to_string()],
         key_stdin: false,
         dry_run: false,
         yes: true,
@@ -56,16 +59,19 @@ pub(crate) async fn relocate(
         &fixing.receipts.state_dir,
     )?;
     context.ensure_not_interrupted().await?;
+
     let containers = comeback::running_plain_containers(context).await;
     stop_engine(context)?;
     let moved = Move {
         key: context.restart_key.get().cloned(),
         containers: containers.clone(),
     };
-    let restored = restore_for(Some(moved), &request, console).await;
-    // A restore that is refused or rolled back leaves the old state, and the engine as it found it.
-    if restored.is_err()
-        && context.system.engine_pid().is_none()
+    let Err(failure) = restore_for(Some(moved), &request, console).await else {
+        return Ok(());
+    };
+
+    // A restore that is refused or rolled back keeps the old state, but leaves dockerd stopped.
+    if context.system.engine_pid().is_none()
         && let Err(error) = start_engine(context).await
     {
         console.say(
@@ -73,8 +79,6 @@ pub(crate) async fn relocate(
             &format!("dockerd did not start again: {error}"),
         );
     }
-    if restored.is_err() {
-        comeback::bring_back(&containers, context, console).await;
-    }
-    restored.map(drop)
+    comeback::unlock_and_start_containers(&containers, context, console).await;
+    Err(failure)
 }

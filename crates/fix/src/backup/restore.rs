@@ -1,18 +1,26 @@
-//! `restore`.
+//! `restore`: unpacks a backup, and makes this host the only manager of the swarm in it.
 
 use super::archive::Unpacked;
-use super::{Expected, agree, apply, info, is_unwritable, on_this_host, recover, show};
+use super::{
+    agree, apply, assess, engine_info, is_unwritable, on_this_host, recover_interrupted, show_plan,
+};
+use crate::aftermath::show_aftermath;
+use crate::api::swarm_state;
 use crate::consent::Permission;
-use crate::decision::Terms;
-use crate::lock::State;
-use crate::ops::{Revival, show_aftermath, start_engine, swarm_state};
+use crate::context::FixContext;
+use crate::decision::{Assessment, Clearance, Terms};
+use crate::error::Expected;
+use crate::journal::Receipt;
+use crate::lock::StateLock;
+use crate::ops::{Planned, Revival, start_engine};
 use crate::raft::{SavedManager, node_key};
-use crate::{FixContext, Level, workload};
+use crate::workload;
 use futures_util::future::LocalBoxFuture;
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
 use swarm_collect::Secret;
-use swarm_options::Restore;
+use swarm_options::{Level, Restore};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, MessageKind};
@@ -35,7 +43,7 @@ pub fn restore<'a>(
     restore_for(None, restore, console)
 }
 
-/// What a move hands to the restore that is its last step.
+/// The state that a move to a new address passes to its last step, the restore.
 pub(super) struct Move {
     pub(super) key: Option<Secret>,
     /// The plain containers that ran before the move stopped dockerd.
@@ -48,92 +56,168 @@ pub(super) fn restore_for<'a>(
     console: &'a Console,
 ) -> LocalBoxFuture<'a, Expected<ExitCode>> {
     Box::pin(async move {
-        on_this_host(&restore.source, async |mut context| {
-            (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
-            context.key = moved.as_ref().and_then(|moved| moved.key.clone());
-            let scratch = &restore.receipts.state_dir;
-            let state = State::lock(scratch)?;
-            let unreadable = |error: io::Error| {
-                if is_unwritable(&error) {
-                    ExpectedError::file("unpack the backup in", scratch, &error)
-                } else {
-                    ExpectedError::file("read the backup", &restore.file, &error)
-                }
-            };
-            let backup = File::open(&restore.file)
-                .and_then(|file| Unpacked::read(file, scratch))
-                .map_err(unreadable)?;
-            if !restore.dry_run {
-                recover(&state, &context, console).await?;
-            }
-            let (from, origin) = (backup.state(), &backup.manifest.origin);
-            let key_file =
-                unlock(node_key::read(&from).map_err(unreadable)?, restore, &mut context, console).await?;
-            let saved = SavedManager::read(&from, &key_file).map_err(unreadable)?;
-            let (contents, verified) = match &saved.store {
-                Some(store) => (
-                    format!(" It holds {}.", store.summary()),
-                    "The cluster ID, the root CA and all objects match the backup.",
-                ),
-                None => (
-                    String::new(),
-                    "The cluster ID matches the backup. In FIPS mode the objects cannot be compared.",
-                ),
-            };
-            console.say(MessageKind::Good, &format!("{} is complete.{contents}", restore.file.display()));
-
-            let revival = Revival::new(from, saved, &context)?;
-            let plan = async || {
-                let info = info(&restore.source, restore.data_root.as_deref(), &context).await?;
-                let planned = context.interrupts.unless_caught(revival.plan(&info, &context)).await??;
-                planned.ensure_room(&state.receipts, &context)?;
-                Expected::Ok((planned, swarm_state(&info)))
-            };
-            let (mut planned, place) = plan().await?;
-            // Only a running dockerd shows its flags. One that would return to a swarm is not started just to ask.
-            let asks_engine = context.system.engine_pid().is_none()
-                && restore.data_root.is_none()
-                && !place.join(node_key::PATH).exists();
-            planned.notes.extend(asks_engine.then(|| ASKS_ENGINE.to_owned()));
-            planned.notes.extend(origin.unconfirmed.then(|| UNCONFIRMED.to_owned()));
-            let title = format!(
-                "Restore the swarm as {} saved it at {}",
-                origin.host,
-                origin.taken.strftime("%Y-%m-%d %H:%M UTC")
-            );
-            let assessment = show(&title, &planned, &context, console).await?;
-            if restore.dry_run {
-                console.say(MessageKind::Plain, "Nothing was changed.");
-                return Ok(ExitCode::Healthy);
-            }
-            let level = Level::Destructive;
-            let permission = Permission { yes: restore.yes, level: Some(level), confirm: &restore.confirm };
-            let terms = Terms { cluster: None, ..Terms::new(permission, level, COMMAND, &context) };
-            let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
-            let mut clearance = agree(assessment, &terms, &hint, &context, console).await?;
-            if asks_engine {
-                start_engine(&context).await?;
-                (planned, _) = plan().await?; clearance = clearance.renew(super::assess(&planned, &context).await?)?;
-            }
-
-            revival.prepare(&key_file)?;
-            let stopped = moved.map(|moved| moved.containers).unwrap_or_default(); let receipt = apply((COMMAND, &title), &clearance.admit(planned)?, stopped, &state, &context, console).await?;
-            console.say(MessageKind::Good, &format!("Restored. {verified}"));
-            console.say(
-                MessageKind::Plain,
-                &format!("The previous state of this host is in {}.", receipt.directory.display()),
-            );
-            if let Some(outage) = workload::outage(&context).await {
-                console.say(MessageKind::Plain, &format!("For now, {outage}."));
-            }
-            show_aftermath(&receipt.record()?, &state.receipts, &context, console).await;
-            Ok(ExitCode::Healthy)
+        on_this_host(&restore.source, async |context| {
+            restore_here(moved, restore, context, console).await
         })
         .await
     })
 }
 
-/// The key file as it is without autolock. If that takes the unlock key, the context keeps it.
+async fn restore_here(
+    moved: Option<Move>,
+    restore: &Restore,
+    mut context: FixContext<'_>,
+    console: &Console,
+) -> Expected<ExitCode> {
+    context.lost = restore.lost.clone();
+    context.advertise = restore.advertise_addr.clone();
+    context.key = moved.as_ref().and_then(|moved| moved.key.clone());
+
+    let scratch = &restore.receipts.state_dir;
+    let state = StateLock::lock(scratch)?;
+    let unreadable = |error| describe_read_error(&error, restore);
+    let file = File::open(&restore.file).map_err(unreadable)?;
+    let backup = Unpacked::read(file, scratch).map_err(unreadable)?;
+    if !restore.dry_run {
+        recover_interrupted(&state, &context, console).await?;
+    }
+
+    let saved_state = backup.state();
+    let key_file = node_key::read(&saved_state).map_err(unreadable)?;
+    let key_file = unlock(key_file, restore, &mut context, console).await?;
+    let saved = SavedManager::read(&saved_state, &key_file).map_err(unreadable)?;
+    show_contents(&saved, restore, console);
+    let verified = describe_verification(&saved);
+
+    let revival = Revival::new(saved_state, saved, &context)?;
+    let (mut planned, target) = plan_restore(&revival, restore, &state, &context).await?;
+    // Only a running dockerd shows a data root that a flag sets. It is not started if it would then return to a swarm.
+    let asks_engine = context.system.engine_pid().is_none()
+        && restore.data_root.is_none()
+        && !target.join(node_key::PATH).exists();
+    if asks_engine {
+        planned.notes.push(ASKS_ENGINE.to_owned());
+    }
+    let origin = &backup.manifest.origin;
+    if origin.unconfirmed {
+        planned.notes.push(UNCONFIRMED.to_owned());
+    }
+
+    let title = format!(
+        "Restore the swarm as {} saved it at {}",
+        origin.host,
+        origin.taken.strftime("%Y-%m-%d %H:%M UTC")
+    );
+    let assessment = show_plan(&title, &planned, &context, console).await?;
+    if restore.dry_run {
+        console.say(MessageKind::Plain, "Nothing was changed.");
+        return Ok(ExitCode::Healthy);
+    }
+
+    let mut clearance = get_consent(assessment, restore, &context, console).await?;
+    if asks_engine {
+        start_engine(&context).await?;
+        (planned, _) = plan_restore(&revival, restore, &state, &context).await?;
+        clearance = clearance.renew(assess(&planned, &context).await?)?;
+    }
+
+    revival.prepare(&key_file)?;
+    let stopped = moved.map(|moved| moved.containers).unwrap_or_default();
+    let cleared = clearance.admit(planned)?;
+    let receipt = apply(
+        COMMAND, &title, &cleared, stopped, &state, &context, console,
+    )
+    .await?;
+
+    console.say(MessageKind::Good, &format!("Restored. {verified}"));
+    show_next_steps(&receipt, &state, &context, console).await?;
+    Ok(ExitCode::Healthy)
+}
+
+fn describe_read_error(error: &io::Error, restore: &Restore) -> ExpectedError {
+    if is_unwritable(error) {
+        ExpectedError::file("unpack the backup in", &restore.receipts.state_dir, error)
+    } else {
+        ExpectedError::file("read the backup", &restore.file, error)
+    }
+}
+
+fn show_contents(saved: &SavedManager, restore: &Restore, console: &Console) {
+    let contents = match &saved.store {
+        Some(store) => format!(" It holds {}.", store.summary()),
+        None => String::new(),
+    };
+    console.say(
+        MessageKind::Good,
+        &format!("{} is complete.{contents}", restore.file.display()),
+    );
+}
+
+fn describe_verification(saved: &SavedManager) -> &'static str {
+    if saved.store.is_some() {
+        "The cluster ID, the root CA and all objects match the backup."
+    } else {
+        "The cluster ID matches the backup. In FIPS mode the objects cannot be compared."
+    }
+}
+
+/// Returns the plan, and the folder of the swarm state that it replaces.
+async fn plan_restore(
+    revival: &Revival,
+    restore: &Restore,
+    state: &StateLock,
+    context: &FixContext<'_>,
+) -> Expected<(Planned, PathBuf)> {
+    let info = engine_info(&restore.source, restore.data_root.as_deref(), context).await?;
+    let planned = context
+        .interrupts
+        .unless_caught(revival.plan(&info, context))
+        .await??;
+    planned.ensure_room(&state.receipts, context)?;
+    Ok((planned, swarm_state(&info)))
+}
+
+async fn get_consent(
+    assessment: Assessment,
+    restore: &Restore,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Expected<Clearance> {
+    let level = Level::Destructive;
+    let permission = Permission {
+        yes: restore.yes,
+        level: Some(level),
+        confirm: &restore.confirm,
+    };
+    let terms = Terms {
+        cluster: None,
+        ..Terms::new(permission, level, COMMAND, context)
+    };
+    let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
+    Ok(agree(assessment, &terms, &hint, context, console).await?)
+}
+
+async fn show_next_steps(
+    receipt: &Receipt<'_>,
+    state: &StateLock,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Expected<()> {
+    console.say(
+        MessageKind::Plain,
+        &format!(
+            "The previous state of this host is in {}.",
+            receipt.directory.display()
+        ),
+    );
+    if let Some(outage) = workload::outage(context).await {
+        console.say(MessageKind::Plain, &format!("For now, {outage}."));
+    }
+    show_aftermath(&receipt.record()?, &state.receipts, context, console).await;
+    Ok(())
+}
+
+/// Decrypts the key file if autolock has encrypted it. The unlock key is then kept in the context.
 async fn unlock(
     key_file: Vec<u8>,
     restore: &Restore,
@@ -149,6 +233,7 @@ async fn unlock(
             "a backup with autolock from a swarm in FIPS mode cannot be restored",
         ));
     }
+
     let key = if let Some(Secret(key)) = context.key.take() {
         Some(key)
     } else if restore.key_stdin {
@@ -164,7 +249,8 @@ async fn unlock(
     let key = key.ok_or_else(|| {
         refused("the backup needs its unlock key; --key-stdin reads it from standard input")
     })?;
-    let open = node_key::unlocked(&key_file, &key)
+
+    let open = node_key::decrypt(&key_file, &key)
         .ok_or_else(|| refused("this is not the unlock key from the time of the backup"))?;
     context.key = Some(Secret(key));
     Ok(open.into())

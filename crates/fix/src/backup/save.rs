@@ -1,14 +1,18 @@
-//! `backup`.
+//! `backup`: packs the swarm state of this manager, and reads the archive back before giving it its name.
 
 use super::archive::{self, Origin, Unpacked};
-use super::{Expected, agree, apply, freshness, info, is_unwritable, on_this_host, recover, show};
-use crate::Level;
+use super::{
+    agree, apply, engine_info, freshness, is_unwritable, on_this_host, recover_interrupted,
+    show_plan,
+};
+use crate::api::{swarm_state, text};
+use crate::context::FixContext;
 use crate::decision::{Cleared, Permission, Terms};
-use crate::error::{FixError, Result};
-use crate::lock::State;
-use crate::ops::{COPY, Planned, swarm_state};
+use crate::error::{Expected, FixError, Result};
+use crate::journal;
+use crate::lock::StateLock;
+use crate::ops::{COPY, Planned};
 use crate::raft::{Log, SavedManager, damaged, node_key};
-use crate::{FixContext, journal};
 use futures_util::future::LocalBoxFuture;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _};
@@ -16,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_checks::forecast::LossKind;
 use swarm_facts::swarm::RaftLog;
-use swarm_options::Backup;
+use swarm_options::{Backup, Level};
 use swarm_os::sha256;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
@@ -33,16 +37,17 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(400);
 /// Saves the swarm state of this manager.
 ///
 /// # Errors
-/// If this is no manager, its state is damaged, or the file exists and may not be replaced.
+/// If this node is not a manager, its state is damaged, or the file exists and may not be replaced.
 pub fn save<'a>(
     backup: &'a Backup,
     console: &'a Console,
 ) -> LocalBoxFuture<'a, Expected<ExitCode>> {
     Box::pin(async move {
         on_this_host(&backup.source, async |context| {
-            let path = target(backup, &context)?;
-            let state = State::lock(&backup.receipts.state_dir)?;
-            recover(&state, &context, console).await?;
+            let path = target_path(backup, &context)?;
+            let state = StateLock::lock(&backup.receipts.state_dir)?;
+            recover_interrupted(&state, &context, console).await?;
+
             let saved = save_to(&path, backup, &state, &context, console).await;
             if let Err(error) = remove_copies(&state, &context) {
                 console.say(
@@ -56,12 +61,13 @@ pub fn save<'a>(
     })
 }
 
-fn target(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
+fn target_path(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
     let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
     let path = backup
         .file
         .clone()
         .unwrap_or_else(|| format!("swarm-backup-{}-{time}.tar.zst", context.here).into());
+
     match fs::symlink_metadata(&path) {
         Ok(old) if !old.is_file() => Err(ExpectedError::usage(format!(
             "{} is not a regular file",
@@ -78,11 +84,11 @@ fn target(backup: &Backup, context: &FixContext<'_>) -> Expected<PathBuf> {
 async fn save_to(
     path: &Path,
     backup: &Backup,
-    state: &State,
+    state: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Expected<ExitCode> {
-    let info = info(&backup.source, backup.data_root.as_deref(), context).await?;
+    let info = engine_info(&backup.source, backup.data_root.as_deref(), context).await?;
     let live = swarm_state(&info);
     if !live.join("raft").is_dir() {
         return Err(ExpectedError::usage(format!(
@@ -90,58 +96,33 @@ async fn save_to(
             live.display()
         )));
     }
-    let node_id = until_sound(&live, context, || Ok(Log::read(&live)))
-        .await?
-        .owner
-        .node_id;
+
+    let node_id = read_node_id(&live, context).await?;
     let is_locked = context
         .system
         .read(&live.join(node_key::PATH))?
         .is_some_and(|key| node_key::is_locked(&key));
+
     let mut stop = None;
     if backup.stop && context.system.engine_pid().is_some() {
-        stop = Some(clear_stop(backup, &info, state, context, console).await?);
+        stop = Some(plan_and_confirm_stop(backup, &info, state, context, console).await?);
     }
-    let doubt = context
-        .interrupts
-        .unless_caught(freshness::confirm(&live, &info, context))
-        .await?
-        .err();
-    if let Some(why) = doubt.as_ref()
-        && path.exists()
-    {
-        return Err(ExpectedError::refused(format!(
-            "{} was not replaced: the state in {} may be out of date, because {why}; back up another manager, or name a new file",
-            path.display(),
-            live.display()
-        )));
-    }
+    let doubt = check_freshness(path, &live, &info, context).await?;
+
     let unlock_key = if is_locked && doubt.is_none() {
-        unlock_key(&info, context).await
+        fetch_unlock_key(&info, context).await
     } else {
         None
     };
     let from = match stop {
-        Some(planned) => apply(
-            (COMMAND, STOP_TITLE),
-            &planned,
-            Vec::new(),
-            state,
-            context,
-            console,
-        )
-        .await?
-        .directory
-        .join(COPY),
+        Some(planned) => copy_while_stopped(&planned, state, context, console).await?,
         None => live.clone(),
     };
+
     let origin = Origin {
         taken: context.system.now(),
         host: context.here.to_string(),
-        engine: info["ServerVersion"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned(),
+        engine: text(&info["ServerVersion"]).to_owned(),
         unconfirmed: doubt.is_some(),
     };
     let draft = Draft {
@@ -152,10 +133,74 @@ async fn save_to(
         origin,
         unlock_key,
     };
-    let (file, end) = until_sound(&live, context, || draft.write()).await?;
-    publish(file, path, backup.force && doubt.is_none())
-        .map_err(|error| ExpectedError::file("write", path, &error))?;
+    let (file, end) = retry_until_intact(&live, context, || draft.write()).await?;
+    let may_replace = backup.force && doubt.is_none();
+    publish(file, path, may_replace).map_err(|error| ExpectedError::file("write", path, &error))?;
 
+    let exit = report_saved(path, &live, end, doubt, console);
+    let advice = if is_locked {
+        "A restore needs today's unlock key, so store that key in another place."
+    } else {
+        "Anyone who has the file can read them, so keep it safe on another host."
+    };
+    console.say(
+        MessageKind::Plain,
+        &format!("The backup holds the keys and secrets of the swarm. {advice}"),
+    );
+    Ok(exit)
+}
+
+async fn read_node_id(live: &Path, context: &FixContext<'_>) -> Expected<String> {
+    let log = retry_until_intact(live, context, || Ok(Log::read(live))).await?;
+    Ok(log.owner.node_id)
+}
+
+/// Returns the reason if the state may be out of date. Such a state must not replace an older backup at `path`.
+async fn check_freshness(
+    path: &Path,
+    live: &Path,
+    info: &serde_json::Value,
+    context: &FixContext<'_>,
+) -> Expected<Option<FixError>> {
+    let confirmation = freshness::confirm(live, info, context);
+    match context.interrupts.unless_caught(confirmation).await? {
+        Ok(()) => Ok(None),
+        Err(why) if path.exists() => Err(ExpectedError::refused(format!(
+            "{} was not replaced: the state in {} may be out of date, because {why}; back up another manager, or name a new file",
+            path.display(),
+            live.display()
+        ))),
+        Err(why) => Ok(Some(why)),
+    }
+}
+
+/// Returns the folder of the copy.
+async fn copy_while_stopped(
+    planned: &Cleared<Planned>,
+    state: &StateLock,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Expected<PathBuf> {
+    let receipt = apply(
+        COMMAND,
+        STOP_TITLE,
+        planned,
+        Vec::new(),
+        state,
+        context,
+        console,
+    )
+    .await?;
+    Ok(receipt.directory.join(COPY))
+}
+
+fn report_saved(
+    path: &Path,
+    live: &Path,
+    end: RaftLog,
+    doubt: Option<FixError>,
+    console: &Console,
+) -> ExitCode {
     let (exit, kind, verdict) = match doubt {
         None => (
             ExitCode::Healthy,
@@ -175,29 +220,20 @@ async fn save_to(
         kind,
         &format!("Saved {} and read it back. {verdict}", path.display()),
     );
-    let advice = if is_locked {
-        "A restore needs today's unlock key, so store that key in another place."
-    } else {
-        "Anyone who has the file can read them, so keep it safe on another host."
-    };
-    console.say(
-        MessageKind::Plain,
-        &format!("The backup holds the keys and secrets of the swarm. {advice}"),
-    );
-    Ok(exit)
+    exit
 }
 
 /// Plans the stop that `--stop` asks for, and gets the consent to it.
-async fn clear_stop(
+async fn plan_and_confirm_stop(
     backup: &Backup,
     info: &serde_json::Value,
-    state: &State,
+    state: &StateLock,
     context: &FixContext<'_>,
     console: &Console,
 ) -> Result<Cleared<Planned>> {
     let planned = Planned::state_copy(info, context)?;
     planned.ensure_room(&state.receipts, context)?;
-    let assessment = show(STOP_TITLE, &planned, context, console).await?;
+    let assessment = show_plan(STOP_TITLE, &planned, context, console).await?;
 
     // A backup is never worth the quorum, since it also works without a stop.
     if let Some(gap) = assessment
@@ -212,7 +248,7 @@ async fn clear_stop(
         )));
     }
 
-    // The user has chosen this stop, and not the doctor. So `--yes` accepts its cost, as `--confirm` does elsewhere.
+    // The user asked for this stop explicitly, so `--yes` accepts its cost, as `--confirm` does elsewhere.
     let confirm = &[format!("{COMMAND}={}", context.here)];
     let permission = Permission {
         yes: backup.yes,
@@ -225,8 +261,8 @@ async fn clear_stop(
         .admit(planned)
 }
 
-/// The present unlock key, to prove that it opens the backup. In FIPS mode it would not, because of the cipher.
-async fn unlock_key(info: &serde_json::Value, context: &FixContext<'_>) -> Option<String> {
+/// Fetches the unlock key, to prove that it opens the backup. `None` in FIPS mode, whose cipher we cannot read.
+async fn fetch_unlock_key(info: &serde_json::Value, context: &FixContext<'_>) -> Option<String> {
     let key_file = context
         .system
         .read(&swarm_state(info).join(node_key::PATH))
@@ -239,8 +275,8 @@ async fn unlock_key(info: &serde_json::Value, context: &FixContext<'_>) -> Optio
         .map(str::to_owned)
 }
 
-/// Repeats `read` while its inner result is an error: files that the engine is writing look damaged for a moment.
-async fn until_sound<T>(
+/// Repeats `read` while its inner result is an error, because files that the engine is writing look damaged for a moment.
+async fn retry_until_intact<T>(
     state: &Path,
     context: &FixContext<'_>,
     read: impl Fn() -> Expected<io::Result<T>>,
@@ -250,7 +286,7 @@ async fn until_sound<T>(
         let result = read()?;
         context.ensure_not_interrupted().await?;
         match result {
-            Ok(sound) => return Ok(sound),
+            Ok(value) => return Ok(value),
             Err(_) if tries < TRIES => tries += 1,
             Err(error) => {
                 return Err(ExpectedError::refused(format!(
@@ -259,17 +295,16 @@ async fn until_sound<T>(
                 )));
             }
         }
-        context
-            .interrupts
-            .unless_caught(context.system.sleep(RETRY_INTERVAL))
-            .await?;
+        context.pause(RETRY_INTERVAL).await?;
     }
 }
 
 /// A backup that does not have its name yet.
 struct Draft<'a> {
+    /// The swarm state to pack.
     from: PathBuf,
     path: &'a Path,
+    /// The folder in which the archive is unpacked to verify it.
     scratch: &'a Path,
     node_id: String,
     origin: Origin,
@@ -284,23 +319,24 @@ impl Draft<'_> {
         match archive::pack(&self.from, &self.origin, BufWriter::new(file.as_file())) {
             Err(error) if is_unwritable(&error) => return Err(unwritable(error)),
             Err(error) => return Ok(Err(error)),
-            Ok(()) => file
-                .as_file()
-                .sync_all()
-                .and_then(|()| file.rewind())
-                .map_err(unwritable)?,
+            Ok(()) => {}
         }
+        file.as_file().sync_all().map_err(unwritable)?;
+        file.rewind().map_err(unwritable)?;
+
         match self.read_back(file.as_file()) {
             Err(error) if is_unwritable(&error) => Err(ExpectedError::file(
                 "verify the backup in",
                 self.scratch,
                 &error,
             )),
-            end => Ok(end.map(|end| (file, end))),
+            Err(error) => Ok(Err(error)),
+            Ok(end) => Ok(Ok((file, end))),
         }
     }
 
-    /// The name belongs to the lock that this run holds. So no other run uses it, and the next one removes what a killed one left.
+    /// Creates the temporary file. Its name is derived from the lock that this run holds, so no concurrent run uses it, and
+    /// the next run removes the file of a killed one.
     fn create(&self) -> io::Result<NamedTempFile> {
         let lock = format!(
             "{} {} {}",
@@ -309,11 +345,11 @@ impl Draft<'_> {
             self.scratch.canonicalize()?.display()
         );
         let name = format!(".swarm-backup-{:.16}.partial", sha256::of(lock.as_bytes()));
-        drop(fs::remove_file(folder(self.path).join(&name)));
+        let _ = fs::remove_file(parent_folder(self.path).join(&name));
         tempfile::Builder::new()
             .prefix(&name)
             .rand_bytes(0)
-            .tempfile_in(folder(self.path))
+            .tempfile_in(parent_folder(self.path))
     }
 
     /// Opens the archive as a restore would.
@@ -325,7 +361,7 @@ impl Draft<'_> {
             let Some(key) = &self.unlock_key else {
                 return Ok(unpacked.manifest.raft);
             };
-            let open = node_key::unlocked(&key_file, key);
+            let open = node_key::decrypt(&key_file, key);
             key_file = open
                 .ok_or_else(|| damaged("the unlock key of the swarm does not open swarm-node.key"))?
                 .into();
@@ -334,7 +370,7 @@ impl Draft<'_> {
     }
 }
 
-fn folder(path: &Path) -> &Path {
+fn parent_folder(path: &Path) -> &Path {
     path.parent()
         .filter(|parent| !parent.as_os_str().is_empty())
         .unwrap_or(Path::new("."))
@@ -342,25 +378,26 @@ fn folder(path: &Path) -> &Path {
 
 fn publish(file: NamedTempFile, path: &Path, may_replace: bool) -> io::Result<()> {
     if may_replace {
-        file.persist(path)
+        file.persist(path)?;
     } else {
-        file.persist_noclobber(path)
-    }?;
-    File::open(folder(path))?.sync_all()
+        file.persist_noclobber(path)?;
+    }
+    File::open(parent_folder(path))?.sync_all()
 }
 
 /// Removes the copies that `--stop` made beside its receipts, also those of earlier runs.
-fn remove_copies(state: &State, context: &FixContext<'_>) -> Result<()> {
+fn remove_copies(state: &StateLock, context: &FixContext<'_>) -> Result<()> {
     for (id, record) in journal::records(&state.receipts, context.system)? {
-        if !record.is_ok_and(|record| record.begun.check == COMMAND) {
+        let is_of_backup = record.is_ok_and(|record| record.begun.check == COMMAND);
+        if !is_of_backup {
             continue;
         }
+
         let copy = state.receipts.join(id).join(COPY);
-        for folder in [copy.with_extension("partial"), copy]
-            .iter()
-            .filter(|folder| folder.exists())
-        {
-            fs::remove_dir_all(folder).map_err(FixError::io("remove", folder))?;
+        for folder in [copy.with_extension("partial"), copy] {
+            if folder.exists() {
+                fs::remove_dir_all(&folder).map_err(FixError::io("remove", &folder))?;
+            }
         }
     }
     Ok(())

@@ -3,13 +3,16 @@
 use super::proposal::Proposal;
 use super::{Conversation, Halt, Reply};
 use crate::comparison::Comparison;
+use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance};
 use crate::error::{FixError, Result};
 use crate::goal::{Goal, Verification};
+use crate::journal::Outcome;
+use crate::lasting::Expiry;
+use crate::plan::Plan;
 use crate::sequence::{Heading, Shown};
-use crate::session::{Applied, Tally};
-use crate::work::fate;
-use crate::{FixContext, Plan};
+use crate::session::{Applied, Job, Tally};
+use crate::work::describe_outcome;
 use std::time::Duration;
 use swarm_facts::Snapshot;
 use swarm_model::remedies::rejoin::promote_again;
@@ -24,7 +27,7 @@ const TRAEFIK_DELAY: Duration = Duration::from_secs(17);
 
 impl Conversation<'_> {
     /// Applies the proposal, and keeps it unless it is seen to have failed. `facts` are those of its forecast.
-    pub(super) async fn try_out(
+    pub(super) async fn apply_and_verify(
         &self,
         mut proposal: Proposal,
         plan: Plan,
@@ -38,16 +41,14 @@ impl Conversation<'_> {
             return Ok(());
         };
         goal.resolved = tally.resolved();
-        goal.give_up(
-            &self
-                .swarm
-                .with_hostnames(plan.lost_managers().unwrap_or_default()),
-        );
+        let lost_managers = plan.lost_managers().unwrap_or_default();
+        goal.give_up(&self.swarm.with_hostnames(lost_managers));
 
         let applied = self.apply(&mut proposal, &plan, &clearance).await;
         if proposal.cycles_engine() {
             tally.engine_cycled = Some(self.context.system.uptime());
         }
+
         let verified = match applied {
             Ok(()) if plan.is_shared() => Ok(Verification::NotEnough(
                 "it is done on this node, and the other nodes still need their steps".into(),
@@ -55,31 +56,32 @@ impl Conversation<'_> {
             Ok(()) => self.verify(&mut goal, &proposal).await,
             Err(Halt::Error(error)) => Err(error),
             Err(halt) => {
-                let remarks = self
-                    .close(
-                        &proposal,
-                        &Verification::Failed("a step by hand was left out".into()),
-                    )
-                    .await;
-                remarks.iter().for_each(|remark| self.say(remark));
+                let failure = Verification::Failed("a step by hand was left out".into());
+                for remark in self.close_receipts(&proposal, &failure).await {
+                    self.say(&remark);
+                }
                 return Err(halt);
             }
         };
 
         let verification = verified.unwrap_or_else(|error| Verification::Failed(error.to_string()));
-        let mut remarks = self.close(&proposal, &verification).await;
+        let mut failures = self.close_receipts(&proposal, &verification).await;
         if let Verification::Failed(why) = &verification {
-            remarks.insert(0, why.clone());
+            failures.insert(0, why.clone());
         }
-        if remarks.is_empty() {
-            tally.note(self.kept(proposal, &plan, goal, verification).await);
+
+        if failures.is_empty() {
+            let applied = self
+                .record_applied(proposal, &plan, goal, verification)
+                .await;
+            tally.note(applied);
         } else {
-            tally.failures.push((goal.problem, remarks.join(". ")));
+            tally.failures.push((goal.problem, failures.join(". ")));
         }
         Ok(())
     }
 
-    /// Sets the goal by the swarm as it is now, because a person may take long to answer. `None` if a restart is no longer needed.
+    /// Examines the swarm again to set the goal, because the user may have taken long to answer. `None` if a restart is no longer needed.
     async fn measure_again(
         &self,
         proposal: &Proposal,
@@ -103,13 +105,16 @@ impl Conversation<'_> {
             .filter_map(Repair::service);
         let mut goal = Goal::new(self.cause, changed, &self.swarm.diagnosis);
         goal.start_from(&now.diagnosis);
-        goal.comparison = Comparison::new(&proposal.jobs, facts, clearance.accepted());
+        goal.comparison = Comparison::of_jobs(&proposal.jobs, facts, clearance.accepted());
 
-        // The problems of tasks come and go with each of their restarts.
+        // Only a restart of dockerd is called off. The problem of a task comes and goes as the task restarts.
         let is_gone = proposal.cycles_engine()
             && goal.problem.find(&now.diagnosis).is_none()
-            && goal.problem.why_unseen(&now.diagnosis).is_none();
-        Ok((!is_gone).then_some((goal, clearance)))
+            && goal.problem.why_unchecked(&now.diagnosis).is_none();
+        if is_gone {
+            return Ok(None);
+        }
+        Ok(Some((goal, clearance)))
     }
 
     async fn apply(&self, proposal: &mut Proposal, plan: &Plan, clearance: &Clearance) -> Reply {
@@ -117,30 +122,7 @@ impl Conversation<'_> {
             self.wait_for_user(&job.steps_before).await?;
             self.context.ensure_not_interrupted().await?;
 
-            let (check, subject) = plan.key();
-            let shown = Shown {
-                changes: job.preview.changes.clone(),
-                expiries: proposal.expiries.clone(),
-                expiries_if_cut_off: if job.work.stack_edits.is_empty() {
-                    proposal.averted.clone()
-                } else {
-                    Vec::new()
-                },
-                object: plan.finding.object.clone(),
-            };
-            let title = plan
-                .finding
-                .remedy
-                .iter()
-                .map(|remedy| remedy.title.to_string())
-                .collect();
-            let heading = Heading {
-                check,
-                subject,
-                title,
-                is_shared: plan.is_shared(),
-                shown,
-            };
+            let heading = receipt_heading(job, plan, &proposal.expiries, &proposal.averted);
             job.apply(heading, clearance, self.session, self.context)
                 .await?;
         }
@@ -158,9 +140,8 @@ impl Conversation<'_> {
     }
 
     async fn verify(&self, goal: &mut Goal, proposal: &Proposal) -> Result<Verification> {
-        let Self {
-            session, context, ..
-        } = *self;
+        let session = self.session;
+        let context = self.context;
         self.wait_for_traefik(proposal).await?;
         let verification = session
             .verify(goal, session.policy, self.time_limit(proposal), context)
@@ -171,16 +152,18 @@ impl Conversation<'_> {
                 .find_vanished(&mut goal.comparison, &proposal.jobs, context)
                 .await?;
         }
-        Ok(match (&goal.vanished, verification) {
-            // A rollback brings back neither what has vanished nor what a restart has stopped.
-            (Some(what), _) => Verification::Harmed(format!("since the fix, {what}")),
-            (None, Verification::Harmed(why))
-                if !proposal.cycles_engine() && self.wants_rollback(&why).await =>
-            {
-                Verification::Failed(why)
-            }
-            (None, verification) => verification,
-        })
+
+        // A rollback brings back neither what has vanished nor what a restart has stopped, so it is not offered for those.
+        if let Some(what) = &goal.vanished {
+            return Ok(Verification::Harmed(format!("since the fix, {what}")));
+        }
+        if let Verification::Harmed(why) = &verification
+            && !proposal.cycles_engine()
+            && self.wants_rollback(why).await
+        {
+            return Ok(Verification::Failed(why.clone()));
+        }
+        Ok(verification)
     }
 
     /// No probe shows whether Traefik has read a change, because only `--sites` sends it a request.
@@ -190,19 +173,15 @@ impl Conversation<'_> {
             .iter()
             .flat_map(|job| job.preview.updated_services())
             .collect();
-        let mut services = self.swarm.snapshot.services.items().iter();
-        if services.any(|service| {
-            updated.contains(&service.name.as_str())
-                && service
-                    .labels
-                    .keys()
-                    .any(|label| label.starts_with("traefik."))
-        }) {
+        let services = self.swarm.snapshot.services.items().iter();
+        let affects_traefik = services
+            .filter(|service| updated.contains(&service.name.as_str()))
+            .flat_map(|service| service.labels.keys())
+            .any(|label| label.starts_with("traefik."));
+
+        if affects_traefik {
             self.say("Waiting for Traefik to read the change...");
-            self.session
-                .interrupts
-                .unless_caught(self.context.system.sleep(TRAEFIK_DELAY))
-                .await?;
+            self.context.pause(TRAEFIK_DELAY).await?;
         }
         Ok(())
     }
@@ -222,33 +201,30 @@ impl Conversation<'_> {
     }
 
     fn time_limit(&self, proposal: &Proposal) -> Duration {
-        let of_service =
-            matches!(self.cause.finding.subject, Subject::Service(_)).then_some(SERVICE_TIMEOUT);
-        proposal
-            .jobs
-            .iter()
-            .map(|job| job.preview.settles_within)
-            .chain(of_service)
-            .max()
-            .unwrap_or_default()
+        let job_limits = proposal.jobs.iter().map(|job| job.preview.settles_within);
+        let limit = job_limits.max().unwrap_or_default();
+        match self.cause.finding.subject {
+            Subject::Service(_) => limit.max(SERVICE_TIMEOUT),
+            _ => limit,
+        }
     }
 
-    /// Closes the receipts, or rolls them back. Returns a sentence for each that does not stay in effect as it should.
-    async fn close(&self, proposal: &Proposal, verification: &Verification) -> Vec<String> {
-        let verified = || -> Result<_> {
-            verification.outcome().map_err(|error| {
-                self.session
-                    .interrupts
-                    .caught()
-                    .map_or(error, FixError::Interrupted)
-            })
-        };
+    /// Closes the receipts, or rolls them back. Returns a sentence for each one that was rolled back or is still open.
+    async fn close_receipts(
+        &self,
+        proposal: &Proposal,
+        verification: &Verification,
+    ) -> Vec<String> {
+        let expected = verification.outcome().ok();
         let mut remarks = Vec::new();
         for job in proposal.jobs.iter().rev() {
+            // A job without a receipt was never applied, or has rolled itself back.
             let Some(id) = &job.receipt else { continue };
-            match job.close(verified(), self.session, self.context).await {
-                Ok(Some(outcome)) if verified().is_ok_and(|wanted| wanted == outcome) => {}
-                Ok(outcome) => remarks.push(fate(id, outcome)),
+
+            let wanted = self.wanted_outcome(verification);
+            match job.close(wanted, self.session, self.context).await {
+                Ok(Some(outcome)) if Some(outcome) == expected => {}
+                Ok(outcome) => remarks.push(describe_outcome(id, outcome)),
                 Err(why) => remarks.push(format!(
                     "{id} is still open: {why}. Run `swarm-doctor run --fix` on {}",
                     job.node
@@ -258,8 +234,16 @@ impl Conversation<'_> {
         remarks
     }
 
+    /// The outcome to record, or the reason for a rollback. After a signal, that reason is the signal.
+    fn wanted_outcome(&self, verification: &Verification) -> Result<Outcome> {
+        match (verification.outcome(), self.session.interrupts.caught()) {
+            (Err(_), Some(signal)) => Err(FixError::Interrupted(signal)),
+            (outcome, _) => outcome,
+        }
+    }
+
     /// The record of a fix that stays in effect, with the steps that would make it last.
-    async fn kept(
+    async fn record_applied(
         &self,
         proposal: Proposal,
         plan: &Plan,
@@ -276,15 +260,10 @@ impl Conversation<'_> {
             self.session.console.lines(&expiry.lines);
         }
 
-        let mut plan = with_lost_role(plan, self.context).await;
+        let mut plan = add_missing_promotion(plan, self.context).await;
         for expiry in &proposal.expiries {
-            let owner = proposal
-                .jobs
-                .iter()
-                .find(|job| job.preview.expiries.contains(expiry))
-                .or(proposal.jobs.first());
             plan.rest
-                .push(expiry.step(owner.map_or(Target::AnyManager, |job| (&job.node).into())));
+                .push(expiry.step(node_of_expiry(expiry, &proposal.jobs)));
         }
 
         let remarks = proposal
@@ -303,13 +282,51 @@ impl Conversation<'_> {
     }
 }
 
-/// The plan with a promotion left to do, if a manager was given the token of a worker.
-async fn with_lost_role(plan: &Plan, context: &FixContext<'_>) -> Plan {
+/// The node whose job has reported an expiry, or else the node of the first job.
+fn node_of_expiry(expiry: &Expiry, jobs: &[Job]) -> Target {
+    let owner = jobs
+        .iter()
+        .find(|job| job.preview.expiries.contains(expiry));
+    match owner.or(jobs.first()) {
+        Some(job) => (&job.node).into(),
+        None => Target::AnyManager,
+    }
+}
+
+/// `averted` are the expiries that the edit of the stack file prevents. They come back if a job is cut off before that edit.
+fn receipt_heading(job: &Job, plan: &Plan, expiries: &[Expiry], averted: &[Expiry]) -> Heading {
+    let (check, subject) = plan.key();
+    let title = match &plan.finding.remedy {
+        Some(remedy) => remedy.title.to_string(),
+        None => String::new(),
+    };
+    let shown = Shown {
+        changes: job.preview.changes.clone(),
+        expiries: expiries.to_vec(),
+        expiries_if_cut_off: if job.work.stack_edits.is_empty() {
+            averted.to_vec()
+        } else {
+            Vec::new()
+        },
+        object: plan.finding.object.clone(),
+    };
+    Heading {
+        check,
+        subject,
+        title,
+        is_shared: plan.is_shared(),
+        shown,
+    }
+}
+
+/// If a manager has joined with a worker's token, adds its promotion to the steps that are left.
+async fn add_missing_promotion(plan: &Plan, context: &FixContext<'_>) -> Plan {
     let mut plan = plan.clone();
-    if plan
+    let was_to_join_as_manager = plan
         .here
         .iter()
-        .any(|step| matches!(step, Step::Join { manager: true, .. }))
+        .any(|step| matches!(step, Step::Join { manager: true, .. }));
+    if was_to_join_as_manager
         && let Ok(info) = context.get("/info").await
         && info["Swarm"]["ControlAvailable"] == false
         && let Some(id) = info["Swarm"]["NodeID"].as_str()

@@ -1,16 +1,19 @@
-//! The talk about one root cause: ask, show, apply, verify.
+//! The dialogue about one root cause: ask the user, show the plan, apply it and verify the result.
 
 mod attempt;
 mod proposal;
 mod questions;
 mod stack_edits;
 
+use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance, Terms};
-use crate::error::FixError;
+use crate::error::{Expected, FixError};
 use crate::goal::{Goal, Verification};
+use crate::plan::Plan;
 use crate::problem::Problem;
 use crate::session::{Applied, Session, Swarm, Tally};
-use crate::{FixContext, Level, Plan, Signal, show};
+use crate::show;
+use crate::signals::Signal;
 use proposal::Proposal;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,6 +21,7 @@ use swarm_diagnosis::judge::Cause;
 use swarm_examine::fleet::Reach;
 use swarm_model::phrase::join_names;
 use swarm_model::{Remedy, Severity};
+use swarm_options::Level;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::writer::{Indent, Span};
 use swarm_terminal::{MessageKind, risk_line};
@@ -27,24 +31,25 @@ const MANUAL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) struct Conversation<'a> {
     pub(crate) session: &'a Session<'a>,
-    /// This host, which may be no node.
+    /// This host, which need not be a node of the swarm.
     pub(crate) context: &'a FixContext<'a>,
     pub(crate) swarm: &'a Swarm,
     pub(crate) cause: &'a Cause,
 }
 
-/// How it has ended.
+/// How a conversation ended.
 #[derive(PartialEq, Eq)]
 pub(crate) enum Turn {
     /// The swarm may have changed.
     Tried,
     /// The user wants the other nodes to be examined.
     GoElsewhere,
+    /// The problem was left as it is.
     Left,
     Quit,
 }
 
-/// Why it does not go on.
+/// Why a conversation stops early.
 enum Halt {
     Declined,
     Quit,
@@ -66,14 +71,10 @@ impl From<Signal> for Halt {
 }
 
 impl Conversation<'_> {
-    /// `plan` has the steps that need no question.
-    pub(crate) async fn hold(
-        &self,
-        plan: Plan,
-        tally: &mut Tally,
-    ) -> std::result::Result<Turn, ExpectedError> {
+    /// Holds the whole conversation. `plan` has the steps that need no input from the user.
+    pub(crate) async fn hold(&self, plan: Plan, tally: &mut Tally) -> Expected<Turn> {
         let failed_before = tally.failures.len();
-        let turn = match self.talk(plan, tally).await {
+        let turn = match self.discuss(plan, tally).await {
             Ok(turn) => turn,
             Err(Halt::Declined) => Turn::Left,
             Err(Halt::Quit | Halt::Error(FixError::Interrupted(_))) => Turn::Quit,
@@ -87,6 +88,7 @@ impl Conversation<'_> {
                 Turn::Left
             }
         };
+
         let Some(signal) = self.session.interrupts.caught() else {
             return Ok(turn);
         };
@@ -101,27 +103,35 @@ impl Conversation<'_> {
         Err(ExpectedError::interrupted(&what, signal.exit_code()))
     }
 
-    async fn talk(&self, mut plan: Plan, tally: &mut Tally) -> Reply<Turn> {
-        let (console, number, refusal) =
-            (self.session.console, tally.tried.len(), self.refusal(&plan));
-        let remedy = plan.finding.remedy.clone();
-        let Some(remedy) =
-            remedy.filter(|remedy| refusal.is_none() && self.is_worth_asking(&plan, remedy))
-        else {
+    async fn discuss(&self, mut plan: Plan, tally: &mut Tally) -> Reply<Turn> {
+        let console = self.session.console;
+        let number = tally.tried.len();
+        if let Some(refusal) = self.find_refusal(&plan) {
             show::plan(console, &plan, number, &[]);
-            return refusal.map_or(Ok(Turn::Left), |why| Err(why.into()));
+            return Err(refusal.into());
+        }
+        let remedy = match &plan.finding.remedy {
+            Some(remedy) if self.is_worth_asking(&plan, remedy) => remedy.clone(),
+            _ => {
+                show::plan(console, &plan, number, &[]);
+                return Ok(Turn::Left);
+            }
         };
+
         show::problem(console, &plan.finding, number);
         if plan.here.is_empty() && self.wants_other_nodes().await? {
             return Ok(Turn::GoElsewhere);
         }
+
         show::title(console, &plan, &remedy);
-        if !self.session.permission.yes && self.host_of(&plan).is_none() {
-            (plan.here, plan.rest) = (self.choose_way(&remedy).await?, Vec::new());
+        if !self.session.permission.yes && self.place_for_host_steps(&plan).is_none() {
+            plan.here = self.choose_way(&remedy).await?;
+            plan.rest.clear();
         }
+
         let mut proposal = Box::pin(self.propose(&plan)).await?;
         if proposal.jobs.is_empty() {
-            self.by_hand(plan, &remedy, tally).await?;
+            self.guide_manual_steps(plan, &remedy, tally).await?;
             return Ok(Turn::Tried);
         }
 
@@ -129,26 +139,31 @@ impl Conversation<'_> {
         let assessment = Assessment::of_jobs(&proposal.jobs, &facts);
         self.show(&proposal, assessment.forecast(), &remedy, &plan);
         let clearance = self.decide(assessment, &proposal, &plan).await?;
-        Box::pin(self.try_out(proposal, plan, clearance, facts, tally)).await?;
+        Box::pin(self.apply_and_verify(proposal, plan, clearance, facts, tally)).await?;
         Ok(Turn::Tried)
     }
 
     fn is_worth_asking(&self, plan: &Plan, remedy: &Remedy) -> bool {
+        if !plan.here.is_empty() {
+            return true;
+        }
+        if self.session.permission.yes {
+            return false;
+        }
+
         match self.cause.severity() {
-            _ if !plan.here.is_empty() => true,
-            _ if self.session.permission.yes => false,
             Severity::Error => !remedy.steps.is_empty(),
             Severity::Warning => remedy
                 .steps
                 .iter()
-                .any(|step| self.place_of(step).is_some()),
+                .any(|step| self.place_for_repairs(step).is_some()),
             Severity::Info => false,
         }
     }
 
-    /// Why a plan is not even prepared.
-    fn refusal(&self, plan: &Plan) -> Option<FixError> {
-        let host = self.host_of(plan);
+    /// The reason to refuse a plan before it is prepared, if there is one.
+    fn find_refusal(&self, plan: &Plan) -> Option<FixError> {
+        let host = self.place_for_host_steps(plan);
         let why = match host {
             None => plan.too_weak?.to_owned(),
             Some((node, Reach::Ssh(_))) if plan.level() == Level::Destructive => {
@@ -156,6 +171,7 @@ impl Conversation<'_> {
             }
             Some(_) => return self.terms(plan.level(), plan).ensure_level().err(),
         };
+
         let is_asked_for = self.session.permission.limit() == Level::Destructive;
         Some(if is_asked_for {
             FixError::Refused(why)
@@ -166,7 +182,7 @@ impl Conversation<'_> {
 
     fn terms<'t>(&'t self, level: Level, plan: &'t Plan) -> Terms<'t> {
         let node = self
-            .host_of(plan)
+            .place_for_host_steps(plan)
             .map_or(&self.context.here, |(node, _)| node);
         Terms {
             node,
@@ -185,7 +201,7 @@ impl Conversation<'_> {
         proposal: &Proposal,
         plan: &Plan,
     ) -> Reply<Clearance> {
-        // The person has seen another plan, on a node with 1.0.0.
+        // A node with version 1.0.0 sends the digest of the plan that the user agreed to. Any other plan is declined.
         if let Some(agreed) = &self.session.fixing.agreed
             && proposal
                 .jobs
@@ -204,14 +220,15 @@ impl Conversation<'_> {
     }
 
     /// Shows the steps, waits for the user, and checks until the problem is gone or the user moves on.
-    async fn by_hand(&self, plan: Plan, remedy: &Remedy, tally: &mut Tally) -> Reply {
-        self.indented(&risk_line(remedy));
+    async fn guide_manual_steps(&self, plan: Plan, remedy: &Remedy, tally: &mut Tally) -> Reply {
+        self.say_indented(&risk_line(remedy));
         self.session
             .console
             .write(|writer| swarm_terminal::losses(writer, 2, remedy));
         self.session
             .console
             .write(|writer| swarm_terminal::steps(writer, 0, &remedy.steps));
+
         let goal = Goal::new(self.cause, [], &self.swarm.diagnosis);
         loop {
             self.confirm(
@@ -219,11 +236,11 @@ impl Conversation<'_> {
                 "when you are done",
             )
             .await?;
-            match self
+            let verification = self
                 .session
                 .verify(&goal, self.session.policy, MANUAL_TIMEOUT, self.context)
-                .await?
-            {
+                .await?;
+            match verification {
                 Verification::Failed(why) | Verification::Harmed(why) => self
                     .session
                     .console
@@ -247,7 +264,7 @@ impl Conversation<'_> {
         self.session.console.say(MessageKind::Plain, text);
     }
 
-    fn indented(&self, text: &str) {
+    fn say_indented(&self, text: &str) {
         self.session
             .console
             .write(|writer| writer.flow(Indent(2, 4), &[Span::plain(text)]));

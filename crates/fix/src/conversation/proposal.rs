@@ -1,27 +1,28 @@
 //! Works out what each node would do, and shows it.
 
 use super::{Conversation, Reply};
-use crate::job::Job;
 use crate::lasting::Expiry;
-use crate::session::Place;
+use crate::plan::Plan;
+use crate::session::{Job, Place};
+use crate::show;
 use crate::work::{HostSteps, Work};
-use crate::{Level, Plan, show};
 use swarm_checks::forecast::Forecast;
 use swarm_facts::Snapshot;
 use swarm_model::remedies::trade_offs::trade_offs;
 use swarm_model::{CheckContext, Effect, Remedy, Risk, Step, Target};
+use swarm_options::Level;
 use swarm_terminal::text::sentence;
 
-/// What is done about one cause, in order.
+/// The jobs and manual steps for one root cause, in order.
 pub(super) struct Proposal {
     pub(super) jobs: Vec<Job>,
-    /// What the user does after the last job.
+    /// The manual steps after the last job.
     pub(super) steps_after: Vec<Step>,
     pub(super) level: Level,
     pub(super) expiries: Vec<Expiry>,
-    /// Those that the edit of the stack file prevents.
+    /// The expiries that the edit of the stack file prevents.
     pub(super) averted: Vec<Expiry>,
-    /// What the user has to know, beside the notes of each node.
+    /// Notes about the whole proposal. Each job has its own notes too.
     pub(super) notes: Vec<String>,
 }
 
@@ -49,20 +50,14 @@ impl Proposal {
 }
 
 impl Conversation<'_> {
-    /// The node that can make the repairs of a step, unless a person has to.
-    pub(super) fn place_of(&self, step: &Step) -> Option<&Place> {
+    /// The node that can make the repairs of a step. `None` if the user has to make them.
+    pub(super) fn place_for_repairs(&self, step: &Step) -> Option<&Place> {
         let repairs = step.repairs();
-        if self
-            .cause
-            .finding
-            .remedy
-            .as_ref()?
-            .risk()
-            .max(step.effect().risk())
-            == Risk::Destructive
-        {
+        let remedy = self.cause.finding.remedy.as_ref()?;
+        if remedy.risk().max(step.effect().risk()) == Risk::Destructive {
             return None;
         }
+
         let target = if repairs.first()?.service().is_some() {
             &Target::AnyManager
         } else {
@@ -74,28 +69,37 @@ impl Conversation<'_> {
     }
 
     /// The node of a plan that changes a host, or the members of the swarm. Its steps are applied together or not at all.
-    pub(super) fn host_of(&self, plan: &Plan) -> Option<&Place> {
+    pub(super) fn place_for_host_steps(&self, plan: &Plan) -> Option<&Place> {
         let node = plan.here.first()?.target();
-        let is_whole = matches!(node, Target::Node(_))
+        let is_automatic_on_one_node = matches!(node, Target::Node(_))
             && plan
                 .here
                 .iter()
                 .all(|step| !step.is_manual() && step.target() == node);
-        (is_whole && plan.here.iter().any(|step| self.place_of(step).is_none()))
-            .then(|| self.swarm.find(node))?
+        if !is_automatic_on_one_node {
+            return None;
+        }
+
+        let has_only_repairs = plan
+            .here
+            .iter()
+            .all(|step| self.place_for_repairs(step).is_some());
+        if has_only_repairs {
+            return None;
+        }
+        self.swarm.find(node)
     }
 
     pub(super) async fn propose(&self, plan: &Plan) -> Reply<Proposal> {
-        let (jobs, steps_after, expiries, averted, notes) = Default::default();
         let mut proposal = Proposal {
-            jobs,
-            steps_after,
+            jobs: Vec::new(),
+            steps_after: Vec::new(),
             level: Level::Safe,
-            expiries,
-            averted,
-            notes,
+            expiries: Vec::new(),
+            averted: Vec::new(),
+            notes: Vec::new(),
         };
-        match self.host_of(plan) {
+        match self.place_for_host_steps(plan) {
             Some(place) => self.add_host_steps(&mut proposal, plan, place),
             None => self.add_repairs(&mut proposal, &plan.here).await?,
         }
@@ -106,7 +110,7 @@ impl Conversation<'_> {
     pub(super) async fn prepare(&self, proposal: &mut Proposal) -> Reply<Snapshot> {
         let facts = self
             .session
-            .prepare_safely(&mut proposal.jobs, self.swarm, self.context)
+            .prepare_with_safeguards(&mut proposal.jobs, self.swarm, self.context)
             .await?;
         self.make_lasting(proposal).await?;
 
@@ -114,7 +118,7 @@ impl Conversation<'_> {
             if !job.work.stack_edits.is_empty() {
                 job.prepare(self.session, self.context).await?;
             }
-            self.withhold(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
+            self.mask_secrets(job.preview.changes.iter_mut().chain(&mut job.preview.diff));
             if job.work.host.is_none() && job.preview.is_disruptive {
                 proposal.level = proposal.level.max(Level::Disruptive);
             }
@@ -141,8 +145,8 @@ impl Conversation<'_> {
 
     async fn add_repairs(&self, proposal: &mut Proposal, steps: &[Step]) -> Reply {
         for step in steps {
-            let Some(place) = self.place_of(step) else {
-                // The verification takes the place of a look afterwards.
+            let Some(place) = self.place_for_repairs(step) else {
+                // A read-only step right after a job only checks the result, and our verification does that.
                 let follows_job = !proposal.jobs.is_empty() && proposal.steps_after.is_empty();
                 if !follows_job || step.effect() != Effect::Reads {
                     proposal.steps_after.push(step.clone());
@@ -152,7 +156,7 @@ impl Conversation<'_> {
 
             let mut repairs = Vec::new();
             for repair in step.repairs() {
-                repairs.push(self.answered(repair).await?);
+                repairs.push(self.complete_repair(repair).await?);
             }
             proposal.add(
                 place,
@@ -166,9 +170,11 @@ impl Conversation<'_> {
         Ok(())
     }
 
-    pub(super) fn withhold<'l>(&self, lines: impl Iterator<Item = &'l mut String>) {
+    pub(super) fn mask_secrets<'l>(&self, lines: impl Iterator<Item = &'l mut String>) {
         let withheld = swarm_facts::hidden::withheld_on(&[&self.swarm.snapshot]);
-        lines.for_each(|line| *line = withheld.mask(line));
+        for line in lines {
+            *line = withheld.mask(line);
+        }
     }
 
     pub(super) fn show(
@@ -180,25 +186,57 @@ impl Conversation<'_> {
     ) {
         let console = self.session.console;
         show::forecast(console, forecast);
+        self.show_changes(proposal);
+        self.show_restarts(proposal);
+        self.show_risk(proposal, forecast, remedy, plan);
 
-        let by_hand = |step: &Step| self.indented(&format!("By hand: {}", step.text()));
+        let job_notes = proposal.jobs.iter().flat_map(|job| &job.preview.notes);
+        for note in job_notes.chain(&proposal.notes) {
+            self.say_indented(note);
+        }
+
+        let open = plan.open_steps();
+        if !open.is_empty() {
+            self.say_indented("Then, by hand:");
+            console.write(|writer| swarm_terminal::steps(writer, 0, &open));
+        }
+
+        let is_complete_and_reversible = open.is_empty() && !plan.is_final();
+        if is_complete_and_reversible || !proposal.expiries.is_empty() {
+            show::duration(console, &proposal.expiries);
+        }
+    }
+
+    fn show_changes(&self, proposal: &Proposal) {
+        let console = self.session.console;
         for job in &proposal.jobs {
-            job.steps_before.iter().for_each(by_hand);
+            self.show_manual_steps(&job.steps_before);
             show::changes(console, &job.node, &job.preview.changes, &job.preview.diff);
         }
-        proposal.steps_after.iter().for_each(by_hand);
+        self.show_manual_steps(&proposal.steps_after);
+    }
 
+    fn show_manual_steps(&self, steps: &[Step]) {
+        for step in steps {
+            self.say_indented(&format!("By hand: {}", step.text()));
+        }
+    }
+
+    fn show_restarts(&self, proposal: &Proposal) {
         let services = proposal.jobs.iter().flat_map(|job| &job.preview.services);
         let restarting: Vec<&str> = services
             .filter(|diff| diff.restarts)
             .map(|diff| diff.service.as_str())
             .collect();
         if !restarting.is_empty() {
-            self.indented(&format!(
+            self.say_indented(&format!(
                 "Restarts: the tasks of {}.",
                 restarting.join(", ")
             ));
         }
+    }
+
+    fn show_risk(&self, proposal: &Proposal, forecast: &Forecast, remedy: &Remedy, plan: &Plan) {
         let has_loss = forecast
             .losses
             .iter()
@@ -213,47 +251,30 @@ impl Conversation<'_> {
         } else {
             ""
         };
-        self.indented(
-            format!(
-                "Risk: {}. {}{undo}",
-                level.as_str(),
-                self.impact(remedy, plan)
-            )
-            .trim_end(),
-        );
-        let of_nodes = proposal.jobs.iter().flat_map(|job| &job.preview.notes);
-        of_nodes
-            .chain(&proposal.notes)
-            .for_each(|note| self.indented(note));
 
-        let open = plan.open_steps();
-        if !open.is_empty() {
-            self.indented("Then, by hand:");
-            console.write(|writer| swarm_terminal::steps(writer, 0, &open));
-        }
-        if open.is_empty() && !plan.is_final() || !proposal.expiries.is_empty() {
-            show::duration(console, &proposal.expiries);
-        }
+        let line = format!(
+            "Risk: {}. {}{undo}",
+            level.as_str(),
+            self.describe_impact(remedy, plan)
+        );
+        self.say_indented(line.trim_end());
     }
 
-    /// The impact that a remedy states is that of its first way.
-    fn impact(&self, remedy: &Remedy, plan: &Plan) -> String {
+    /// A remedy states the impact of its main steps only, so the impact of an alternative is derived from its steps.
+    fn describe_impact(&self, remedy: &Remedy, plan: &Plan) -> String {
         if plan.here.first() == remedy.steps.first() || plan.lost_managers().is_some() {
             return sentence(&remedy.impact);
         }
+
         let ctx = CheckContext::new(&self.swarm.snapshot);
-        let warning = plan
-            .here
-            .iter()
-            .map(Step::effect)
-            .max()
-            .and_then(Effect::warning)
-            .map(str::to_owned);
-        Vec::from_iter(
-            warning
-                .into_iter()
-                .chain(plan.here.iter().flat_map(|step| trade_offs(step, &ctx))),
-        )
-        .join(" ")
+        let mut sentences = Vec::new();
+        let worst_effect = plan.here.iter().map(Step::effect).max();
+        if let Some(warning) = worst_effect.and_then(Effect::warning) {
+            sentences.push(warning.to_owned());
+        }
+        for step in &plan.here {
+            sentences.extend(trade_offs(step, &ctx));
+        }
+        sentences.join(" ")
     }
 }

@@ -1,8 +1,9 @@
-//! Asks for what only the user knows. A bad answer is asked again.
+//! The questions of a conversation. Each is repeated until the answer is valid.
 
 use super::{Conversation, Halt, Reply};
+use crate::plan::Plan;
 use crate::session::Stage;
-use crate::{Plan, show};
+use crate::show;
 use swarm_facts::Availability;
 use swarm_facts::swarm::NodeState;
 use swarm_model::phrase::join_names;
@@ -15,7 +16,7 @@ impl Conversation<'_> {
         &self,
         question: &str,
         help: &str,
-        read: impl Fn(&str) -> Option<T>,
+        parse: impl Fn(&str) -> Option<T>,
     ) -> Reply<T> {
         loop {
             let answer = self
@@ -24,7 +25,7 @@ impl Conversation<'_> {
                 .unless_caught(self.session.console.ask(question))
                 .await?
                 .ok_or(Halt::Quit)?;
-            match (read(&answer), answer.as_str()) {
+            match (parse(&answer), answer.as_str()) {
                 (Some(choice), _) => return Ok(choice),
                 (_, "n" | "no") => return Err(Halt::Declined),
                 (_, "q" | "quit") => return Err(Halt::Quit),
@@ -45,7 +46,7 @@ impl Conversation<'_> {
         .await
     }
 
-    /// For a question after which the talk goes on either way. Unattended, the answer is no.
+    /// Asks a question whose "no" does not end the conversation. Unattended, the answer is no.
     pub(super) async fn says_yes(&self, question: &str, meaning: &str) -> Reply<bool> {
         if self.session.permission.yes {
             return Ok(false);
@@ -71,6 +72,7 @@ impl Conversation<'_> {
                 )
             }
         };
+
         if matches!(self.session.stage, Stage::Recorded(replay) if replay.agrees) {
             self.say(&format!("{question} {}", name.unwrap_or("y")));
             return Ok(());
@@ -79,15 +81,13 @@ impl Conversation<'_> {
         let Some(name) = name else {
             return self.confirm(&question, "to apply it").await;
         };
-        let (question, help) = (
-            format!("{question} Type {name} to confirm [n/s/q/?]"),
-            format!("It is destructive, so type {name} to apply it"),
-        );
+        let question = format!("{question} Type {name} to confirm [n/s/q/?]");
+        let help = format!("It is destructive, so type {name} to apply it");
         self.choose(&question, &help, |answer| (answer == name).then_some(()))
             .await
     }
 
-    /// Offers to go on with all nodes, where the remedy begins on another one.
+    /// Offers to go on with all nodes if the remedy begins on another node.
     pub(super) async fn wants_other_nodes(&self) -> Reply<bool> {
         match self.swarm.unexamined_node(&self.cause.finding) {
             Some(node) if self.session.may_offer_ssh => {
@@ -101,94 +101,101 @@ impl Conversation<'_> {
         }
     }
 
-    /// The steps of the remedy, or an alternative that `--fix` can apply.
+    /// Lets the user choose between the main steps of the remedy and each alternative that `--fix` can apply.
     pub(super) async fn choose_way(&self, remedy: &Remedy) -> Reply<Vec<Step>> {
         let (alternatives, main): (Vec<Step>, _) =
             remedy.steps.iter().cloned().partition(Step::is_alternative);
         let others = alternatives
             .into_iter()
             .chain(remedy.asked_way.as_deref().cloned())
-            .filter(|step| self.place_of(step).is_some());
+            .filter(|step| self.place_for_repairs(step).is_some());
         let mut ways = vec![main];
         ways.extend(others.map(|step| vec![step]));
         ways.retain(|way| !way.is_empty());
         if ways.len() < 2 {
             return Ok(ways.concat());
         }
+
         for (number, way) in (1..).zip(&ways) {
-            let who = if self.place_of(&way[0]).is_some() {
+            let who = if self.place_for_repairs(&way[0]).is_some() {
                 ""
             } else {
                 "by hand: "
             };
-            self.indented(&format!("{number}) {who}{}", way[0].text()));
+            self.say_indented(&format!("{number}) {who}{}", way[0].text()));
         }
+
         let numbers: Vec<String> = (1..=ways.len()).map(|number| number.to_string()).collect();
-        let read = |answer: &str| {
+        let parse = |answer: &str| {
             ways.get(numbers.iter().position(|number| number == answer)?)
                 .cloned()
         };
         self.choose(
             &format!("Which way? [{}/n/q]", numbers.join("/")),
             "Type its number",
-            read,
+            parse,
         )
         .await
     }
 
-    /// The repair with the values that the user gives.
-    pub(super) async fn answered(&self, repair: Repair) -> Reply<Repair> {
+    /// Asks the user for the values that a repair lacks.
+    pub(super) async fn complete_repair(&self, repair: Repair) -> Reply<Repair> {
         Ok(match repair {
             Repair::SetVariable { service, name } => {
-                let value = self.value_of(&name).await?;
+                let value = self.ask_for_value(&name).await?;
                 Repair::Update {
                     service,
                     changes: vec![ServiceChange::Environment { name, value }],
                 }
             }
             Repair::SetImage { service } => {
-                let read = |answer: &str| is_image(answer).then(|| answer.to_owned());
-                let image = self
-                    .choose(
-                        &format!("Image for {service} [NAME:TAG/n/q]:"),
-                        "Type a name with its tag, such as nginx:1.29",
-                        read,
-                    )
-                    .await?;
+                let image = self.ask_for_image(&service).await?;
                 Repair::Update {
                     service,
                     changes: vec![ServiceChange::Image(image)],
                 }
             }
             Repair::LabelNode { node, label, value } => {
-                let open = self.swarm.snapshot.nodes.items().iter().filter(|other| {
-                    other.state == NodeState::Ready && other.availability == Availability::Active
-                });
-                let names: Vec<&str> = open.map(|other| other.name.as_str()).collect();
-                let read = |answer: &str| {
-                    if answer.is_empty() {
-                        Some(node.clone())
-                    } else {
-                        names.contains(&answer).then(|| answer.to_owned())
-                    }
-                };
-                let question = format!("Which node gets the label {label}={value}? [{node}]");
-                let node = self
-                    .choose(
-                        &question,
-                        &format!("Type one of {}", names.join(", ")),
-                        read,
-                    )
-                    .await?;
+                let node = self.ask_for_node(&node, &label, &value).await?;
                 Repair::LabelNode { node, label, value }
             }
             complete => complete,
         })
     }
 
-    /// Any text may be a value, so only an empty line leaves the cause.
-    async fn value_of(&self, name: &str) -> Reply<String> {
-        let (console, interrupts) = (self.session.console, &self.session.interrupts);
+    async fn ask_for_image(&self, service: &str) -> Reply<String> {
+        let question = format!("Image for {service} [NAME:TAG/n/q]:");
+        let help = "Type a name with its tag, such as nginx:1.29";
+        self.choose(&question, help, |answer| {
+            is_image(answer).then(|| answer.to_owned())
+        })
+        .await
+    }
+
+    async fn ask_for_node(&self, default: &str, label: &str, value: &str) -> Reply<String> {
+        let nodes = self.swarm.snapshot.nodes.items();
+        let names: Vec<&str> = nodes
+            .iter()
+            .filter(|node| {
+                node.state == NodeState::Ready && node.availability == Availability::Active
+            })
+            .map(|node| node.name.as_str())
+            .collect();
+
+        let question = format!("Which node gets the label {label}={value}? [{default}]");
+        let help = format!("Type one of {}", names.join(", "));
+        self.choose(&question, &help, |answer| match answer {
+            "" => Some(default.to_owned()),
+            name if names.contains(&name) => Some(name.to_owned()),
+            _ => None,
+        })
+        .await
+    }
+
+    /// Asks for the value of a variable. Even "n" may be a value, so only an empty line skips the problem.
+    async fn ask_for_value(&self, name: &str) -> Reply<String> {
+        let console = self.session.console;
+        let interrupts = &self.session.interrupts;
         loop {
             let answer = if swarm_redaction::is_secret(name) {
                 interrupts
@@ -201,13 +208,14 @@ impl Conversation<'_> {
                     .unless_caught(console.ask(&format!("Value of {name} (Enter skips):")))
                     .await?
             };
+
             match answer.ok_or(Halt::Quit)? {
                 value if value.is_empty() => return Err(Halt::Declined),
                 value if value.contains(char::is_control) => console.say(
                     MessageKind::Bad,
                     "That has a control character, as an arrow key makes it. Type it again.",
                 ),
-                // Swarm reads two braces as a template, which no password is.
+                // Swarm reads `{{` as the start of a template, so it has to be escaped in a password.
                 value if swarm_redaction::is_secret(name) => {
                     return Ok(value.replace("{{", "{{`{{`}}"));
                 }

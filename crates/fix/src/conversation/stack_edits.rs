@@ -1,10 +1,11 @@
-//! Makes the changes of services last, in the file of their own stack and in no other.
+//! Writes the changes of services to the file of `--stack`, but only if that file defines their stack.
 
 use super::proposal::Proposal;
 use super::{Conversation, Reply};
-use crate::lasting::{Expiry, Owner};
+use crate::lasting::Expiry;
 use crate::ops::Planned;
 use crate::session::StackFile;
+use crate::spec::Owner;
 use crate::spec::diff::ServiceDiff;
 use crate::stack_file::Origin;
 use crate::work::Work;
@@ -18,66 +19,75 @@ impl Conversation<'_> {
             .iter()
             .flat_map(|job| job.preview.expiries.clone())
             .collect();
-        for diff in Vec::from_iter(
-            proposal
-                .jobs
-                .iter()
-                .flat_map(|job| job.preview.services.clone()),
-        ) {
+        let diffs: Vec<ServiceDiff> = proposal
+            .jobs
+            .iter()
+            .flat_map(|job| job.preview.services.clone())
+            .collect();
+
+        for diff in diffs {
+            // A change that no deploy would undo needs no edit.
             let Some(mut expiry) = Expiry::of_service(&diff) else {
                 continue;
             };
-            self.withhold(expiry.lines.iter_mut());
-            if let Some(file) = &self.session.stack_file {
-                let Some(obstacle) = self.obstacle(file, &diff).await? else {
-                    let work = Work {
-                        stack_edits: vec![(file.path.clone(), diff)],
-                        ..Work::default()
-                    };
-                    proposal.add(&(self.context.here.clone(), Reach::Here), work);
-                    if file
-                        .path
-                        .metadata()
-                        .is_ok_and(|about| about.permissions().readonly())
-                    {
-                        proposal.notes.push(format!(
-                            "{} is read-only. The fix writes it all the same, and keeps its mode.",
-                            file.path.display()
-                        ));
-                    }
-                    proposal.averted.push(expiry);
-                    continue;
-                };
+            self.mask_secrets(expiry.lines.iter_mut());
+
+            let Some(file) = &self.session.stack_file else {
+                proposal.expiries.push(expiry);
+                continue;
+            };
+            if let Some(obstacle) = self.find_obstacle(file, &diff).await? {
                 proposal.notes.push(obstacle);
+                proposal.expiries.push(expiry);
+            } else {
+                self.add_stack_edit(proposal, file, diff);
+                proposal.averted.push(expiry);
             }
-            proposal.expiries.push(expiry);
         }
         Ok(())
     }
 
-    /// Why the file is left alone, as a sentence.
-    async fn obstacle(&self, file: &StackFile, diff: &ServiceDiff) -> Reply<Option<String>> {
+    fn add_stack_edit(&self, proposal: &mut Proposal, file: &StackFile, diff: ServiceDiff) {
+        let work = Work {
+            stack_edits: vec![(file.path.clone(), diff)],
+            ..Work::default()
+        };
+        proposal.add(&(self.context.here.clone(), Reach::Here), work);
+
+        let metadata = file.path.metadata();
+        if metadata.is_ok_and(|metadata| metadata.permissions().readonly()) {
+            proposal.notes.push(format!(
+                "{} is read-only. The fix writes it all the same, and keeps its mode.",
+                file.path.display()
+            ));
+        }
+    }
+
+    /// Returns a sentence that says why the change cannot be written to the file, or `None` if it can.
+    async fn find_obstacle(&self, file: &StackFile, diff: &ServiceDiff) -> Reply<Option<String>> {
         let origin = file.origin.get_or_init(|| {
             Origin::find(&file.path, &file.text, self.swarm.snapshot.services.items())
         });
         if let Err(why) = Planned::default().write_stack_file(&file.path, diff, self.context) {
             return Ok(Some(format!("{why}.")));
         }
-        let (Owner::Stack { name, .. }, path) = (&diff.owner, file.path.display()) else {
+        let Owner::Stack { name, .. } = &diff.owner else {
             return Ok(None);
         };
+
+        let path = file.path.display();
         let left_out = format!("The change to {} is not written to {path}", diff.service);
-        if let (Origin::Known(stack), _) | (_, Some(stack)) = (origin, file.confirmed.get()) {
+        let known_stack = match origin {
+            Origin::Known(stack) => Some(stack),
+            _ => file.confirmed.get(),
+        };
+        if let Some(stack) = known_stack {
             return Ok((stack != name)
                 .then(|| format!("{left_out}: it is the file of the stack {stack}.")));
         }
-        if self
-            .says_yes(
-                &format!("Is {path} the file of the stack {name}?"),
-                "if it is",
-            )
-            .await?
-        {
+
+        let question = format!("Is {path} the file of the stack {name}?");
+        if self.says_yes(&question, "if it is").await? {
             file.confirmed.get_or_init(|| name.clone());
             return Ok(None);
         }

@@ -1,7 +1,7 @@
 //! Remembers which fixes have failed, so that a run from cron does not repeat them.
 
 use super::{Receipt, Record, records};
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::error::Result;
 use crate::ops::{Operation, Planned};
 use std::path::Path;
@@ -13,9 +13,9 @@ const MARKER: &str = "failed";
 const REMEMBERED_FOR: SignedDuration = SignedDuration::from_hours(24);
 
 impl Receipt<'_> {
-    /// Notes that the change did not help, or did harm. A full disk must not keep it from being rolled back.
+    /// Notes that the change did not help, or did harm. Errors are ignored, so that a full disk does not prevent the rollback.
     pub(crate) fn mark_as_failed(&self) {
-        drop(self.system.create(&self.directory.join(MARKER), b""));
+        let _ = self.system.create(&self.directory.join(MARKER), b"");
     }
 }
 
@@ -37,16 +37,21 @@ pub(crate) fn recent_failure_of(
     Ok(None)
 }
 
-/// A rollback of a service can lead to the very specification that has failed as an update.
 fn is_same_change(planned: &Planned, record: &Record) -> bool {
-    let has_same_result = |operation: &Operation| {
-        record
-            .steps
+    record.begun.digest == planned.digest()
+        || planned
+            .operations
             .iter()
-            .any(|step| match (operation, &step.operation) {
-                (Operation::Service(new), Operation::Service(old)) => new.has_result_of(old),
-                _ => false,
-            })
+            .any(|operation| repeats_service_spec(operation, record))
+}
+
+/// Rolling a service back can lead to the same specification that has already failed as an update.
+fn repeats_service_spec(operation: &Operation, record: &Record) -> bool {
+    let Operation::Service(new) = operation else {
+        return false;
     };
-    record.begun.digest == planned.digest() || planned.operations.iter().any(has_same_result)
+    record.steps.iter().any(|step| match &step.operation {
+        Operation::Service(old) => new.has_result_of(old),
+        _ => false,
+    })
 }

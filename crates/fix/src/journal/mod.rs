@@ -4,11 +4,11 @@
 pub(crate) mod failures;
 mod unversioned;
 
-use super::FixContext;
-use super::error::{FixError, Result};
-use super::lasting::Expiry;
-use super::ops::Operation;
-use super::system::{Identity, System};
+use crate::context::FixContext;
+use crate::error::{FixError, Result};
+use crate::lasting::Expiry;
+use crate::ops::Operation;
+use crate::system::{Identity, System};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use swarm_facts::Timestamp;
@@ -16,10 +16,10 @@ use swarm_facts::Timestamp;
 /// The version of the format.
 const FORMAT: u32 = 1;
 /// The number of hexadecimal digits of a checksum.
-const DIGITS: usize = 16;
+const CHECKSUM_DIGITS: usize = 16;
 const JOURNAL: &str = "journal";
+const WRONG_ORDER: &str = "the order of the records is wrong";
 
-/// One event.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub(super) enum Event {
@@ -33,38 +33,32 @@ pub(super) enum Event {
     /// The last operation was applied.
     Applied,
     /// The last operation failed.
-    Failed {
-        /// Why.
-        why: String,
-    },
+    Failed { why: String },
     /// A later run has found the receipt open, and cannot tell what became of the other receipts of this fix.
     CutOff,
     /// An undo begins, which opens the receipt again.
     Undoing,
     /// An operation was rolled back, or had nothing to roll back.
     Reverted {
-        /// Its number, from 0.
+        /// The position of the operation, counted from 0.
         index: usize,
     },
     /// The fix is over.
     Closed {
-        /// How it ended.
         outcome: Outcome,
         /// The engine and the host at that time; none in an unversioned journal.
         identity: Option<Identity>,
     },
 }
 
-/// What a receipt is for.
+/// The first record of a journal, which says what the fix is for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct ReceiptHeader {
     /// The version of the journal's format.
     pub(super) format: u32,
-    /// When.
     pub(super) at: Timestamp,
-    /// The check.
     pub(super) check: String,
-    /// The subject of its finding.
+    /// The subject of the finding.
     pub(super) subject: String,
     /// The title of the remedy.
     pub(super) title: String,
@@ -76,7 +70,7 @@ pub(super) struct ReceiptHeader {
     pub(super) shared: bool,
     /// The engine and the host before; none in an unversioned journal.
     pub(super) identity: Option<Identity>,
-    /// What the user was told; empty in receipts that do not record it.
+    /// Empty in receipts that do not record it.
     #[serde(default)]
     pub(super) shown: Shown,
     /// The digest of the plan; empty in receipts that do not record it.
@@ -87,12 +81,12 @@ pub(super) struct ReceiptHeader {
     pub(super) containers: Vec<String>,
 }
 
-/// What a fix said that it would do.
+/// The changes and expiries that were shown to the user.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Shown {
     pub(super) changes: Vec<String>,
     pub(super) expiries: Vec<Expiry>,
-    /// Further ones if the fix is cut off, because another receipt has the edit of the stack file.
+    /// The expiries that also apply if the fix is cut off, because the edit of the stack file is in another receipt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) expiries_if_cut_off: Vec<Expiry>,
     /// The `object` of the finding.
@@ -110,7 +104,7 @@ pub enum Outcome {
     DoneHere,
     /// All operations were applied, and their effect could not be seen.
     Unverified,
-    /// It cannot be rolled back, and the check still finds it.
+    /// The fix cannot be rolled back, and the check still finds the problem.
     NotFixed,
     /// Everything was rolled back.
     RolledBack,
@@ -119,7 +113,6 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The word for it.
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Fixed => "fixed",
@@ -132,14 +125,14 @@ impl Outcome {
     }
 }
 
-/// What a journal records.
+/// The content of a journal.
 #[derive(Clone, Debug)]
 pub struct Record {
     pub(super) id: String,
     pub(super) begun: ReceiptHeader,
-    /// What was applied or was about to be, in order.
+    /// The operations that were begun, in order.
     pub(super) steps: Vec<RecordedStep>,
-    /// How it ended; none where it was interrupted.
+    /// `None` if the fix was interrupted.
     pub(super) outcome: Option<Outcome>,
     /// Whether an undo was begun.
     pub(super) is_undo: bool,
@@ -157,7 +150,7 @@ pub(super) struct RecordedStep {
 /// How far an operation went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StepState {
-    /// It was begun; whether it took effect is unknown.
+    /// The operation may or may not have taken effect.
     Begun,
     Applied,
     Failed,
@@ -183,11 +176,14 @@ impl<'a> Receipt<'a> {
         let stem = format!("{}-{check}", begun.at.strftime("%Y%m%dT%H%M%SZ"));
         let ids =
             std::iter::once(stem.clone()).chain((2..100).map(|number| format!("{stem}-{number}")));
+
         for id in ids {
             let directory = receipts.join(&id);
+            // Another receipt of the same second may have this ID.
             if !system.create_directory(&directory)? {
                 continue;
             }
+
             let mut receipt = Self {
                 id,
                 directory,
@@ -205,19 +201,21 @@ impl<'a> Receipt<'a> {
         )))
     }
 
-    /// The receipt of an earlier fix. A last line that an interruption cut off is removed: its event never happened.
+    /// Opens the receipt of an earlier fix. An incomplete last line is removed, because its event never happened.
     pub(super) fn resume(receipts: &Path, id: &str, system: &'a dyn System) -> Result<Self> {
         let directory = receipts.join(id);
         let path = directory.join(JOURNAL);
         let mut text = system.read(&path)?.unwrap_or_default();
-        let whole = text
+
+        let complete_length = text
             .iter()
             .rposition(|byte| *byte == b'\n')
-            .map_or(0, |at| at + 1);
-        if whole < text.len() {
-            text.truncate(whole);
-            system.truncate(&path, whole as u64)?;
+            .map_or(0, |newline| newline + 1);
+        if complete_length < text.len() {
+            text.truncate(complete_length);
+            system.truncate(&path, complete_length as u64)?;
         }
+
         Ok(Self {
             id: id.to_owned(),
             directory,
@@ -235,13 +233,13 @@ impl<'a> Receipt<'a> {
         Ok(format!("{} {json}\n", checksum(&self.text, &json)).into_bytes())
     }
 
-    /// Records an event; on disk when it returns.
+    /// Records an event. It is on disk when this returns.
     pub(super) fn note(&mut self, event: &Event) -> Result<()> {
         let line = self.line(event)?;
         let path = self.directory.join(JOURNAL);
         if let Err(error) = self.system.append(&path, &line) {
-            // It may be on disk all the same, and the next record follows the last valid one.
-            drop(self.system.truncate(&path, self.text.len() as u64));
+            // Part of the line may have been written, and the next record has to follow the last valid one.
+            let _ = self.system.truncate(&path, self.text.len() as u64);
             return Err(error);
         }
         self.text.extend(line);
@@ -254,14 +252,7 @@ impl<'a> Receipt<'a> {
         self.note(&Event::Closed { outcome, identity })
     }
 
-    /// Saves a backup; on disk when it returns. Its name.
-    pub(super) fn save(&self, content: &[u8]) -> Result<String> {
-        let name = format!("backup-{}", self.system.list(&self.directory)?.len());
-        self.system.create(&self.directory.join(&name), content)?;
-        Ok(name)
-    }
-
-    /// What was recorded so far.
+    /// Parses the events recorded so far.
     pub(super) fn record(&self) -> Result<Record> {
         parse(&self.id, &self.text)
             .map_err(|damage| damaged(&self.directory, damage))?
@@ -277,7 +268,7 @@ impl<'a> Receipt<'a> {
 /// The first digits of the SHA-256 of all lines before and of this one.
 fn checksum(before: &[u8], json: &str) -> String {
     let digest = swarm_os::sha256::of([before, json.as_bytes()].concat());
-    digest[..DIGITS].to_owned()
+    digest[..CHECKSUM_DIGITS].to_owned()
 }
 
 fn damaged(directory: &Path, damage: String) -> FixError {
@@ -306,97 +297,108 @@ pub(super) fn records(
     Ok(all)
 }
 
-/// What a journal records; none where nothing was begun before an interruption.
+/// Parses a journal. `None` if an interruption cut off its first record.
 fn parse(id: &str, text: &[u8]) -> std::result::Result<Option<Record>, String> {
     if unversioned::is_format_of(text) {
         return unversioned::parse(id, text);
     }
-    let mut record: Option<Record> = None;
-    let mut begin = 0;
-    let mut number = 0;
-    while let Some(length) = text[begin..].iter().position(|byte| *byte == b'\n') {
-        number += 1;
-        let line = &text[begin..begin + length];
-        let at = |what: &str| format!("line {number}: {what}");
-        let line = std::str::from_utf8(line).map_err(|_| at("it is not UTF-8"))?;
-        let (sum, json) = line
-            .split_once(' ')
-            .ok_or_else(|| at("there is no checksum"))?;
-        if sum != checksum(&text[..begin], json) {
-            return Err(at("the checksum does not match"));
-        }
-        let event = serde_json::from_str(json);
-        let event =
-            event.map_err(|error| at(&format!("the record is unknown or newer: {error}")))?;
-        apply(event, id, &mut record).map_err(|why| at(&why))?;
-        begin += length + 1;
-    }
-    // A last line without an end was cut off by an interruption: its event never happened.
-    if record.is_none() && number == 0 && begin == text.len() && !text.is_empty() {
-        return Err("it has no record".into());
+
+    let mut record = None;
+    let mut offset = 0;
+    for (line, number) in complete_lines(text).zip(1..) {
+        parse_line(line, &text[..offset])
+            .and_then(|event| add_event(event, id, &mut record))
+            .map_err(|why| format!("line {number}: {why}"))?;
+        offset += line.len() + 1;
     }
     Ok(record)
 }
 
-fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Result<(), String> {
-    match (event, record) {
-        (Event::Begun(begun), record @ None) => {
-            if begun.format != FORMAT {
-                return Err(format!(
-                    "format {} is not supported, only {FORMAT}",
-                    begun.format
-                ));
-            }
-            let identity = begun.identity.clone();
-            *record = Some(Record {
-                id: id.to_owned(),
-                begun: *begun,
-                steps: Vec::new(),
-                outcome: None,
-                is_undo: false,
-                identity,
-            });
-        }
-        (Event::Begun(_), Some(_)) | (_, None) => {
-            return Err("the order of the records is wrong".into());
-        }
-        (Event::Applying { operation }, Some(record)) => {
-            record.steps.push(RecordedStep {
+/// A last line without a newline was cut off by an interruption, so its event never happened.
+fn complete_lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    text.split_inclusive(|byte| *byte == b'\n')
+        .map_while(|line| line.strip_suffix(b"\n"))
+}
+
+fn parse_line(line: &[u8], earlier_lines: &[u8]) -> std::result::Result<Event, String> {
+    let line = std::str::from_utf8(line).map_err(|_| "it is not UTF-8")?;
+    let (sum, json) = line.split_once(' ').ok_or("there is no checksum")?;
+    if sum != checksum(earlier_lines, json) {
+        return Err("the checksum does not match".into());
+    }
+    serde_json::from_str(json).map_err(|error| format!("the record is unknown or newer: {error}"))
+}
+
+/// Adds an event to `record`, which the first event creates.
+fn add_event(
+    event: Event,
+    id: &str,
+    record: &mut Option<Record>,
+) -> std::result::Result<(), String> {
+    if let Some(record) = record {
+        return record.add(event);
+    }
+
+    let Event::Begun(begun) = event else {
+        return Err(WRONG_ORDER.into());
+    };
+    if begun.format != FORMAT {
+        return Err(format!(
+            "format {} is not supported, only {FORMAT}",
+            begun.format
+        ));
+    }
+    *record = Some(Record {
+        id: id.to_owned(),
+        identity: begun.identity.clone(),
+        begun: *begun,
+        steps: Vec::new(),
+        outcome: None,
+        is_undo: false,
+    });
+    Ok(())
+}
+
+impl Record {
+    /// The steps that may still be in effect, the oldest first.
+    pub(crate) fn unreverted_steps(&self) -> impl DoubleEndedIterator<Item = &RecordedStep> {
+        self.steps
+            .iter()
+            .filter(|step| step.state != StepState::Reverted)
+    }
+
+    fn add(&mut self, event: Event) -> std::result::Result<(), String> {
+        match event {
+            Event::Begun(_) => return Err(WRONG_ORDER.into()),
+            Event::Applying { operation } => self.steps.push(RecordedStep {
                 operation: *operation,
                 state: StepState::Begun,
-            });
+            }),
+            Event::Applied => self.last_step()?.state = StepState::Applied,
+            Event::Failed { .. } => self.last_step()?.state = StepState::Failed,
+            Event::CutOff => {
+                let shown = &mut self.begun.shown;
+                shown.expiries.append(&mut shown.expiries_if_cut_off);
+            }
+            Event::Undoing => {
+                self.outcome = None;
+                self.is_undo = true;
+            }
+            Event::Reverted { index } => {
+                let step = self.steps.get_mut(index).ok_or("no such operation")?;
+                step.state = StepState::Reverted;
+            }
+            Event::Closed { outcome, identity } => {
+                self.outcome = Some(outcome);
+                self.identity = identity;
+            }
         }
-        (Event::Applied, Some(record)) => {
-            record
-                .steps
-                .last_mut()
-                .ok_or("no operation was begun")?
-                .state = StepState::Applied;
-        }
-        (Event::Failed { .. }, Some(record)) => {
-            record
-                .steps
-                .last_mut()
-                .ok_or("no operation was begun")?
-                .state = StepState::Failed;
-        }
-        (Event::CutOff, Some(record)) => {
-            let shown = &mut record.begun.shown;
-            shown.expiries.append(&mut shown.expiries_if_cut_off);
-        }
-        (Event::Undoing, Some(record)) => (record.outcome, record.is_undo) = (None, true),
-        (Event::Reverted { index }, Some(record)) => {
-            record
-                .steps
-                .get_mut(index)
-                .ok_or("no such operation")?
-                .state = StepState::Reverted;
-        }
-        (Event::Closed { outcome, identity }, Some(record)) => {
-            (record.outcome, record.identity) = (Some(outcome), identity);
-        }
+        Ok(())
     }
-    Ok(())
+
+    fn last_step(&mut self) -> std::result::Result<&mut RecordedStep, &'static str> {
+        self.steps.last_mut().ok_or("no operation was begun")
+    }
 }
 
 impl ReceiptHeader {
@@ -405,7 +407,6 @@ impl ReceiptHeader {
         subject: &str,
         title: &str,
         operations: usize,
-        shared: bool,
         identity: Identity,
         context: &FixContext<'_>,
     ) -> Self {
@@ -417,7 +418,7 @@ impl ReceiptHeader {
             title: title.to_owned(),
             tool: env!("CARGO_PKG_VERSION").to_owned(),
             operations: Some(operations),
-            shared,
+            shared: false,
             identity: Some(identity),
             shown: Shown::default(),
             digest: String::new(),

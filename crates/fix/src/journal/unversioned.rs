@@ -44,22 +44,19 @@ pub(super) fn is_format_of(text: &[u8]) -> bool {
     text.starts_with(b"{")
 }
 
-/// What a journal records; none where nothing was begun before an interruption.
+/// Parses a journal. `None` if an interruption cut off its first record.
 pub(super) fn parse(id: &str, text: &[u8]) -> std::result::Result<Option<Record>, String> {
     let mut record = None;
-    let lines = text
-        .split_inclusive(|byte| *byte == b'\n')
-        .map_while(|line| line.strip_suffix(b"\n"));
-    for (line, number) in lines.zip(1..) {
+    for (line, number) in super::complete_lines(text).zip(1..) {
         // A power failure leaves zeros in place of what was not written.
         let written = line.split(|byte| *byte == 0).next().unwrap_or_default();
-        match serde_json::from_slice::<Line>(written) {
-            Ok(line) => super::apply(line.into(), id, &mut record),
+        let added = match serde_json::from_slice::<Line>(written) {
+            Ok(line) => super::add_event(line.into(), id, &mut record),
             // An empty line, or one that an interruption cut off: its event never happened.
             Err(error) if error.is_eof() => Ok(()),
             Err(error) => Err(format!("the record is unknown: {error}")),
-        }
-        .map_err(|why| format!("line {number}: {why}"))?;
+        };
+        added.map_err(|why| format!("line {number}: {why}"))?;
     }
     Ok(record)
 }

@@ -1,9 +1,9 @@
 //! Adding an address to an interface.
 
 use super::{Change, Operation, Planned};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::Expiry;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -11,20 +11,22 @@ use std::path::Path;
 use std::time::Duration;
 use swarm_facts::host::Address;
 use swarm_model::add_address;
+use swarm_options::Level;
 
 /// The time limit of `ip addr`.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long another host may take to show that it holds the address.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-/// A port to probe; a refused connection shows a host as well.
+/// The port to probe. A refused connection also shows that a host has the address.
 const PORT: u16 = 2377;
 
-/// An address of an interface.
+/// Adds an address to an interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AddressAdd {
     pub(super) device: String,
     pub(super) addr: IpAddr,
     pub(super) prefix: u8,
+    /// Packets to the subnet have to leave from this address.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) as_source: bool,
 }
@@ -35,13 +37,7 @@ pub(super) async fn plan(
     context: &FixContext<'_>,
 ) -> Result<()> {
     let addr = add.addr;
-    let unusable = match addr {
-        IpAddr::V4(addr) => addr.is_link_local() || addr.is_loopback() || addr.is_unspecified(),
-        IpAddr::V6(addr) => {
-            addr.is_unicast_link_local() || addr.is_loopback() || addr.is_unspecified()
-        }
-    };
-    if unusable {
+    if is_local_only(addr) {
         return Err(FixError::Refused(format!(
             "{addr} is not an address that other nodes can use"
         )));
@@ -49,31 +45,40 @@ pub(super) async fn plan(
     if context.system.holds(addr) {
         return Ok(());
     }
-    if is_taken(addr, context).await {
+    if is_held_by_other_host(addr, context).await {
         return Err(FixError::Refused(format!("another host holds {addr}")));
     }
-    if !super::boot_address::plan(planned, &add, context)? {
+
+    let survives_reboot = super::boot_address::plan(planned, &add, context)?;
+    if !survives_reboot {
         planned.expiries.push(add.expiry());
     }
     planned.push(Operation::Address(add));
     Ok(())
 }
 
-async fn is_taken(addr: IpAddr, context: &FixContext<'_>) -> bool {
-    match context
-        .system
-        .connect(SocketAddr::from((addr, PORT)), PROBE_TIMEOUT)
-        .await
-    {
+/// Whether other nodes cannot reach a host at this address.
+pub(super) fn is_local_only(addr: IpAddr) -> bool {
+    let is_link_local = match addr {
+        IpAddr::V4(addr) => addr.is_link_local(),
+        IpAddr::V6(addr) => addr.is_unicast_link_local(),
+    };
+    is_link_local || addr.is_loopback() || addr.is_unspecified()
+}
+
+async fn is_held_by_other_host(addr: IpAddr, context: &FixContext<'_>) -> bool {
+    let target = SocketAddr::from((addr, PORT));
+    match context.system.connect(target, PROBE_TIMEOUT).await {
         Ok(()) => return true,
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => return true,
         Err(_) => {}
     }
+
     // A host whose firewall drops everything still answers ARP.
-    let neighbour = context.system.neighbour(addr);
-    neighbour.is_ok_and(|entry| {
-        entry.is_some_and(|entry| !entry.failed && entry.confirmed < PROBE_TIMEOUT * 2)
-    })
+    let Ok(Some(neighbour)) = context.system.neighbour(addr) else {
+        return false;
+    };
+    !neighbour.failed && neighbour.confirmed < PROBE_TIMEOUT * 2
 }
 
 impl AddressAdd {
@@ -110,7 +115,7 @@ impl AddressAdd {
         )
     }
 
-    fn removal(&self) -> Vec<String> {
+    fn removal_command(&self) -> Vec<String> {
         let addr = format!("{}/{}", self.addr, self.prefix);
         ["ip", "addr", "del", &addr, "dev", &self.device]
             .map(str::to_owned)
@@ -128,7 +133,7 @@ impl Change for AddressAdd {
     }
 
     fn describe_revert(&self) -> String {
-        self.removal().join(" ")
+        self.removal_command().join(" ")
     }
 
     fn level(&self) -> Level {
@@ -139,19 +144,22 @@ impl Change for AddressAdd {
         Duration::from_secs(30)
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        self.commands()
-            .iter()
-            .try_for_each(|argv| context.system.run(argv, COMMAND_TIMEOUT).map(drop))
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        for argv in self.commands() {
+            context.system.run(&argv, COMMAND_TIMEOUT)?;
+        }
+        Ok(())
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
         Ok(context.system.holds(self.addr))
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if context.system.holds(self.addr) {
-            context.system.run(&self.removal(), COMMAND_TIMEOUT)?;
+            context
+                .system
+                .run(&self.removal_command(), COMMAND_TIMEOUT)?;
         }
         Ok(())
     }

@@ -1,17 +1,19 @@
 //! Attaching a plain container to a network.
 
 use super::container::inspect;
-use super::{Change, Operation, Planned, path_segment, text};
+use super::{Change, Operation, Planned};
+use crate::api::{path_segment, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::{Expiry, Until};
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
-/// A container, and a network that it is not on.
+/// Connects a container to a network that it is not on yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Attachment {
     id: String,
@@ -36,6 +38,7 @@ pub(super) async fn plan(
             "the container {name} is already on {network}"
         )));
     }
+
     let advice = format!(
         "add the network {network} to the file or command that creates the container {name}"
     );
@@ -81,18 +84,16 @@ impl Change for Attachment {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.request("connect", context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(
-            inspect(&self.id, context).await?["NetworkSettings"]["Networks"][&self.network]
-                .is_object(),
-        )
+        let container = inspect(&self.id, context).await?;
+        Ok(container["NetworkSettings"]["Networks"][&self.network].is_object())
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if self.is_applied(context).await? {
             self.request("disconnect", context).await
         } else {

@@ -1,37 +1,54 @@
-//! What has to be compared and said before an undo changes anything.
+//! The checks and notes that come before an undo changes anything.
 
 use super::{Operation, ingress, service};
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::error::Result;
 use std::collections::BTreeSet;
 
 /// Fails if a service or a file has changed in a way that would stop the undo halfway.
 ///
-/// The operations are in the order of the undo. Only the first on each object is compared: it prepares the object for the next.
+/// The operations are in the order of the undo. Only the first operation on each object is compared, because the next one
+/// expects the state that the first leaves behind.
 pub(crate) async fn check_undo(operations: &[&Operation], context: &FixContext<'_>) -> Result<()> {
-    let (mut services, mut files) = (BTreeSet::new(), BTreeSet::new());
-    let mut swapped = Vec::new();
+    let mut checked_services = BTreeSet::new();
+    let mut checked_files = BTreeSet::new();
+    let mut with_swapped_config = BTreeSet::new();
+
     for operation in operations {
         match operation {
-            Operation::File(edit) if files.insert(&edit.path) => edit.ensure_unchanged(context)?,
-            // The pin before it is compared once the old config is back.
-            Operation::Config(swap) => swapped.push(swap.service.as_str()),
-            Operation::Service(edit)
-                if !swapped.contains(&edit.name.as_str()) && services.insert(edit.id.as_str()) =>
-            {
-                edit.ensure_unchanged(context).await?
+            Operation::File(edit) => {
+                let is_first = checked_files.insert(&edit.path);
+                if is_first {
+                    edit.ensure_unchanged(context)?;
+                }
             }
-            Operation::MeshPorts(ports) if services.insert(ports.id.as_str()) => {
-                ports.ensure_unchanged(context).await?
+            Operation::Config(swap) => {
+                with_swapped_config.insert(&swap.service);
             }
-            Operation::IngressCreate(_) => ingress::ensure_unused(&services, context).await?,
+            // This edit can be compared only once the service has its old config back.
+            Operation::Service(edit) if with_swapped_config.contains(&edit.name) => {}
+            Operation::Service(edit) => {
+                let is_first = checked_services.insert(edit.id.as_str());
+                if is_first {
+                    edit.ensure_unchanged(context).await?;
+                }
+            }
+            Operation::MeshPorts(ports) => {
+                let is_first = checked_services.insert(ports.id.as_str());
+                if is_first {
+                    ports.ensure_unchanged(context).await?;
+                }
+            }
+            Operation::IngressCreate(_) => {
+                ingress::ensure_unused(&checked_services, context).await?
+            }
             _ => {}
         }
     }
     Ok(())
 }
 
-/// What undoing these operations does to services besides.
+/// Describes the side effects that undoing these operations has on services.
 pub(crate) fn undo_notes(operations: &[&Operation]) -> Vec<String> {
     let mut notes = Vec::new();
     for operation in operations {

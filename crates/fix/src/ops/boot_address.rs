@@ -1,16 +1,17 @@
-//! Keeps a second address through a reboot, where systemd-networkd or NetworkManager says that it configures the interface.
+//! Keeps a second address across reboots, if systemd-networkd or NetworkManager configures the interface.
 //!
 //! Neither is made to reload, because that can cut off the operator.
 
 use super::address::AddressAdd;
-use super::{Change, Operation, Planned, file, folder};
+use super::{Change, Operation, Planned, command_line, file, folder, to_argv};
+use crate::context::FixContext;
 use crate::error::Result;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
 use swarm_facts::host::Address;
+use swarm_options::Level;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -21,7 +22,7 @@ pub(crate) struct ProfileAddress {
     address: AddressAdd,
 }
 
-/// Returns false if the owner of the interface is not clear.
+/// Plans to save the address. Returns false unless exactly one of the two programs configures the interface.
 pub(super) fn plan(
     planned: &mut Planned,
     address: &AddressAdd,
@@ -29,13 +30,13 @@ pub(super) fn plan(
 ) -> Result<bool> {
     match (
         network_file(&address.device, context),
-        profile(&address.device, context),
+        active_profile(&address.device, context),
     ) {
         (Some(name), None) => {
             let folder = Path::new("/etc/systemd/network").join(format!("{name}.d"));
             folder::create(planned, &folder, context);
             let path = folder.join(format!("swarm-doctor-{}.conf", address.addr));
-            file::edit(planned, &path, context, |_| Ok(drop_in(address)))?;
+            file::edit(planned, &path, context, |_| Ok(networkd_drop_in(address)))?;
         }
         (None, Some(uuid)) => {
             let change = ProfileAddress {
@@ -52,44 +53,39 @@ pub(super) fn plan(
 }
 
 fn run(words: &[&str], context: &FixContext<'_>) -> Result<String> {
-    context.system.run(
-        &Vec::from_iter(words.iter().map(|word| (*word).to_owned())),
-        COMMAND_TIMEOUT,
-    )
+    context.system.run(&to_argv(words), COMMAND_TIMEOUT)
 }
 
 /// The name of the file by which networkd configures this interface, and no other. netplan generates such files too.
 fn network_file(device: &str, context: &FixContext<'_>) -> Option<String> {
-    let status = |what| {
-        run(
-            &[
-                "networkctl",
-                "status",
-                "--no-pager",
-                "--full",
-                "--lines=0",
-                what,
-            ],
-            context,
-        )
-        .ok()
-    };
-    let files = |text: String| -> Vec<String> {
-        text.lines()
-            .filter_map(|line| line.trim().strip_prefix("Network File: /"))
-            .map(str::to_owned)
-            .collect()
-    };
-    let own = files(status(device)?).pop()?;
-    let users = files(status("--all")?)
-        .iter()
-        .filter(|other| **other == own)
-        .count();
-    (users == 1).then(|| own.rsplit('/').next().map(str::to_owned))?
+    let path = networkd_files(device, context)?.pop()?;
+    let all_paths = networkd_files("--all", context)?;
+    let interface_count = all_paths.iter().filter(|other| **other == path).count();
+    if interface_count != 1 {
+        return None;
+    }
+    path.rsplit('/').next().map(str::to_owned)
+}
+
+/// The network file of each interface that `networkctl status` shows for a device name or `--all`.
+fn networkd_files(selection: &str, context: &FixContext<'_>) -> Option<Vec<String>> {
+    let argv = [
+        "networkctl",
+        "status",
+        "--no-pager",
+        "--full",
+        "--lines=0",
+        selection,
+    ];
+    let status = run(&argv, context).ok()?;
+    let paths = status
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("Network File: /"));
+    Some(paths.map(str::to_owned).collect())
 }
 
 /// The UUID of the active profile, if that is saved and starts at boot.
-fn profile(device: &str, context: &FixContext<'_>) -> Option<String> {
+fn active_profile(device: &str, context: &FixContext<'_>) -> Option<String> {
     let fields = "DEVICE,AUTOCONNECT,UUID,FILENAME";
     let active = run(
         &[
@@ -103,6 +99,7 @@ fn profile(device: &str, context: &FixContext<'_>) -> Option<String> {
         context,
     )
     .ok()?;
+
     let (uuid, file) = active
         .lines()
         .find_map(|line| line.strip_prefix(&format!("{device}:yes:")))?
@@ -110,26 +107,26 @@ fn profile(device: &str, context: &FixContext<'_>) -> Option<String> {
     file.starts_with("/etc/").then(|| uuid.to_owned())
 }
 
-/// The routes that make it the source of packets: both halves of its subnet, which win over the whole one in any order.
+/// The routes that make the address the source of packets. They cover the two halves of its subnet, because a more
+/// specific route wins over the subnet's own route, whatever their order.
 fn source_routes(address: &AddressAdd) -> Vec<String> {
-    let network = Address {
-        addr: address.addr,
-        prefix: address.prefix,
-    }
-    .network();
-    if !address.as_source {
+    let AddressAdd { addr, prefix, .. } = *address;
+    if !address.as_source || !(1..31).contains(&prefix) {
         return Vec::new();
     }
-    let (IpAddr::V4(network), prefix @ 1..31) = (network, address.prefix) else {
+    let subnet = Address { addr, prefix };
+    let IpAddr::V4(network) = subnet.network() else {
         return Vec::new();
     };
-    let (network, half) = (network.to_bits(), 1 << (31 - prefix));
+
+    let network = network.to_bits();
+    let half = 1 << (31 - prefix);
     [network, network + half]
         .map(|start| format!("{}/{}", Ipv4Addr::from_bits(start), prefix + 1))
         .to_vec()
 }
 
-fn drop_in(address: &AddressAdd) -> String {
+fn networkd_drop_in(address: &AddressAdd) -> String {
     let AddressAdd { addr, prefix, .. } = address;
     let route = |half| format!("[Route]\nDestination={half}\nPreferredSource={addr}\n");
     let routes: String = source_routes(address).into_iter().map(route).collect();
@@ -142,22 +139,18 @@ impl ProfileAddress {
     /// The name of the property, and the item in it.
     fn setting(&self) -> (&'static str, String) {
         let AddressAdd { addr, prefix, .. } = self.address;
-        (
-            if addr.is_ipv4() {
-                "ipv4.addresses"
-            } else {
-                "ipv6.addresses"
-            },
-            format!("{addr}/{prefix}"),
-        )
+        let property = if addr.is_ipv4() {
+            "ipv4.addresses"
+        } else {
+            "ipv6.addresses"
+        };
+        (property, format!("{addr}/{prefix}"))
     }
 
     /// `sign` is `+` to add the address, and `-` to remove it.
     fn command(&self, sign: char) -> Vec<String> {
         let (property, item) = self.setting();
-        let mut argv = ["nmcli", "connection", "modify", &self.uuid]
-            .map(str::to_owned)
-            .to_vec();
+        let mut argv = to_argv(&["nmcli", "connection", "modify", &self.uuid]);
         argv.extend([format!("{sign}{property}"), item]);
         for half in source_routes(&self.address) {
             argv.extend([
@@ -168,18 +161,9 @@ impl ProfileAddress {
         argv
     }
 
-    fn shown(&self, sign: char) -> String {
-        Vec::from_iter(
-            self.command(sign)
-                .iter()
-                .map(|word| swarm_model::shell_quote(word)),
-        )
-        .join(" ")
-    }
-
     fn is_saved(&self, context: &FixContext<'_>) -> Result<bool> {
         let (property, item) = self.setting();
-        let saved = run(
+        let output = run(
             &[
                 "nmcli",
                 "--escape",
@@ -192,17 +176,17 @@ impl ProfileAddress {
             ],
             context,
         )?;
-        Ok(saved.split(',').any(|one| one.trim() == item))
+        Ok(output.split(',').any(|entry| entry.trim() == item))
     }
 }
 
 impl Change for ProfileAddress {
     fn describe(&self) -> String {
-        self.shown('+')
+        command_line(&self.command('+'))
     }
 
     fn describe_revert(&self) -> String {
-        self.shown('-')
+        command_line(&self.command('-'))
     }
 
     fn level(&self) -> Level {
@@ -213,7 +197,7 @@ impl Change for ProfileAddress {
         Duration::ZERO
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         context
             .system
             .run(&self.command('+'), COMMAND_TIMEOUT)
@@ -224,7 +208,7 @@ impl Change for ProfileAddress {
         self.is_saved(context)
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if self.is_saved(context)? {
             context.system.run(&self.command('-'), COMMAND_TIMEOUT)?;
         }

@@ -1,9 +1,10 @@
-//! Repeats a change of firewall rules in the file that loads them at boot, where that file is clearly their source.
+//! Repeats a firewall change in the file that loads the rules at boot, if that file is clearly their source.
 
-use super::firewall::{essence, nft_rules};
+use super::firewall::normalize_rule;
+use super::nft::nft_rules;
 use super::{Planned, file};
-use crate::FixContext;
-use crate::error::FixError;
+use crate::context::FixContext;
+use crate::error::{FixError, Result};
 use crate::lasting::Expiry;
 use std::ops::Range;
 use std::path::Path;
@@ -25,39 +26,27 @@ const NFT: Sources = [
     ("/etc/sysconfig/nftables.conf", "nftables"),
 ];
 
-/// Lines of a file, and the line that takes their place.
-type Splice = (Range<usize>, Option<String>);
+const ADVICE: &str = "make the same change in the file or script that loads the firewall rules at boot, or in the tool that manages it";
 
-/// Plans the edit, or notes that the change is temporary. ufw and firewalld store their rules themselves.
+/// An edit of a file of rules. Lines are counted from 0.
+enum LineEdit {
+    Insert { before: usize, text: String },
+    Remove(usize),
+}
+
+/// Plans the edit of the file, or notes that the change is temporary.
 pub(super) fn plan(planned: &mut Planned, change: &FirewallChange, context: &FixContext<'_>) {
-    let of_iptables = |program: &str| {
-        if program.starts_with("ip6") {
-            IPV6
-        } else {
-            IPV4
-        }
-    };
-    let listed = |chain, handle| {
-        nft_rules(chain, context)
-            .ok()?
-            .into_iter()
-            .find(|rule| rule.1 == handle)
-            .map(|rule| rule.0)
-    };
-    let mut write =
-        |sources, find: &dyn Fn(&[&str]) -> Option<Splice>| write(planned, sources, find, context);
-    let (is_written, line) = match change {
+    match change {
         FirewallChange::IptablesInsert {
             program,
             table,
             chain,
             rule,
         } => {
-            let line = format!("-A {chain} {}", rule.join(" "));
-            let find = |lines: &[&str]| {
-                first_saved_rule(lines, table, chain).map(|at| (at..at, Some(line.clone())))
-            };
-            (write(of_iptables(program), &find), change.command())
+            let find = |lines: &[&str]| iptables_insertion(lines, table, chain, rule);
+            if !try_plan_edit(planned, iptables_sources(program), &find, context) {
+                note_temporary(planned, change.command());
+            }
         }
         FirewallChange::IptablesDelete {
             program,
@@ -66,119 +55,176 @@ pub(super) fn plan(planned: &mut Planned, change: &FirewallChange, context: &Fix
             rule,
             ..
         } => {
-            let find =
-                |lines: &[&str]| saved_rule(lines, table, chain, rule).map(|at| (at..at + 1, None));
-            (write(of_iptables(program), &find), change.command())
+            let find = |lines: &[&str]| {
+                find_iptables_rule(lines, table, chain, rule).map(LineEdit::Remove)
+            };
+            if !try_plan_edit(planned, iptables_sources(program), &find, context) {
+                note_temporary(planned, change.command());
+            }
         }
         FirewallChange::NftInsert {
             chain,
             before,
             rule,
         } => {
-            let find = |lines: &[&str]| {
-                let at = match before {
-                    Some(handle) => nft_rule(lines, chain, &listed(chain, *handle)?)?,
-                    None => first_nft_rule(lines, chain)?,
-                };
-                let first = lines[nft_chain(lines, chain)?.start];
-                Some((
-                    at..at,
-                    Some(format!(
-                        "{}{}",
-                        &first[..first.len() - first.trim_start().len()],
-                        rule.join(" ")
-                    )),
-                ))
-            };
-            (
-                write(NFT, &find),
-                format!("insert rule {} {}", chain.join(" "), rule.join(" ")),
-            )
+            let find = |lines: &[&str]| nft_insertion(lines, chain, *before, rule, context);
+            if !try_plan_edit(planned, NFT, &find, context) {
+                let line = format!("insert rule {} {}", chain.join(" "), rule.join(" "));
+                note_temporary(planned, line);
+            }
         }
         FirewallChange::NftDelete { chain, handle } => {
-            let rule = listed(chain, *handle).unwrap_or_default();
-            let find = |lines: &[&str]| nft_rule(lines, chain, &rule).map(|at| (at..at + 1, None));
-            (
-                write(NFT, &find),
-                format!("# remove from {}: {rule}", chain.join(" ")),
-            )
+            let rule = live_nft_rule(chain, *handle, context).unwrap_or_default();
+            let find = |lines: &[&str]| find_nft_rule(lines, chain, &rule).map(LineEdit::Remove);
+            if !try_plan_edit(planned, NFT, &find, context) {
+                let line = format!("# remove from {}: {rule}", chain.join(" "));
+                note_temporary(planned, line);
+            }
         }
-        _ => return,
-    };
-    const ADVICE: &str = "make the same change in the file or script that loads the firewall rules at boot, or in the tool that manages it";
-    match planned
-        .expiries
-        .last_mut()
-        .filter(|last| last.advice == ADVICE)
-    {
-        _ if is_written => {}
-        Some(last) => last.lines.push(line),
-        None => planned.expiries.push(Expiry::at_reboot(ADVICE, vec![line])),
+        // ufw and firewalld store their rules themselves.
+        _ => {}
     }
 }
 
-fn write(
+/// Adds a line that the user has to put into the boot rules. Consecutive lines share one expiry.
+fn note_temporary(planned: &mut Planned, line: String) {
+    match planned.expiries.last_mut() {
+        Some(last) if last.advice == ADVICE => last.lines.push(line),
+        _ => planned.expiries.push(Expiry::at_reboot(ADVICE, vec![line])),
+    }
+}
+
+/// Plans an edit of the first source whose unit is enabled and in which `find` succeeds. Returns whether there is one.
+fn try_plan_edit(
     planned: &mut Planned,
     sources: Sources,
-    find: &dyn Fn(&[&str]) -> Option<Splice>,
+    find: &dyn Fn(&[&str]) -> Option<LineEdit>,
     context: &FixContext<'_>,
 ) -> bool {
-    let edit = |text: &str| {
-        if file::is_managed(text) {
-            return Err(FixError::Refused("a tool manages this file".into()));
+    let edit = |text: &str| edit_rules(text, find);
+    for (path, unit) in sources {
+        if is_enabled(unit, context) && file::edit(planned, Path::new(path), context, edit).is_ok()
+        {
+            return true;
         }
-        let lines: Vec<&str> = text.split_inclusive('\n').collect();
-        let (place, line) = find(&lines)
-            .ok_or_else(|| FixError::Refused("the rule is not from this file".into()))?;
-        Ok(lines[..place.start].concat()
-            + &line.map(|line| line + "\n").unwrap_or_default()
-            + &lines[place.end..].concat())
-    };
-    sources.into_iter().any(|(path, unit)| {
-        let question = ["systemctl", "is-enabled", "--", unit].map(str::to_owned);
-        context
-            .system
-            .run(&question, Duration::from_secs(10))
-            .is_ok()
-            && file::edit(planned, Path::new(path), context, edit).is_ok()
+    }
+    false
+}
+
+fn is_enabled(unit: &str, context: &FixContext<'_>) -> bool {
+    let argv = ["systemctl", "is-enabled", "--", unit].map(str::to_owned);
+    context.system.run(&argv, Duration::from_secs(10)).is_ok()
+}
+
+fn edit_rules(content: &str, find: &dyn Fn(&[&str]) -> Option<LineEdit>) -> Result<String> {
+    if file::is_managed(content) {
+        return Err(FixError::Refused("a tool manages this file".into()));
+    }
+
+    let lines: Vec<&str> = content.split_inclusive('\n').collect();
+    match find(&lines) {
+        Some(LineEdit::Insert { before, text }) => {
+            Ok(lines[..before].concat() + &text + "\n" + &lines[before..].concat())
+        }
+        Some(LineEdit::Remove(index)) => Ok(lines[..index].concat() + &lines[index + 1..].concat()),
+        None => Err(FixError::Refused("the rule is not from this file".into())),
+    }
+}
+
+fn iptables_sources(program: &str) -> Sources {
+    if program.starts_with("ip6") {
+        IPV6
+    } else {
+        IPV4
+    }
+}
+
+fn iptables_insertion(
+    lines: &[&str],
+    table: &str,
+    chain: &str,
+    rule: &[String],
+) -> Option<LineEdit> {
+    Some(LineEdit::Insert {
+        before: find_iptables_chain_start(lines, table, chain)?,
+        text: format!("-A {chain} {}", rule.join(" ")),
     })
 }
 
 /// The lines of a table in the format of `iptables-save`.
-fn saved_table(lines: &[&str], table: &str) -> Option<Range<usize>> {
+fn find_iptables_table(lines: &[&str], table: &str) -> Option<Range<usize>> {
     let start = lines
         .iter()
         .position(|line| line.trim().strip_prefix('*') == Some(table))?;
-    Some(start..(start..lines.len()).find(|at| lines[*at].trim() == "COMMIT")?)
+    let end = (start..lines.len()).find(|index| lines[*index].trim() == "COMMIT")?;
+    Some(start..end)
 }
 
-fn saved_rule(lines: &[&str], table: &str, chain: &str, rule: &[String]) -> Option<usize> {
+fn find_iptables_rule(lines: &[&str], table: &str, chain: &str, rule: &[String]) -> Option<usize> {
     let words = |line: &str| shlex::split(line.strip_prefix(&format!("-A {chain} "))?);
-    saved_table(lines, table)?
-        .find(|at| words(lines[*at]).is_some_and(|words| essence(&words) == essence(rule)))
+    find_iptables_table(lines, table)?.find(|index| {
+        words(lines[*index]).is_some_and(|words| normalize_rule(&words) == normalize_rule(rule))
+    })
 }
 
-/// Where a chain begins. One that stops nothing in the file has got the rule at fault from elsewhere.
-fn first_saved_rule(lines: &[&str], table: &str, chain: &str) -> Option<usize> {
-    let (mut table, rule, policy) = (
-        saved_table(lines, table)?,
-        format!("-A {chain} "),
-        format!(":{chain} DROP"),
-    );
-    let stops = |line: &&str| {
-        line.starts_with(&policy)
-            || line.starts_with(&rule) && (line.contains("-j DROP") || line.contains("-j REJECT"))
+/// The line at which the rules of a chain begin.
+///
+/// `None` if the chain blocks nothing in this file, because the blocking rule then comes from elsewhere.
+fn find_iptables_chain_start(lines: &[&str], table: &str, chain: &str) -> Option<usize> {
+    let mut table = find_iptables_table(lines, table)?;
+    let table_lines = &lines[table.clone()];
+    let append = format!("-A {chain} ");
+
+    let drop_policy = format!(":{chain} DROP");
+    let has_drop_policy = table_lines
+        .iter()
+        .any(|line| line.starts_with(&drop_policy));
+    let has_blocking_rule = table_lines
+        .iter()
+        .filter(|line| line.starts_with(&append))
+        .any(|line| line.contains("-j DROP") || line.contains("-j REJECT"));
+    if !has_drop_policy && !has_blocking_rule {
+        return None;
+    }
+
+    // With counters, indentation or inserted rules, the first `-A` line may not be the first rule.
+    if table_lines
+        .iter()
+        .any(|line| line.starts_with(['[', ' ']) || line.starts_with("-I"))
+    {
+        return None;
+    }
+
+    let first_rule = table.find(|index| lines[*index].starts_with(&append));
+    Some(first_rule.unwrap_or(table.end))
+}
+
+/// Inserts `rule` before the rule with `next_handle`, or else at the top of the chain.
+fn nft_insertion(
+    lines: &[&str],
+    chain: &[String; 3],
+    next_handle: Option<u64>,
+    rule: &[String],
+    context: &FixContext<'_>,
+) -> Option<LineEdit> {
+    let before = match next_handle {
+        Some(handle) => find_nft_rule(lines, chain, &live_nft_rule(chain, handle, context)?)?,
+        None => find_nft_chain_start(lines, chain)?,
     };
-    let own = &lines[table.clone()];
-    let is_clear = own.iter().any(stops)
-        && !own
-            .iter()
-            .any(|line| line.starts_with(['[', ' ']) || line.starts_with("-I"));
-    is_clear.then(|| {
-        table
-            .find(|at| lines[*at].starts_with(&rule))
-            .unwrap_or(table.end)
+
+    let first_line = lines[find_nft_chain(lines, chain)?.start];
+    let indent = &first_line[..first_line.len() - first_line.trim_start().len()];
+    Some(LineEdit::Insert {
+        before,
+        text: format!("{}{}", indent, rule.join(" ")),
     })
+}
+
+/// The text of the rule with this handle in the running firewall.
+fn live_nft_rule(chain: &[String; 3], handle: u64, context: &FixContext<'_>) -> Option<String> {
+    let rules = nft_rules(chain, context).ok()?;
+    let (rule, _) = rules.into_iter().find(|(_, other)| *other == handle)?;
+    Some(rule)
 }
 
 /// The words of a line for nft, without its comment and quotes.
@@ -190,33 +236,38 @@ fn nft_words(line: &str) -> Vec<&str> {
         .collect()
 }
 
-/// The lines between the braces of a chain, if its table and it each begin on a line of their own.
-fn nft_chain(lines: &[&str], [family, table, chain]: &[String; 3]) -> Option<Range<usize>> {
-    let inside = |mut range: Range<usize>, head: &[&str]| {
-        let start = range.find(|at| nft_words(lines[*at]) == head)? + 1;
-        let mut depth = 1_usize;
-        let end = range.find(|at| {
-            let code = nft_words(lines[*at]).concat();
-            depth = (depth + code.matches('{').count()).saturating_sub(code.matches('}').count());
-            depth == 0
-        })?;
-        Some(start..end)
-    };
-    inside(
-        inside(0..lines.len(), &["table", family, table, "{"])?,
-        &["chain", chain, "{"],
-    )
+/// The lines between the braces of a chain, if the table and the chain each begin on a line of their own.
+fn find_nft_chain(lines: &[&str], [family, table, chain]: &[String; 3]) -> Option<Range<usize>> {
+    let table = find_nft_block(lines, 0..lines.len(), &["table", family, table, "{"])?;
+    find_nft_block(lines, table, &["chain", chain, "{"])
 }
 
-fn nft_rule(lines: &[&str], chain: &[String; 3], rule: &str) -> Option<usize> {
-    nft_chain(lines, chain)?.find(|at| {
-        nft_words(lines[*at]) == nft_words(rule) && !lines[at - 1].trim_end().ends_with('\\')
+/// The lines inside the block that begins with the words `head`.
+fn find_nft_block(lines: &[&str], mut range: Range<usize>, head: &[&str]) -> Option<Range<usize>> {
+    let start = range.find(|index| nft_words(lines[*index]) == head)? + 1;
+
+    let mut depth = 1_usize;
+    for index in range {
+        let code = nft_words(lines[index]).concat();
+        depth += code.matches('{').count();
+        depth = depth.saturating_sub(code.matches('}').count());
+        if depth == 0 {
+            return Some(start..index);
+        }
+    }
+    None
+}
+
+/// The line of a rule. A line after a backslash does not count, because it continues another rule.
+fn find_nft_rule(lines: &[&str], chain: &[String; 3], rule: &str) -> Option<usize> {
+    find_nft_chain(lines, chain)?.find(|index| {
+        nft_words(lines[*index]) == nft_words(rule) && !lines[index - 1].trim_end().ends_with('\\')
     })
 }
 
 /// The line after the policy of a chain that drops packets.
-fn first_nft_rule(lines: &[&str], chain: &[String; 3]) -> Option<usize> {
-    nft_chain(lines, chain)?
-        .find(|at| nft_words(lines[*at]).ends_with(&["policy", "drop"]))
-        .map(|at| at + 1)
+fn find_nft_chain_start(lines: &[&str], chain: &[String; 3]) -> Option<usize> {
+    find_nft_chain(lines, chain)?
+        .find(|index| nft_words(lines[*index]).ends_with(&["policy", "drop"]))
+        .map(|index| index + 1)
 }

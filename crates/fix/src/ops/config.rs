@@ -1,20 +1,22 @@
 //! Giving a service an edited copy of one of its configs. Swarm does not let a config change.
 
 use super::saved::Saved;
-use super::service::{self, rolled_out};
-use super::{Change, Operation, Planned, file, path_segment, text};
+use super::service::{self, wait_for_rollout};
+use super::{Change, Operation, Planned, file};
+use crate::api::{path_segment, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::{Expiry, Until};
 use crate::spec::ServiceSpec;
-use crate::{FixContext, Level};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
-/// A new config in place of another. Its id is not known in advance, so the references go by name.
+/// Replaces a config of a service with a new one. The new ID is not known in advance, so both are referred to by name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ConfigSwap {
     pub(super) service: String,
@@ -25,7 +27,7 @@ pub(crate) struct ConfigSwap {
 }
 
 /// The names of a config and of its edited copy.
-pub(super) struct Copy<'a> {
+pub(super) struct EditedCopy<'a> {
     pub(super) old: &'a str,
     pub(super) new: &'a str,
     /// How to make the same edit in the source of the config.
@@ -36,28 +38,26 @@ pub(super) struct Copy<'a> {
 pub(super) async fn plan(
     planned: &mut Planned,
     service: &str,
-    copy: Copy<'_>,
+    copy: EditedCopy<'_>,
     edit: impl Fn(&str) -> Option<String>,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let Copy { old, new, advice } = copy;
-    if find(new, context).await?.is_some() {
+    let EditedCopy { old, new, advice } = copy;
+    if find_config(new, context).await?.is_some() {
         return Err(FixError::Refused(format!(
             "a config named {new} exists already"
         )));
     }
+
     let changed = || FixError::Changed {
         what: format!("the config {old}"),
     };
-    let mut spec = find(old, context).await?.ok_or_else(changed)?["Spec"].take();
-    let content = BASE64_STANDARD
-        .decode(text(&spec["Data"]))
-        .ok()
-        .and_then(|bytes| String::from_utf8(bytes).ok());
-    let before =
-        content.ok_or_else(|| FixError::Refused(format!("the config {old} is not UTF-8")))?;
+    let mut spec = find_config(old, context).await?.ok_or_else(changed)?["Spec"].take();
+    let before = decode_content(&spec)
+        .ok_or_else(|| FixError::Refused(format!("the config {old} is not UTF-8")))?;
     let after = edit(&before).ok_or_else(changed)?;
-    (spec["Name"], spec["Data"]) = (new.into(), BASE64_STANDARD.encode(&after).into());
+    spec["Name"] = new.into();
+    spec["Data"] = BASE64_STANDARD.encode(&after).into();
 
     planned
         .other_diffs
@@ -68,6 +68,7 @@ pub(super) async fn plan(
         advice,
         lines: Vec::new(),
     });
+
     let spec = Saved::new(Some(spec.to_string().into_bytes()));
     planned.push(Operation::Config(ConfigSwap {
         service: service.to_owned(),
@@ -78,7 +79,12 @@ pub(super) async fn plan(
     Ok(())
 }
 
-async fn find(name: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
+fn decode_content(spec: &Value) -> Option<String> {
+    let bytes = BASE64_STANDARD.decode(text(&spec["Data"])).ok()?;
+    String::from_utf8(bytes).ok()
+}
+
+async fn find_config(name: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
     context
         .find(&format!("/configs/{}", path_segment(name)?))
         .await
@@ -86,14 +92,23 @@ async fn find(name: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
 
 impl ConfigSwap {
     /// The service, if it has this config.
-    async fn user_of(&self, config: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
-        let has_it = |service: &Value| ServiceSpec::current(service).has_config(config);
-        Ok(service::find(&self.service, context).await?.filter(has_it))
+    async fn service_with_config(
+        &self,
+        config: &str,
+        context: &FixContext<'_>,
+    ) -> Result<Option<Value>> {
+        let service = service::find(&self.service, context).await?;
+        Ok(service.filter(|service| ServiceSpec::current(service).has_config(config)))
     }
 }
 
-async fn swap(service: &Value, from: &str, to: &str, context: &FixContext<'_>) -> Result<()> {
-    let config = find(to, context)
+async fn replace_config(
+    service: &Value,
+    from: &str,
+    to: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let config = find_config(to, context)
         .await?
         .ok_or_else(|| FixError::Failed(format!("the config {to} is gone")))?;
     let spec = ServiceSpec::current(service).with_config_replaced(from, to, text(&config["ID"]));
@@ -124,43 +139,44 @@ impl Change for ConfigSwap {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         let changed = || FixError::Changed {
             what: format!("service {}", self.service),
         };
         let service = self
-            .user_of(&self.old, context)
+            .service_with_config(&self.old, context)
             .await?
             .ok_or_else(changed)?;
+
         let spec =
             serde_json::from_slice(self.spec.planned().unwrap_or_default()).unwrap_or_default();
         context
             .change(Method::POST, "/configs/create", &spec)
             .await?;
-        swap(&service, &self.old, &self.new, context).await?;
-        rolled_out(&self.service, context).await
+        replace_config(&service, &self.old, &self.new, context).await?;
+        wait_for_rollout(&self.service, context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(self.user_of(&self.new, context).await?.is_some())
+        Ok(self
+            .service_with_config(&self.new, context)
+            .await?
+            .is_some())
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if let Some(service) = self.user_of(&self.new, context).await? {
-            swap(&service, &self.new, &self.old, context).await?;
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        if let Some(service) = self.service_with_config(&self.new, context).await? {
+            replace_config(&service, &self.new, &self.old, context).await?;
             // A pin may be reverted next, and the new tasks have to get their nodes before that.
-            drop(rolled_out(&self.service, context).await);
+            let _ = wait_for_rollout(&self.service, context).await;
         }
-        // Someone else may have taken that name.
-        let is_own = |config: &Value| self.spec.is(Some(config["Spec"].to_string().as_bytes()));
-        if find(&self.new, context).await?.as_ref().is_some_and(is_own) {
-            context
-                .change(
-                    Method::DELETE,
-                    &format!("/configs/{}", path_segment(&self.new)?),
-                    &Value::Null,
-                )
-                .await?;
+
+        // Someone else may have created a config of that name, so only our own is removed.
+        if let Some(config) = find_config(&self.new, context).await?
+            && self.spec.is(Some(config["Spec"].to_string().as_bytes()))
+        {
+            let path = format!("/configs/{}", path_segment(&self.new)?);
+            context.change(Method::DELETE, &path, &Value::Null).await?;
         }
         Ok(())
     }

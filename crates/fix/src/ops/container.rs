@@ -1,16 +1,18 @@
 //! Starting a plain container.
 
-use super::{Change, Operation, Planned, path_segment, text};
+use super::{Change, Operation, Planned};
+use crate::api::{path_segment, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::Expiry;
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
-/// A container that has stopped.
+/// Starts a container that has stopped.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ContainerStart {
     pub(super) id: String,
@@ -28,15 +30,16 @@ pub(super) async fn plan(
             "the container {name} runs already"
         )));
     }
-    if !["always", "unless-stopped"]
-        .contains(&text(&container["HostConfig"]["RestartPolicy"]["Name"]))
-    {
+
+    let restart_policy = text(&container["HostConfig"]["RestartPolicy"]["Name"]);
+    if !matches!(restart_policy, "always" | "unless-stopped") {
         let command = format!("docker update --restart unless-stopped {name}");
         planned.expiries.push(Expiry::at_reboot(
             format!("give the container {name} a restart policy"),
             vec![command],
         ));
     }
+
     planned.push(Operation::Container(ContainerStart {
         id: text(&container["Id"]).to_owned(),
         name: name.to_owned(),
@@ -52,13 +55,8 @@ pub(super) async fn inspect(name: &str, context: &FixContext<'_>) -> Result<Valu
 
 impl ContainerStart {
     async fn request(&self, verb: &str, context: &FixContext<'_>) -> Result<()> {
-        context
-            .change(
-                Method::POST,
-                &format!("/containers/{}/{verb}", path_segment(&self.id)?),
-                &Value::Null,
-            )
-            .await
+        let path = format!("/containers/{}/{verb}", path_segment(&self.id)?);
+        context.change(Method::POST, &path, &Value::Null).await
     }
 }
 
@@ -83,7 +81,7 @@ impl Change for ContainerStart {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.request("start", context).await
     }
 
@@ -91,7 +89,7 @@ impl Change for ContainerStart {
         Ok(inspect(&self.id, context).await?["State"]["Running"] == true)
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if self.is_applied(context).await? {
             self.request("stop", context).await
         } else {

@@ -1,7 +1,6 @@
-//! Asking `dockerd --validate` before and after daemon.json is changed: the installed engine knows its options better than the
-//! table of the doctor.
+//! Runs `dockerd --validate` before and after daemon.json is changed, because the installed engine knows its options best.
 
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::error::{CommandFailure, FixError, Result};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -10,40 +9,39 @@ use std::time::Duration;
 
 /// The time limit of `dockerd --validate`.
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(30);
-/// A file with one key, beside the journal.
+/// A temporary file beside the journal, for validating a single key.
 const ONE_KEY: &str = "one-key.json";
 
-/// What dockerd has to confirm about a change of daemon.json.
+/// The assumptions behind a change of daemon.json that dockerd has to confirm.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Validation {
     /// The keys that are changed because dockerd is believed to reject them.
     pub(super) rejected_keys: BTreeSet<String>,
 }
 
-/// What dockerd says about a file.
+/// The result of `dockerd --validate`.
 #[derive(Debug, PartialEq)]
 enum Verdict {
     Accepted,
-    /// With its message.
     Rejected(String),
     /// dockerd is not among the programs of the system, or is older than 23.0.
     Unavailable,
 }
 
 impl Validation {
-    /// Calls `write`, unless dockerd accepts a key that it is believed to reject. `saved` is the directory of the receipt.
+    /// Calls `write`, unless dockerd accepts a key that it is believed to reject.
     ///
     /// # Errors
-    /// Also where dockerd rejects the written file, and either accepted the old one or was to accept the new one.
-    pub(super) fn around(
+    /// Also if dockerd rejects the new file, although it accepted the old one or the change was meant to make it valid.
+    pub(super) fn write_validated(
         &self,
         write: impl FnOnce() -> Result<()>,
         path: &Path,
-        saved: &Path,
+        receipt_dir: &Path,
         context: &FixContext<'_>,
     ) -> Result<()> {
         let old = context.system.read(path)?;
-        // dockerd rejects a missing file that is named by a flag, and starts without one.
+        // dockerd starts without a daemon.json, but `--validate` would reject the missing file.
         let before = if old.is_some() {
             validate(path, context)?
         } else {
@@ -52,42 +50,50 @@ impl Validation {
         if before == Verdict::Unavailable {
             return write();
         }
+
         let old: Value = serde_json::from_slice(&old.unwrap_or_default()).unwrap_or_default();
-        // Each key alone: dockerd names only the first kind of error in a file.
-        for (key, value) in self
-            .rejected_keys
-            .iter()
-            .filter_map(|key| Some((key, old.get(key)?)))
-        {
-            if validate_alone(key, value, saved, context)? == Verdict::Accepted {
+        self.ensure_keys_are_rejected(&old, path, receipt_dir, context)?;
+        write()?;
+
+        let must_be_valid = before == Verdict::Accepted || !self.rejected_keys.is_empty();
+        match validate(path, context)? {
+            Verdict::Rejected(message) if must_be_valid => Err(FixError::Failed(format!(
+                "dockerd --validate rejects the changed file: {message}"
+            ))),
+            // If the old file was already rejected, its other errors have their own findings.
+            _ => Ok(()),
+        }
+    }
+
+    /// Validates each key alone, because dockerd names only the first kind of error in a file.
+    fn ensure_keys_are_rejected(
+        &self,
+        options: &Value,
+        path: &Path,
+        receipt_dir: &Path,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        for key in &self.rejected_keys {
+            if let Some(value) = options.get(key)
+                && validate_alone(key, value, receipt_dir, context)? == Verdict::Accepted
+            {
                 return Err(FixError::Refused(format!(
                     "dockerd --validate accepts \"{key}\", so the finding is wrong about it; {} is not changed",
                     path.display()
                 )));
             }
         }
-        write()?;
-        match validate(path, context)? {
-            Verdict::Rejected(message)
-                if before == Verdict::Accepted || !self.rejected_keys.is_empty() =>
-            {
-                Err(FixError::Failed(format!(
-                    "dockerd --validate rejects the changed file: {message}"
-                )))
-            }
-            // Another error of a file that was rejected before has a separate finding.
-            _ => Ok(()),
-        }
+        Ok(())
     }
 }
 
 fn validate_alone(
     key: &str,
     value: &Value,
-    saved: &Path,
+    receipt_dir: &Path,
     context: &FixContext<'_>,
 ) -> Result<Verdict> {
-    let path = saved.join(ONE_KEY);
+    let path = receipt_dir.join(ONE_KEY);
     context
         .system
         .create(&path, json!({ key: value }).to_string().as_bytes())?;
@@ -104,6 +110,7 @@ fn validate(path: &Path, context: &FixContext<'_>) -> Result<Verdict> {
         &path.to_string_lossy(),
     ]
     .map(str::to_owned);
+
     match context.system.run(&argv, VALIDATION_TIMEOUT) {
         Ok(_) => Ok(Verdict::Accepted),
         Err(FixError::Command {

@@ -1,29 +1,27 @@
 //! Starting, stopping and reloading dockerd through the service manager of the host.
 
 use super::{Change, Operation, Planned, Reversal};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::system::ServiceManager;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
 /// The time limit of the service manager.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long dockerd may take to answer after its start.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What is done to dockerd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Action {
-    /// It reads its configuration again.
+    /// Makes dockerd read its configuration again.
     Reload,
-    /// It is started if it does not run.
+    /// Starts dockerd unless it is running.
     Start,
-    /// It is stopped and started.
     Restart,
-    /// It is stopped.
     Stop,
 }
 
@@ -31,7 +29,7 @@ pub(crate) enum Action {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EngineAction {
     pub(super) action: Action,
-    /// The program and its arguments; empty where no program is run.
+    /// The program and its arguments. Empty if no program has to be run.
     pub(super) argv: Vec<String>,
 }
 
@@ -39,6 +37,17 @@ impl EngineAction {
     /// False for a reload, and for the start of an engine that runs already.
     pub(super) fn runs_a_command(&self) -> bool {
         !self.argv.is_empty()
+    }
+
+    fn run_command(&self, context: &FixContext<'_>) -> Result<()> {
+        // A start has no command if dockerd was still running when it was planned.
+        let argv = if self.argv.is_empty() {
+            &command_for(self.action, context)?
+        } else {
+            &self.argv
+        };
+        context.system.run(argv, COMMAND_TIMEOUT)?;
+        Ok(())
     }
 }
 
@@ -54,21 +63,26 @@ impl Action {
 }
 
 pub(super) fn plan(planned: &mut Planned, action: Action, context: &FixContext<'_>) -> Result<()> {
-    let runs = context.system.engine_pid().is_some();
-    // A running engine needs no program to be reloaded, and none to stay started.
-    let argv =
-        if runs && matches!(action, Action::Reload | Action::Start) || action == Action::Reload {
-            Vec::new()
-        } else {
-            argv(action, context)?
-        };
+    let is_running = context.system.engine_pid().is_some();
+    let needs_command = match action {
+        // A reload is only a signal.
+        Action::Reload => false,
+        Action::Start => !is_running,
+        Action::Restart | Action::Stop => true,
+    };
+
+    let argv = if needs_command {
+        command_for(action, context)?
+    } else {
+        Vec::new()
+    };
     planned.push(Operation::Engine(EngineAction { action, argv }));
     Ok(())
 }
 
 /// Plans to start dockerd after a planned stop.
 pub(super) fn plan_start_after_stop(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
-    let argv = argv(Action::Start, context)?;
+    let argv = command_for(Action::Start, context)?;
     planned.push(Operation::Engine(EngineAction {
         action: Action::Start,
         argv,
@@ -77,7 +91,7 @@ pub(super) fn plan_start_after_stop(planned: &mut Planned, context: &FixContext<
 }
 
 /// The command for an action on this host.
-pub(super) fn argv(action: Action, context: &FixContext<'_>) -> Result<Vec<String>> {
+pub(crate) fn command_for(action: Action, context: &FixContext<'_>) -> Result<Vec<String>> {
     let verb = action.verb();
     match context.system.service_manager() {
         Some(manager) => Ok(manager.argv(verb)),
@@ -93,9 +107,9 @@ pub(crate) async fn start(context: &FixContext<'_>) -> Result<()> {
         context.system.reset_start_limit();
         context
             .system
-            .run(&argv(Action::Start, context)?, COMMAND_TIMEOUT)?;
+            .run(&command_for(Action::Start, context)?, COMMAND_TIMEOUT)?;
     }
-    answers(context).await
+    wait_until_answering(context).await
 }
 
 /// Restarts dockerd, and waits until it answers.
@@ -103,8 +117,8 @@ pub(super) async fn restart(context: &FixContext<'_>) -> Result<()> {
     context.system.reset_start_limit();
     context
         .system
-        .run(&argv(Action::Restart, context)?, COMMAND_TIMEOUT)?;
-    answers(context).await
+        .run(&command_for(Action::Restart, context)?, COMMAND_TIMEOUT)?;
+    wait_until_answering(context).await
 }
 
 /// Whether dockerd runs, or systemd may start it at any moment: at a connection to its socket, or after it has exited.
@@ -126,25 +140,27 @@ pub(crate) fn stop(context: &FixContext<'_>) -> Result<()> {
     }
     context
         .system
-        .run(&argv(Action::Stop, context)?, COMMAND_TIMEOUT)
+        .run(&command_for(Action::Stop, context)?, COMMAND_TIMEOUT)
         .map(drop)
 }
 
-async fn answers(context: &FixContext<'_>) -> Result<()> {
+async fn wait_until_answering(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + START_TIMEOUT;
-    let mut seen = false;
+    let mut was_running = false;
     loop {
         let Err(error) = context.system.ping().await else {
             return Ok(());
         };
-        let runs = context.system.engine_pid().is_some();
-        // An engine that ran and is gone exited by itself.
-        if context.system.uptime() >= deadline || (seen && !runs) {
+
+        let is_running = context.system.engine_pid().is_some();
+        let has_exited = was_running && !is_running;
+        if context.system.uptime() >= deadline || has_exited {
             return Err(FixError::Failed(format!(
                 "dockerd was started, but {error}"
             )));
         }
-        seen |= runs;
+
+        was_running |= is_running;
         context.system.sleep(Duration::from_millis(200)).await;
     }
 }
@@ -170,8 +186,7 @@ impl Change for EngineAction {
         }
     }
 
-    /// An engine that ran before runs afterwards. What it has read it keeps: the old configuration may be the one that
-    /// stopped it.
+    /// A rollback only makes sure that dockerd runs. It does not load the old configuration, which may be what stopped dockerd.
     fn reversal(&self) -> Reversal {
         match self.action {
             Action::Reload | Action::Start => Reversal::Unneeded,
@@ -180,49 +195,38 @@ impl Change for EngineAction {
     }
 
     fn settles_within(&self) -> Duration {
-        Duration::from_secs(if self.action == Action::Reload {
-            15
-        } else {
-            90
-        })
+        match self.action {
+            Action::Reload => Duration::from_secs(15),
+            _ => Duration::from_secs(90),
+        }
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         match (self.action, context.system.engine_pid()) {
-            (Action::Reload, Some(pid)) => return context.system.reload_engine(pid),
-            // An engine that does not run reads its configuration when it starts.
-            (Action::Reload, None) => return Ok(()),
-            (Action::Stop, _) if !may_run(context) => return Ok(()),
-            (Action::Start, Some(_)) => {}
-            _ => {
-                if self.action != Action::Stop {
-                    context.system.reset_start_limit();
-                }
-                let argv = if self.argv.is_empty() {
-                    &argv(self.action, context)?
-                } else {
-                    &self.argv
-                };
-                context.system.run(argv, COMMAND_TIMEOUT)?;
+            (Action::Reload, Some(pid)) => context.system.reload_engine(pid),
+            // An engine that is not running reads its configuration when it starts.
+            (Action::Reload, None) => Ok(()),
+            (Action::Stop, _) if may_run(context) => self.run_command(context),
+            (Action::Stop, _) => Ok(()),
+            (Action::Start, Some(_)) => wait_until_answering(context).await,
+            (Action::Start, None) | (Action::Restart, _) => {
+                context.system.reset_start_limit();
+                self.run_command(context)?;
+                wait_until_answering(context).await
             }
-        }
-        if self.action == Action::Stop {
-            Ok(())
-        } else {
-            answers(context).await
         }
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        let runs = context.system.engine_pid().is_some();
+        let is_running = context.system.engine_pid().is_some();
         Ok(match self.action {
-            Action::Stop => !runs,
+            Action::Stop => !is_running,
             Action::Reload => true,
-            Action::Start | Action::Restart => runs && context.system.ping().await.is_ok(),
+            Action::Start | Action::Restart => is_running && context.system.ping().await.is_ok(),
         })
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         start(context).await
     }
 }

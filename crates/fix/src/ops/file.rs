@@ -3,21 +3,21 @@
 use super::daemon_json::Validation;
 use super::saved::Saved;
 use super::{Change, Operation, Planned, json};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::journal::Receipt;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_facts::JsonRepair;
+use swarm_options::Level;
 
-/// A new content of a file.
+/// Replaces the content of a file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FileEdit {
     pub(super) path: PathBuf,
     pub(super) before: Saved,
     pub(super) after: Saved,
-    /// What dockerd has to confirm, where the file is daemon.json. Only applying needs it, so no receipt has it.
+    /// Set if the file is daemon.json. Only applying the edit needs it, so receipts do not record it.
     #[serde(skip)]
     pub(super) validation: Option<Validation>,
 }
@@ -32,21 +32,17 @@ pub(super) fn plan_edit(
     context: &FixContext<'_>,
 ) -> Result<()> {
     edit(planned, path, context, |text| {
-        json::edited(text, pointer, to).map_err(|reason| FixError::Protected {
+        json::set_or_remove(text, pointer, to).map_err(|reason| FixError::Protected {
             path: path.to_owned(),
             reason,
         })
     })?;
-    if let Some(edit) = begun(planned, path) {
-        let key = if rejected {
-            json::names(pointer).next()
-        } else {
-            None
-        };
-        edit.validation
-            .get_or_insert_default()
-            .rejected_keys
-            .extend(key);
+
+    if let Some(edit) = find_planned_edit(planned, path) {
+        let validation = edit.validation.get_or_insert_default();
+        if rejected && let Some(key) = json::pointer_keys(pointer).next() {
+            validation.rejected_keys.insert(key);
+        }
     }
     Ok(())
 }
@@ -69,7 +65,8 @@ pub(super) fn plan_repair(
             }),
         },
     )?;
-    if let Some(edit) = begun(planned, path) {
+
+    if let Some(edit) = find_planned_edit(planned, path) {
         edit.validation.get_or_insert_default();
     }
     Ok(())
@@ -97,7 +94,7 @@ pub(super) fn is_managed(text: &str) -> bool {
 }
 
 /// The change of a file that is planned already.
-fn begun<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mut FileEdit> {
+fn find_planned_edit<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mut FileEdit> {
     planned
         .operations
         .iter_mut()
@@ -114,24 +111,19 @@ pub(super) fn edit(
     context: &FixContext<'_>,
     change: impl Fn(&str) -> Result<String>,
 ) -> Result<()> {
-    let text = |content: Option<&[u8]>| {
-        String::from_utf8(content.unwrap_or_default().to_vec()).map_err(|_| FixError::Protected {
-            path: path.to_owned(),
-            reason: "its content is not UTF-8".into(),
-        })
-    };
-    if let Some(begun) = begun(planned, path) {
-        begun.after = Saved::new(Some(change(&text(begun.after.planned())?)?.into_bytes()));
+    if let Some(earlier) = find_planned_edit(planned, path) {
+        let after = change(as_utf8(earlier.after.planned(), path)?)?;
+        earlier.after = Saved::new(Some(after.into_bytes()));
         return Ok(());
     }
+
     let before = context.system.config(path)?;
-    let after = change(&text(before.as_deref())?)?.into_bytes();
+    let after = change(as_utf8(before.as_deref(), path)?)?.into_bytes();
     if before.as_ref() != Some(&after) {
-        let (before, after) = (Saved::new(before), Saved::new(Some(after)));
         let edit = FileEdit {
             path: path.to_owned(),
-            before,
-            after,
+            before: Saved::new(before),
+            after: Saved::new(Some(after)),
             validation: None,
         };
         planned.push(Operation::File(edit));
@@ -139,7 +131,15 @@ pub(super) fn edit(
     Ok(())
 }
 
-/// Replaces a file by one of its saved contents, if it still is the other one.
+/// A missing file counts as empty.
+fn as_utf8<'a>(content: Option<&'a [u8]>, path: &Path) -> Result<&'a str> {
+    std::str::from_utf8(content.unwrap_or_default()).map_err(|_| FixError::Protected {
+        path: path.to_owned(),
+        reason: "its content is not UTF-8".into(),
+    })
+}
+
+/// Writes `content` to a file, or removes the file for `None`. Fails unless the file still has the `expected` content.
 pub(super) fn replace(
     path: &Path,
     expected: &Saved,
@@ -172,21 +172,17 @@ impl Change for FileEdit {
         Duration::from_secs(5)
     }
 
-    fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
-        self.before.store(receipt)
+    fn save(&mut self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.before.store(receipt_dir, context)
     }
 
-    async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         let write = || {
-            replace(
-                &self.path,
-                &self.before,
-                self.after.load(saved, context)?.as_deref(),
-                context,
-            )
+            let content = self.after.load(receipt_dir, context)?;
+            replace(&self.path, &self.before, content.as_deref(), context)
         };
         match &self.validation {
-            Some(validation) => validation.around(write, &self.path, saved, context),
+            Some(validation) => validation.write_validated(write, &self.path, receipt_dir, context),
             None => write(),
         }
     }
@@ -195,24 +191,19 @@ impl Change for FileEdit {
         Ok(self.after.is(context.system.config(&self.path)?.as_deref()))
     }
 
-    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if self
-            .before
-            .is(context.system.config(&self.path)?.as_deref())
-        {
+    async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        let current = context.system.config(&self.path)?;
+        if self.before.is(current.as_deref()) {
             return Ok(());
         }
-        replace(
-            &self.path,
-            &self.after,
-            self.before.load(saved, context)?.as_deref(),
-            context,
-        )
+
+        let old = self.before.load(receipt_dir, context)?;
+        replace(&self.path, &self.after, old.as_deref(), context)
     }
 }
 
 impl FileEdit {
-    /// Fails if the file has neither of the two contents.
+    /// Fails if the file has neither its old nor its new content.
     pub(super) fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
         let content = context.system.config(&self.path)?;
         if self.after.is(content.as_deref()) || self.before.is(content.as_deref()) {
@@ -223,10 +214,10 @@ impl FileEdit {
         })
     }
 
-    /// The changed lines, with so many unchanged ones around them.
+    /// The changed lines, with `around` lines of context.
     pub(crate) fn diff(&self, around: usize) -> Vec<String> {
-        let [old, new] = [&self.before, &self.after]
-            .map(|content| String::from_utf8_lossy(content.planned().unwrap_or_default()));
+        let old = self.before.planned_text();
+        let new = self.after.planned_text();
         let path = self.path.to_string_lossy();
         diff([&path, &path], [&old, &new], around)
     }
@@ -240,16 +231,15 @@ pub(super) fn diff(names: [&str; 2], texts: [&str; 2], around: usize) -> Vec<Str
         similar::capture_diff_slices(similar::Algorithm::Myers, &old, &new),
         around,
     );
-    for (at, hunk) in hunks.iter().enumerate() {
-        diff.extend((at > 0).then(|| "@@".to_owned()));
-        let changes = hunk.iter().flat_map(|op| op.iter_changes(&old, &new));
-        diff.extend(changes.map(|change| {
-            format!(
-                "{}{}",
-                change.tag(),
-                swarm_redaction::redact(change.value()).replace('\t', "    ")
-            )
-        }));
+
+    for (index, hunk) in hunks.iter().enumerate() {
+        if index > 0 {
+            diff.push("@@".to_owned());
+        }
+        for change in hunk.iter().flat_map(|op| op.iter_changes(&old, &new)) {
+            let line = swarm_redaction::redact(change.value()).replace('\t', "    ");
+            diff.push(format!("{}{line}", change.tag()));
+        }
     }
     diff
 }

@@ -1,20 +1,21 @@
-//! Changing firewall rules through the program that manages them.
+//! Changing firewall rules through the program that manages them: iptables, nft, firewalld or ufw.
 
-use super::saved::Saved;
-use super::{Change, Operation, Planned, boot_rules};
+use super::nft::NftRule;
+use super::rule_store::RuleStore;
+use super::{Change, Operation, Planned, boot_rules, command_line, to_argv};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::journal::Receipt;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 use swarm_checks::forecast::RuleEdit;
 use swarm_model::FirewallChange;
+use swarm_options::Level;
 
 /// The time limit of one program; firewalld writes and loads its rules before it answers.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// One change, as one program with its arguments.
+/// One command that changes the firewall, with the means to check and to revert it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct FirewallEdit {
     pub(super) argv: Vec<String>,
@@ -46,34 +47,10 @@ pub(super) enum Query {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Inverse {
-    /// By a program.
+    /// Run this command.
     Run(Vec<String>),
-    /// By inserting a rule of nft.
     NftInsert(NftRule),
-    /// By deleting a rule of nft.
     NftDelete(NftRule),
-}
-
-/// A rule of nft and its position.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct NftRule {
-    /// Family, table and chain.
-    chain: [String; 3],
-    /// The rule as nft lists it.
-    rule: String,
-    /// The handle of the next rule.
-    next: Option<u64>,
-}
-
-/// The files in which a program stores its rules. A program that reverts a change writes the same rules in another form;
-/// where the rules are the old ones, the old files come back.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct RuleStore {
-    pub(super) files: Vec<(PathBuf, Saved)>,
-    /// What lists the rules.
-    pub(super) list: Vec<String>,
-    /// What it lists before the change.
-    pub(super) rules: String,
 }
 
 pub(super) fn plan(
@@ -82,195 +59,55 @@ pub(super) fn plan(
     context: &FixContext<'_>,
 ) -> Result<()> {
     for change in changes {
-        let change = verbatim(change, context);
+        let change = with_listed_spelling(change, context);
         let edit = FirewallEdit::new(&change, context)?;
-        let in_effect = match &edit.applied {
-            // An iptables rule that is inserted first must be first, wherever else it stands.
-            Some(_)
-                if matches!(
-                    change,
-                    FirewallChange::IptablesInsert { .. } | FirewallChange::NftInsert { .. }
-                ) =>
-            {
-                false
-            }
-            Some(query) => query.answer(context)?,
-            None => false,
-        };
-        if in_effect
-            && matches!(
-                change,
-                FirewallChange::IptablesDelete { .. } | FirewallChange::NftDelete { .. }
-            )
-        {
-            let command = change.command();
-            return Err(FixError::Refused(format!(
-                "the rule no longer exists: `{command}` would have no effect"
-            )));
-        }
-        if !in_effect {
+        let is_insertion = matches!(
+            change,
+            FirewallChange::IptablesInsert { .. } | FirewallChange::NftInsert { .. }
+        );
+        let is_deletion = matches!(
+            change,
+            FirewallChange::IptablesDelete { .. } | FirewallChange::NftDelete { .. }
+        );
+
+        // A rule is inserted even if the chain already has it, because its position matters.
+        let is_needed = is_insertion || !edit.in_effect(context)?;
+        if is_needed {
             planned.push(Operation::Firewall(edit));
             boot_rules::plan(planned, &change, context);
+        } else if is_deletion {
+            return Err(rule_is_gone(&change));
         }
     }
     Ok(())
 }
 
-fn run(argv: &[String], context: &FixContext<'_>) -> Result<String> {
+pub(super) fn run(argv: &[String], context: &FixContext<'_>) -> Result<String> {
     context.system.run(argv, COMMAND_TIMEOUT)
 }
 
-fn words(words: &[&str]) -> Vec<String> {
-    words.iter().map(|word| (*word).to_owned()).collect()
+fn rule_is_gone(change: &FirewallChange) -> FixError {
+    let command = change.command();
+    FixError::Refused(format!(
+        "the rule no longer exists: `{command}` would have no effect"
+    ))
 }
 
 impl FirewallEdit {
     fn new(change: &FirewallChange, context: &FixContext<'_>) -> Result<Self> {
-        let argv = change.argv();
-        let replaced = |from: &str, to: &str| -> Vec<String> {
-            argv.iter().map(|word| word.replacen(from, to, 1)).collect()
-        };
-        let back = Inverse::Run(change.inverse().unwrap_or_default());
-        let (applied, inverse, store) = match change {
-            FirewallChange::IptablesDelete {
-                program,
-                table,
-                chain,
-                rule,
-                ..
-            } => (
-                Some(Query::EndsWithNo(exists(program, table, chain, rule))),
-                back,
-                None,
-            ),
-            FirewallChange::IptablesInsert {
-                program,
-                table,
-                chain,
-                rule,
-            } => (
-                Some(Query::Succeeds(exists(program, table, chain, rule))),
-                back,
-                None,
-            ),
-            FirewallChange::NftDelete { chain, handle } => {
-                let rule = NftRule::with_handle(*handle, chain, context)?.ok_or_else(|| {
-                    let command = change.command();
-                    FixError::Refused(format!(
-                        "the rule no longer exists: `{command}` would have no effect"
-                    ))
-                })?;
-                (
-                    Some(Query::Nft {
-                        rule: rule.clone(),
-                        listed: false,
-                    }),
-                    Inverse::NftInsert(rule),
-                    None,
-                )
-            }
-            FirewallChange::NftInsert { chain, rule, .. } => {
-                let rule = NftRule {
-                    chain: chain.clone(),
-                    rule: rule.join(" "),
-                    next: None,
-                };
-                (
-                    Some(Query::Nft {
-                        rule: rule.clone(),
-                        listed: true,
-                    }),
-                    Inverse::NftDelete(rule),
-                    None,
-                )
-            }
-            FirewallChange::FirewalldPort {
-                zone, permanent, ..
-            } => {
-                let query = Query::Succeeds(replaced("--add-port=", "--query-port="));
-                (
-                    Some(query),
-                    back,
-                    RuleStore::of_zone(*permanent, zone.as_deref(), context)?,
-                )
-            }
-            FirewallChange::FirewalldRichRule {
-                zone, permanent, ..
-            } => {
-                let query =
-                    Query::EndsWithNo(replaced("--remove-rich-rule=", "--query-rich-rule="));
-                (
-                    Some(query),
-                    back,
-                    RuleStore::of_zone(*permanent, zone.as_deref(), context)?,
-                )
-            }
-            FirewallChange::FirewalldAccept {
-                zone, permanent, ..
-            } => {
-                let query = Query::Succeeds(replaced("--add-rich-rule=", "--query-rich-rule="));
-                (
-                    Some(query),
-                    back,
-                    RuleStore::of_zone(*permanent, zone.as_deref(), context)?,
-                )
-            }
-            FirewallChange::FirewalldInterface {
-                zone,
-                interface,
-                permanent,
-            } => {
-                let query = Query::Succeeds(replaced("--change-interface=", "--query-interface="));
-                let back = zone_of(interface, *permanent, context).map_or(back, |before| {
-                    let mut argv = words(&["firewall-cmd"]);
-                    argv.extend(permanent.then(|| "--permanent".to_owned()));
-                    argv.extend([
-                        format!("--zone={before}"),
-                        format!("--change-interface={interface}"),
-                    ]);
-                    Inverse::Run(argv)
-                });
-                (
-                    Some(query),
-                    back,
-                    RuleStore::of_zone(*permanent, Some(zone), context)?,
-                )
-            }
-            FirewallChange::UfwAllow { first: true, .. }
-            | FirewallChange::UfwAllowFrom { first: true, .. }
-                if ufw_lists(&ufw_rule(&argv), context)? =>
-            {
-                let why = "ufw already has this rule after the rule that denies it; see `ufw status numbered`";
-                return Err(FixError::Refused(why.into()));
-            }
-            FirewallChange::UfwRoute { .. }
-            | FirewallChange::UfwRoutePort { .. }
-            | FirewallChange::UfwAllow { .. }
-            | FirewallChange::UfwAllowFrom { .. } => {
-                let query = Query::Ufw {
-                    rule: ufw_rule(&argv),
-                    listed: true,
-                };
-                (Some(query), back, Some(RuleStore::of_ufw(context)?))
-            }
-            FirewallChange::UfwDelete { .. } => {
-                let query = Query::Ufw {
-                    rule: ufw_rule(&argv),
-                    listed: false,
-                };
-                (Some(query), back, Some(RuleStore::of_ufw(context)?))
-            }
-        };
+        let query = Query::for_change(change, context)?;
+        let inverse = Inverse::for_change(change, &query, context);
+        let store = RuleStore::for_change(change, context)?;
         Ok(Self {
             rule_edit: RuleEdit::new(change).map(Box::new),
-            argv,
-            applied,
+            argv: change.argv(),
+            applied: Some(query),
             inverse,
             store,
         })
     }
 
-    /// Whether it is in effect; true if no program shows it.
+    /// Whether the change is in effect. Without a query, it is assumed to be.
     fn in_effect(&self, context: &FixContext<'_>) -> Result<bool> {
         self.applied
             .as_ref()
@@ -278,41 +115,138 @@ impl FirewallEdit {
     }
 }
 
+impl Inverse {
+    fn for_change(change: &FirewallChange, query: &Query, context: &FixContext<'_>) -> Self {
+        if let Query::Nft { rule, listed } = query {
+            return if *listed {
+                Self::NftDelete(rule.clone())
+            } else {
+                Self::NftInsert(rule.clone())
+            };
+        }
+
+        // An interface goes back to the zone that it is taken from, if it has one.
+        if let FirewallChange::FirewalldInterface {
+            interface,
+            permanent,
+            ..
+        } = change
+            && let Some(before) = zone_of(interface, *permanent, context)
+        {
+            let mut argv = firewall_cmd(*permanent);
+            argv.push(format!("--zone={before}"));
+            argv.push(format!("--change-interface={interface}"));
+            return Self::Run(argv);
+        }
+
+        Self::Run(change.inverse().unwrap_or_default())
+    }
+}
+
 impl Query {
+    /// Refuses a change that would have no effect on nft or ufw.
+    fn for_change(change: &FirewallChange, context: &FixContext<'_>) -> Result<Self> {
+        let argv = change.argv();
+        Ok(match change {
+            FirewallChange::IptablesDelete {
+                program,
+                table,
+                chain,
+                rule,
+                ..
+            } => Self::EndsWithNo(iptables_check_command(program, table, chain, rule)),
+            FirewallChange::IptablesInsert {
+                program,
+                table,
+                chain,
+                rule,
+            } => Self::Succeeds(iptables_check_command(program, table, chain, rule)),
+
+            FirewallChange::NftDelete { chain, handle } => {
+                let rule = NftRule::with_handle(*handle, chain, context)?;
+                Self::Nft {
+                    rule: rule.ok_or_else(|| rule_is_gone(change))?,
+                    listed: false,
+                }
+            }
+            FirewallChange::NftInsert { chain, rule, .. } => {
+                let rule = NftRule {
+                    chain: chain.clone(),
+                    rule: rule.join(" "),
+                    next: None,
+                };
+                Self::Nft { rule, listed: true }
+            }
+
+            FirewallChange::FirewalldPort { .. } => {
+                Self::Succeeds(swap_flag(&argv, "--add-port=", "--query-port="))
+            }
+            FirewallChange::FirewalldRichRule { .. } => Self::EndsWithNo(swap_flag(
+                &argv,
+                "--remove-rich-rule=",
+                "--query-rich-rule=",
+            )),
+            FirewallChange::FirewalldAccept { .. } => {
+                Self::Succeeds(swap_flag(&argv, "--add-rich-rule=", "--query-rich-rule="))
+            }
+            FirewallChange::FirewalldInterface { .. } => Self::Succeeds(swap_flag(
+                &argv,
+                "--change-interface=",
+                "--query-interface=",
+            )),
+
+            FirewallChange::UfwAllow { first: true, .. }
+            | FirewallChange::UfwAllowFrom { first: true, .. }
+                if ufw_has_rule(&ufw_rule(&argv), context)? =>
+            {
+                let why = "ufw already has this rule after the rule that denies it; see `ufw status numbered`";
+                return Err(FixError::Refused(why.into()));
+            }
+            FirewallChange::UfwRoute { .. }
+            | FirewallChange::UfwRoutePort { .. }
+            | FirewallChange::UfwAllow { .. }
+            | FirewallChange::UfwAllowFrom { .. } => Self::Ufw {
+                rule: ufw_rule(&argv),
+                listed: true,
+            },
+            FirewallChange::UfwDelete { .. } => Self::Ufw {
+                rule: ufw_rule(&argv),
+                listed: false,
+            },
+        })
+    }
+
     fn answer(&self, context: &FixContext<'_>) -> Result<bool> {
         match self {
-            Self::Succeeds(argv) => match run(argv, context) {
-                Ok(_) => Ok(true),
-                Err(error) if error.exited_with(1) => Ok(false),
-                Err(error) => Err(error),
-            },
-            Self::EndsWithNo(argv) => match run(argv, context) {
-                Ok(_) => Ok(false),
-                Err(error) if error.exited_with(1) => Ok(true),
-                Err(error) => Err(error),
-            },
-            Self::Ufw { rule, listed } => Ok(ufw_lists(rule, context)? == *listed),
+            Self::Succeeds(argv) => answers_yes(argv, context),
+            Self::EndsWithNo(argv) => Ok(!answers_yes(argv, context)?),
+            Self::Ufw { rule, listed } => Ok(ufw_has_rule(rule, context)? == *listed),
             Self::Nft { rule, listed } => Ok(rule.handle(context)?.is_some() == *listed),
         }
     }
 }
 
+/// Runs a command that exits with 0 for yes and with 1 for no.
+fn answers_yes(argv: &[String], context: &FixContext<'_>) -> Result<bool> {
+    match run(argv, context) {
+        Ok(_) => Ok(true),
+        Err(error) if error.exited_with(1) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+fn swap_flag(argv: &[String], from: &str, to: &str) -> Vec<String> {
+    argv.iter().map(|word| word.replacen(from, to, 1)).collect()
+}
+
 impl Change for FirewallEdit {
     fn describe(&self) -> String {
-        self.argv
-            .iter()
-            .map(|word| swarm_model::shell_quote(word))
-            .collect::<Vec<_>>()
-            .join(" ")
+        command_line(&self.argv)
     }
 
     fn describe_revert(&self) -> String {
         match &self.inverse {
-            Inverse::Run(argv) => argv
-                .iter()
-                .map(|word| swarm_model::shell_quote(word))
-                .collect::<Vec<_>>()
-                .join(" "),
+            Inverse::Run(argv) => command_line(argv),
             Inverse::NftInsert(rule) => format!("nft: insert again: {}", rule.rule),
             Inverse::NftDelete(rule) => format!("nft: delete: {}", rule.rule),
         }
@@ -326,14 +260,16 @@ impl Change for FirewallEdit {
         Duration::from_secs(30)
     }
 
-    fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
-        let files = self.store.iter_mut().flat_map(|store| &mut store.files);
-        files
-            .map(|(_, file)| file)
-            .try_for_each(|file| file.store(receipt))
+    fn save(&mut self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        if let Some(store) = &mut self.store {
+            for (_, file) in &mut store.files {
+                file.store(receipt_dir, context)?;
+            }
+        }
+        Ok(())
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         run(&self.argv, context).map(drop)
     }
 
@@ -341,82 +277,25 @@ impl Change for FirewallEdit {
         self.in_effect(context)
     }
 
-    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if self.in_effect(context)? {
             match &self.inverse {
-                Inverse::Run(argv) => drop(run(argv, context)?),
+                Inverse::Run(argv) => {
+                    run(argv, context)?;
+                }
                 Inverse::NftInsert(rule) => rule.insert(context)?,
                 Inverse::NftDelete(rule) => rule.delete(context)?,
             }
         }
-        self.store
-            .as_ref()
-            .map_or(Ok(()), |store| store.restore(saved, context))
-    }
-}
-
-impl RuleStore {
-    fn of_ufw(context: &FixContext<'_>) -> Result<Self> {
-        let files = ["user.rules", "user6.rules"].map(|name| Path::new("/etc/ufw").join(name));
-        Self::new(files, ufw_list(), context)
-    }
-
-    /// The files of a zone of firewalld, which only a permanent change writes.
-    fn of_zone(
-        permanent: bool,
-        zone: Option<&str>,
-        context: &FixContext<'_>,
-    ) -> Result<Option<Self>> {
-        if !permanent {
-            return Ok(None);
-        }
-        let zone = match zone {
-            Some(zone) => zone.to_owned(),
-            None => run(&words(&["firewall-cmd", "--get-default-zone"]), context)?
-                .trim()
-                .to_owned(),
-        };
-        let list = words(&[
-            "firewall-cmd",
-            "--permanent",
-            &format!("--zone={zone}"),
-            "--list-all",
-        ]);
-        let file = |end| Path::new("/etc/firewalld/zones").join(format!("{zone}.{end}"));
-        Self::new(["xml", "xml.old"].map(file), list, context).map(Some)
-    }
-
-    fn new(paths: [PathBuf; 2], list: Vec<String>, context: &FixContext<'_>) -> Result<Self> {
-        let rules = run(&list, context)?;
-        let mut files = Vec::new();
-        for path in paths {
-            let content = Saved::new(context.system.config(&path)?);
-            files.push((path, content));
-        }
-        Ok(Self { files, list, rules })
-    }
-
-    /// Puts the old files back where the rules are the old ones.
-    fn restore(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if run(&self.list, context)? != self.rules {
-            return Ok(());
-        }
-        for (path, content) in &self.files {
-            let now = context.system.config(path)?;
-            if !content.is(now.as_deref()) {
-                context.system.replace(
-                    path,
-                    now.as_deref(),
-                    content.load(saved, context)?.as_deref(),
-                )?;
-            }
+        if let Some(store) = &self.store {
+            store.restore(receipt_dir, context)?;
         }
         Ok(())
     }
 }
 
-/// The change with its iptables rule in the form that iptables lists, which holds comments and an order.
-fn verbatim(change: &FirewallChange, context: &FixContext<'_>) -> FirewallChange {
+/// iptables deletes a rule only if it is spelled as listed, comments included. This gives a deletion that spelling.
+fn with_listed_spelling(change: &FirewallChange, context: &FixContext<'_>) -> FirewallChange {
     let FirewallChange::IptablesDelete {
         program,
         table,
@@ -427,12 +306,15 @@ fn verbatim(change: &FirewallChange, context: &FixContext<'_>) -> FirewallChange
     else {
         return change.clone();
     };
-    let argv = words(&[program, "-t", table, "-S", chain, &number.to_string()]);
-    let listed = run(&argv, context).map(|text| shlex::split(text.trim()).unwrap_or_default());
-    let listed = listed.unwrap_or_default();
-    let words = listed.get(2..).unwrap_or_default();
-    let rule = if essence(words) == essence(rule) {
-        words.to_vec()
+
+    let argv = to_argv(&[program, "-t", table, "-S", chain, &number.to_string()]);
+    let output = run(&argv, context).unwrap_or_default();
+    let words = shlex::split(output.trim()).unwrap_or_default();
+    // The first two words are `-A CHAIN`.
+    let listed = words.get(2..).unwrap_or_default();
+
+    let rule = if normalize_rule(listed) == normalize_rule(rule) {
+        listed.to_vec()
     } else {
         rule.clone()
     };
@@ -445,13 +327,15 @@ fn verbatim(change: &FirewallChange, context: &FixContext<'_>) -> FirewallChange
     }
 }
 
-/// What a rule does: without comments, match modules and defaults.
-pub(super) fn essence(rule: &[String]) -> Vec<&str> {
+/// The sorted words of an iptables rule without comments, match modules and defaults, for comparing two spellings.
+pub(super) fn normalize_rule(rule: &[String]) -> Vec<&str> {
     let mut words: Vec<&str> = Vec::new();
     let mut rest = rule.iter().map(String::as_str);
     while let Some(word) = rest.next() {
         match word {
-            "-m" | "--comment" => drop(rest.next()),
+            "-m" | "--comment" => {
+                rest.next();
+            }
             "--reject-with" => words.extend(
                 rest.next()
                     .filter(|kind| !kind.ends_with("port-unreachable")),
@@ -463,129 +347,50 @@ pub(super) fn essence(rule: &[String]) -> Vec<&str> {
     words
 }
 
-/// What succeeds while iptables has a rule, and ends with status 1 while it does not.
-fn exists(program: &str, table: &str, chain: &str, rule: &[String]) -> Vec<String> {
-    let mut argv = words(&[program, "-t", table, "-C", chain]);
+/// A command that succeeds if iptables has a rule, and exits with 1 if it does not.
+fn iptables_check_command(program: &str, table: &str, chain: &str, rule: &[String]) -> Vec<String> {
+    let mut argv = to_argv(&[program, "-t", table, "-C", chain]);
     argv.extend(rule.iter().cloned());
     argv
 }
 
+fn firewall_cmd(permanent: bool) -> Vec<String> {
+    let mut argv = to_argv(&["firewall-cmd"]);
+    if permanent {
+        argv.push("--permanent".to_owned());
+    }
+    argv
+}
+
 fn zone_of(interface: &str, permanent: bool, context: &FixContext<'_>) -> Option<String> {
-    let mut argv = words(&["firewall-cmd"]);
-    argv.extend(permanent.then(|| "--permanent".to_owned()));
+    let mut argv = firewall_cmd(permanent);
     argv.push(format!("--get-zone-of-interface={interface}"));
-    // It goes back to the zone that it is taken from, or to none.
     run(&argv, context).ok().map(|zone| zone.trim().to_owned())
 }
 
-/// What lists ufw's rules as the commands that make them.
-fn ufw_list() -> Vec<String> {
-    words(&["ufw", "show", "added"])
+/// The command that lists ufw's rules, in the form of the commands that add them.
+pub(super) fn ufw_list_command() -> Vec<String> {
+    to_argv(&["ufw", "show", "added"])
 }
 
 /// The rule that a command of ufw adds or deletes, as ufw lists it.
 fn ufw_rule(argv: &[String]) -> String {
-    let of_rule = |word: &&String| !["delete", "insert", "1", "prepend"].contains(&word.as_str());
     argv.iter()
-        .filter(of_rule)
+        .filter(|word| !matches!(word.as_str(), "delete" | "insert" | "1" | "prepend"))
         .cloned()
         .collect::<Vec<_>>()
         .join(" ")
 }
 
-fn ufw_lists(rule: &str, context: &FixContext<'_>) -> Result<bool> {
-    Ok(run(&ufw_list(), context)?.lines().any(|line| line == rule))
-}
-
-impl NftRule {
-    /// The rule with this handle, if the chain has it.
-    fn with_handle(
-        handle: u64,
-        chain: &[String; 3],
-        context: &FixContext<'_>,
-    ) -> Result<Option<Self>> {
-        let rules = nft_rules(chain, context)?;
-        let Some(at) = rules.iter().position(|(_, number)| *number == handle) else {
-            return Ok(None);
-        };
-        let next = rules.get(at + 1).map(|(_, number)| *number);
-        Ok(Some(Self {
-            chain: chain.clone(),
-            rule: rules[at].0.clone(),
-            next,
-        }))
-    }
-
-    /// Inserts it where it stood, unless it is there.
-    fn insert(&self, context: &FixContext<'_>) -> Result<()> {
-        let rules = nft_rules(&self.chain, context)?;
-        let [family, table, chain] = self.chain.clone();
-        let listed = |next: &u64| rules.iter().any(|(_, number)| number == next);
-        let mut argv = match self.next.filter(listed) {
-            Some(next) => words(&[
-                "nft",
-                "insert",
-                "rule",
-                &family,
-                &table,
-                &chain,
-                "handle",
-                &next.to_string(),
-            ]),
-            None => words(&["nft", "add", "rule", &family, &table, &chain]),
-        };
-        argv.push(self.rule.clone());
-        run(&argv, context).map(drop)
-    }
-
-    fn delete(&self, context: &FixContext<'_>) -> Result<()> {
-        let Some(handle) = self.handle(context)? else {
-            return Ok(());
-        };
-        let [family, table, chain] = &self.chain;
-        let argv = [
-            "nft",
-            "delete",
-            "rule",
-            family,
-            table,
-            chain,
-            "handle",
-            &handle.to_string(),
-        ];
-        run(&words(&argv), context).map(drop)
-    }
-
-    fn handle(&self, context: &FixContext<'_>) -> Result<Option<u64>> {
-        // nft lists names in quotes, however they were given.
-        let plain = |rule: &str| rule.replace('"', "");
-        let rules = nft_rules(&self.chain, context)?;
-        Ok(rules
-            .iter()
-            .find(|(rule, _)| plain(rule) == plain(&self.rule))
-            .map(|(_, handle)| *handle))
-    }
-}
-
-/// The rules of a chain as nft lists them, with their handles.
-pub(super) fn nft_rules(
-    chain: &[String; 3],
-    context: &FixContext<'_>,
-) -> Result<Vec<(String, u64)>> {
-    let mut argv = words(&["nft", "--handle", "--stateless", "list", "chain"]);
-    argv.extend(chain.iter().cloned());
-    let text = run(&argv, context)?;
-    let rule = |line: &str| {
-        let (rule, handle) = line.trim().rsplit_once(" # handle ")?;
-        let inside = !rule.ends_with('{');
-        inside.then_some((rule.to_owned(), handle.parse().ok()?))
-    };
-    Ok(text.lines().filter_map(rule).collect())
+fn ufw_has_rule(rule: &str, context: &FixContext<'_>) -> Result<bool> {
+    Ok(run(&ufw_list_command(), context)?
+        .lines()
+        .any(|line| line == rule))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::essence;
+    use super::normalize_rule;
 
     #[test]
     fn a_rule_is_identified_by_what_it_does() {
@@ -595,16 +400,16 @@ mod tests {
         );
         assert_eq!(listed[5], "see \"7\", then");
         assert_eq!(
-            essence(&listed),
-            essence(&split("-s 192.0.2.1 -p tcp --dport 2377 -j REJECT"))
+            normalize_rule(&listed),
+            normalize_rule(&split("-s 192.0.2.1 -p tcp --dport 2377 -j REJECT"))
         );
         assert_ne!(
-            essence(&listed),
-            essence(&split("-s 192.0.2.2 -p tcp --dport 2377 -j REJECT"))
+            normalize_rule(&listed),
+            normalize_rule(&split("-s 192.0.2.2 -p tcp --dport 2377 -j REJECT"))
         );
         assert_ne!(
-            essence(&listed),
-            essence(&split("-p tcp --dport 2377 -j REJECT"))
+            normalize_rule(&listed),
+            normalize_rule(&split("-p tcp --dport 2377 -j REJECT"))
         );
     }
 }

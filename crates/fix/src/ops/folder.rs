@@ -1,12 +1,13 @@
 //! Creating a folder.
 
-use super::{Change, Operation, Planned};
+use super::{Change, Operation, Planned, to_argv};
+use crate::context::FixContext;
 use crate::error::Result;
 use crate::lasting::Expiry;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_options::Level;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -32,13 +33,14 @@ pub(super) fn create(planned: &mut Planned, path: &Path, context: &FixContext<'_
     }
 }
 
-/// The same for one that a service mounts.
+/// Plans a folder that a service mounts, and warns if a reboot would remove it.
 pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>) {
     create(planned, path, context);
     planned.notes.push(format!(
         "{} will be empty. If it should have data, mount or copy that instead.",
         path.display()
     ));
+
     if ["/tmp", "/run", "/var/run", "/dev"]
         .iter()
         .any(|volatile| path.starts_with(volatile))
@@ -53,11 +55,8 @@ pub(super) fn plan(planned: &mut Planned, path: &Path, context: &FixContext<'_>)
 impl FolderCreate {
     fn run(&self, command: &[&str], context: &FixContext<'_>) -> Result<()> {
         let path = self.path.to_string_lossy();
-        let argv: Vec<String> = [command, &["--", &path]]
-            .concat()
-            .into_iter()
-            .map(str::to_owned)
-            .collect();
+        let mut argv = to_argv(command);
+        argv.extend(to_argv(&["--", &path]));
         context.system.run(&argv, COMMAND_TIMEOUT).map(drop)
     }
 }
@@ -82,7 +81,7 @@ impl Change for FolderCreate {
         Duration::from_secs(60)
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.run(&["mkdir", "-m", "755"], context)
     }
 
@@ -90,7 +89,7 @@ impl Change for FolderCreate {
         Ok(context.system.is_directory(&self.path))
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if context.system.is_directory(&self.path) {
             self.run(&["rmdir"], context)
         } else {

@@ -1,8 +1,9 @@
 //! Creating docker_gwbridge with a subnet of its own.
 
-use super::{Change, Operation, Planned, text};
+use super::{Change, Operation, Planned};
+use crate::api::text;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -11,8 +12,9 @@ use std::path::Path;
 use std::time::Duration;
 use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::remedies::gateway_bridge::OPTIONS;
+use swarm_options::Level;
 
-/// The bridge is created with this subnet.
+/// Creates the bridge with this subnet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct GatewayBridge {
     subnet: String,
@@ -63,7 +65,7 @@ impl Change for GatewayBridge {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         let network = json!({
             "Name": GATEWAY,
             "Driver": "bridge",
@@ -83,7 +85,7 @@ impl Change for GatewayBridge {
     }
 
     /// The engine refuses to remove a network that containers or the routing mesh use.
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if !self.is_applied(context).await? {
             return Ok(());
         }

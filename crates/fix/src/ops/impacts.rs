@@ -1,24 +1,26 @@
-//! What each operation does, for the forecast. A new kind of operation does not compile until it is listed here.
+//! The impacts of each operation, which the forecast evaluates. The matches are exhaustive, so a new operation has to be added here.
 
 use super::engine::Action;
 use super::file::{FileEdit, is_managed};
 use super::saved::Saved;
-use super::{Operation, service, swarm_state, text};
-use crate::FixContext;
+use super::{Operation, service};
+use crate::api::{swarm_state, text};
+use crate::context::FixContext;
 use crate::error::Result;
 use crate::spec::ServiceSpec;
 use std::path::Path;
 use swarm_checks::forecast::{Impact, ServiceUpdate, SpecEdit};
 
 impl Operation {
-    /// What applying it does.
+    fn unknown_impact(&self) -> Impact {
+        Impact::Unknown(format!(
+            "the doctor cannot work out the effect of `{}`",
+            self.describe()
+        ))
+    }
+
+    /// The impacts of applying the operation.
     pub(crate) async fn impacts(&self, context: &FixContext<'_>) -> Result<Vec<Impact>> {
-        let unknown = || {
-            Impact::Unknown(format!(
-                "the doctor cannot work out the effect of `{}`",
-                self.describe()
-            ))
-        };
         Ok(match self {
             Self::Sysctl(edit) if edit.enables_forwarding() => {
                 vec![Impact::Configure, Impact::EnableForwarding]
@@ -33,13 +35,11 @@ impl Operation {
             | Self::StateCopy(_) => vec![Impact::Configure],
             // No service uses the network by then, because `MeshPorts` has come first.
             Self::IngressRemove(_) | Self::IngressCreate(_) => vec![Impact::Configure],
-            Self::File(edit) => of_file_edit(edit),
-            Self::Firewall(edit) => vec![
-                edit.rule_edit
-                    .as_deref()
-                    .cloned()
-                    .map_or_else(unknown, Impact::EditFirewall),
-            ],
+            Self::File(edit) => file_edit_impacts(edit),
+            Self::Firewall(edit) => match edit.rule_edit.as_deref() {
+                Some(rule_edit) => vec![Impact::EditFirewall(rule_edit.clone())],
+                None => vec![self.unknown_impact()],
+            },
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
             Self::Engine(engine) => match engine.action {
                 Action::Reload => vec![Impact::ReloadEngine],
@@ -47,9 +47,11 @@ impl Operation {
                 Action::Restart | Action::Stop => vec![Impact::RestartEngine],
             },
 
-            Self::Service(edit) => of_update(&edit.id, Some(edit.new_spec()?), context).await?,
-            Self::Config(swap) => of_update(&swap.service, None, context).await?,
-            Self::MeshPorts(ports) => of_update(&ports.id, None, context).await?,
+            Self::Service(edit) => {
+                update_impacts(&edit.id, Some(edit.new_spec()?), context).await?
+            }
+            Self::Config(swap) => update_impacts(&swap.service, None, context).await?,
+            Self::MeshPorts(ports) => update_impacts(&ports.id, None, context).await?,
 
             Self::NodeLabel(label) => vec![Impact::LabelNode {
                 node: label.id.as_str().into(),
@@ -72,21 +74,21 @@ impl Operation {
             }],
             // These restart dockerd if it keeps a port, or leaves the networks dead.
             Self::Leave(_) => vec![Impact::RestartEngine, Impact::Leave],
-            Self::NewCluster(_) => of_forced_cluster(context).await?,
+            Self::NewCluster(_) => forced_cluster_impacts(context).await?,
             Self::Forget(_) | Self::Init(_) | Self::StateInstall(_) => vec![Impact::ReplaceState],
             Self::Revive(_) => vec![Impact::ReplaceState, Impact::Unlock],
-            Self::Unversioned(_) => vec![unknown()],
+            Self::Unversioned(_) => vec![self.unknown_impact()],
         })
     }
 
-    /// What reverting it does. `saved` is the folder of its receipt.
+    /// The impacts of reverting the operation.
     pub(crate) async fn impacts_of_revert(
         &self,
-        saved: &Path,
+        receipt_dir: &Path,
         context: &FixContext<'_>,
     ) -> Result<Vec<Impact>> {
         Ok(match self {
-            // A fix only opens a firewall, so no further packet passes when it is reverted.
+            // A fix only ever opens a firewall, so reverting it exposes nothing.
             Self::Firewall(_) => vec![Impact::Configure],
             Self::Sysctl(_)
             | Self::Module(_)
@@ -96,12 +98,19 @@ impl Operation {
             | Self::GatewayBridge(_)
             | Self::IngressRemove(_)
             | Self::IngressCreate(_) => vec![Impact::Configure],
-            Self::File(edit) => of_restored_file(&edit.path, &edit.before, saved, context)?,
+            Self::File(edit) => {
+                restored_file_impacts(&edit.path, &edit.before, receipt_dir, context)?
+            }
             Self::Address(_) | Self::ProfileAddress(_) => vec![Impact::ChangeAddress],
             Self::Container(container) => vec![Impact::StopContainer(container.name.clone())],
 
             Self::Service(edit) => {
-                of_update(&edit.id, Some(edit.old_spec(saved, context)?), context).await?
+                update_impacts(
+                    &edit.id,
+                    Some(edit.old_spec(receipt_dir, context)?),
+                    context,
+                )
+                .await?
             }
             Self::Config(_) | Self::MeshPorts(_) => self.impacts(context).await?,
 
@@ -115,11 +124,10 @@ impl Operation {
                 to: change.before.clone(),
             }],
             Self::Demote(manager) => vec![Impact::Promote(manager.id.as_str().into())],
-            Self::NodeRemove(entry) => Vec::from_iter(
-                entry
-                    .manager
-                    .then(|| Impact::Promote(entry.id.as_str().into())),
-            ),
+            Self::NodeRemove(entry) if entry.manager => {
+                vec![Impact::Promote(entry.id.as_str().into())]
+            }
+            Self::NodeRemove(_) => Vec::new(),
 
             Self::Leave(_) | Self::Forget(_) | Self::StateInstall(_) | Self::NewCluster(_) => {
                 vec![Impact::RestartEngine, Impact::ReplaceState]
@@ -130,14 +138,14 @@ impl Operation {
             | Self::Join(_)
             | Self::Init(_)
             | Self::Revive(_) => Vec::new(),
-            Self::Unversioned(old) => old.impacts_of_revert(saved, context).await?,
+            Self::Unversioned(old) => old.impacts_of_revert(receipt_dir, context).await?,
         })
     }
 }
 
-fn of_file_edit(edit: &FileEdit) -> Vec<Impact> {
-    let [before, after] = [&edit.before, &edit.after]
-        .map(|content| String::from_utf8_lossy(content.planned().unwrap_or_default()));
+fn file_edit_impacts(edit: &FileEdit) -> Vec<Impact> {
+    let before = edit.before.planned_text();
+    let after = edit.after.planned_text();
 
     let mut impacts = vec![Impact::Configure];
     if is_managed(&before) {
@@ -153,23 +161,23 @@ fn of_file_edit(edit: &FileEdit) -> Vec<Impact> {
     impacts
 }
 
-pub(super) fn of_restored_file(
+pub(super) fn restored_file_impacts(
     path: &Path,
     content: &Saved,
-    saved: &Path,
+    receipt_dir: &Path,
     context: &FixContext<'_>,
 ) -> Result<Vec<Impact>> {
     if !path.ends_with("daemon.json") {
         return Ok(vec![Impact::Configure]);
     }
-    let bytes = content.load(saved, context)?.unwrap_or_default();
+    let bytes = content.load(receipt_dir, context)?.unwrap_or_default();
     Ok(vec![Impact::WriteDaemonJson(
         swarm_redaction::redact(&String::from_utf8_lossy(&bytes)).into_owned(),
     )])
 }
 
-/// Without a new specification, the tasks are replaced for a change that no forecast reads.
-pub(super) async fn of_update(
+/// The impacts of a service update. `new` is `None` if the update replaces the tasks, but changes no setting that the forecast reads.
+pub(super) async fn update_impacts(
     id: &str,
     new: Option<ServiceSpec>,
     context: &FixContext<'_>,
@@ -200,27 +208,24 @@ pub(super) async fn of_update(
 /// The paths of the `VOLUME` lines of an image, if this node has it.
 async fn declared_volumes(image: &str, context: &FixContext<'_>) -> Option<Vec<String>> {
     let image = context.get(&format!("/images/{image}/json")).await.ok()?;
-    let volumes = image["Config"]["Volumes"].as_object();
-    Some(
-        volumes
-            .into_iter()
-            .flat_map(|paths| paths.keys().cloned())
-            .collect(),
-    )
+    match image["Config"]["Volumes"].as_object() {
+        Some(volumes) => Some(volumes.keys().cloned().collect()),
+        None => Some(Vec::new()),
+    }
 }
 
-async fn of_forced_cluster(context: &FixContext<'_>) -> Result<Vec<Impact>> {
+async fn forced_cluster_impacts(context: &FixContext<'_>) -> Result<Vec<Impact>> {
     let mut impacts = vec![Impact::RestartEngine];
     let state = swarm_state(&context.get("/info").await?);
-    let stranded = context
-        .system
-        .data_on_other_managers(&state)
-        .unwrap_or_else(|error| {
+    let stranded = match context.system.data_on_other_managers(&state) {
+        Ok(stranded) => stranded,
+        Err(error) => {
             impacts.push(Impact::Unknown(format!(
                 "services may have their data on the lost managers ({error})"
             )));
             Vec::new()
-        });
+        }
+    };
     impacts.push(Impact::ForceCluster(stranded));
     Ok(impacts)
 }

@@ -1,15 +1,17 @@
 //! Removing and creating the ingress network. No service may publish through it while it is absent.
 
 use super::mesh_ports::MeshPorts;
-use super::{Change, Operation, Planned, items, path_segment, text};
+use super::{Change, Operation, Planned};
+use crate::api::{items, path_segment, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
 /// How long a removed network may take to be gone on every node.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(40);
@@ -20,41 +22,40 @@ pub(super) async fn plan(
     subnet: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let old = present(context).await?;
+    let old = find_ingress(context).await?;
     let old =
         old.ok_or_else(|| FixError::Refused("the ingress network no longer exists".into()))?;
-    let mut new = request(&old);
+    let mut new = creation_request(&old);
     new["IPAM"]["Config"] = json!([{"Subnet": subnet}]);
+
     let services = context.get("/services").await?;
     let unpublish: Vec<_> = items(&services).filter_map(MeshPorts::removal).collect();
-    planned
-        .notes
-        .extend(unpublish.iter().map(MeshPorts::side_effects));
-    planned
-        .operations
-        .extend(unpublish.iter().cloned().map(Operation::MeshPorts));
+
+    for ports in &unpublish {
+        planned.notes.push(ports.side_effects());
+        planned.push(Operation::MeshPorts(ports.clone()));
+    }
     planned.push(Operation::IngressRemove(IngressRemove {
-        network: request(&old),
+        network: creation_request(&old),
     }));
     planned.push(Operation::IngressCreate(IngressCreate { network: new }));
-    planned.operations.extend(
-        unpublish
-            .iter()
-            .map(MeshPorts::inverse)
-            .map(Operation::MeshPorts),
-    );
+    for ports in &unpublish {
+        planned.push(Operation::MeshPorts(ports.inverse()));
+    }
     Ok(())
 }
 
-/// The ingress network is removed; the request that creates it again.
+/// Removes the ingress network.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct IngressRemove {
+    /// The request that creates the network again.
     network: Value,
 }
 
-/// The ingress network is created by this request.
+/// Creates the ingress network.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct IngressCreate {
+    /// The body of the request.
     network: Value,
 }
 
@@ -86,21 +87,21 @@ impl Change for IngressRemove {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         remove(context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(present(context)
+        Ok(find_ingress(context)
             .await?
-            .is_none_or(|network| !same(&network, &self.network)))
+            .is_none_or(|network| !matches_request(&network, &self.network)))
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        // This stays open for a later undo, which would otherwise remove the other network and create none.
-        if present(context)
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        // Failing keeps this step open. Otherwise a later undo would remove the other network and create none.
+        if find_ingress(context)
             .await?
-            .is_some_and(|network| !same(&network, &self.network))
+            .is_some_and(|network| !matches_request(&network, &self.network))
         {
             return Err(FixError::Failed(
                 "another ingress network is in its place".into(),
@@ -140,50 +141,52 @@ impl Change for IngressCreate {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         create(&self.network, context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(present(context)
+        Ok(find_ingress(context)
             .await?
-            .is_some_and(|network| same(&network, &self.network)))
+            .is_some_and(|network| matches_request(&network, &self.network)))
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        match present(context).await? {
-            // Another one has been created since, and is not removed.
-            Some(network) if !same(&network, &self.network) => Ok(()),
-            Some(_) => remove(context).await,
-            None => Ok(()),
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        match find_ingress(context).await? {
+            Some(network) if matches_request(&network, &self.network) => remove(context).await,
+            // An ingress network that someone else has created since then stays.
+            _ => Ok(()),
         }
     }
 }
 
 /// Whether a network is the one that a request creates.
-fn same(network: &Value, request: &Value) -> bool {
+fn matches_request(network: &Value, request: &Value) -> bool {
     let subnet = &request["IPAM"]["Config"][0]["Subnet"];
     network["Name"] == request["Name"]
         && (subnet.is_null() || network["IPAM"]["Config"][0]["Subnet"] == *subnet)
 }
 
 pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
-    let Some(ingress) = present(context).await? else {
+    let Some(ingress) = find_ingress(context).await? else {
         return Ok(());
     };
+
     let path = format!("/networks/{}", path_segment(text(&ingress["Id"]))?);
     let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
         match context.change(Method::DELETE, &path, &Value::Null).await {
-            // The manager counts a service until its last task is gone. Waiting does not help against a new port.
+            // The manager counts a service as a user until its last task is gone. If a new port is published, waiting will not help.
             Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {
                 ensure_unused(&BTreeSet::new(), context).await?;
             }
-            removed => break removed?,
+            Err(error) => return Err(error),
+            Ok(()) => break,
         }
         context.system.sleep(Duration::from_millis(500)).await;
     }
-    while present(context).await?.is_some() {
+
+    while find_ingress(context).await?.is_some() {
         if context.system.uptime() >= deadline {
             return Err(FixError::Failed(
                 "the ingress network was removed and is still listed".into(),
@@ -195,9 +198,10 @@ pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
 }
 
 pub(super) async fn create(network: &Value, context: &FixContext<'_>) -> Result<()> {
-    if present(context).await?.is_some() {
+    if find_ingress(context).await?.is_some() {
         return Ok(());
     }
+
     let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
         match context
@@ -213,14 +217,14 @@ pub(super) async fn create(network: &Value, context: &FixContext<'_>) -> Result<
     }
 }
 
-async fn present(context: &FixContext<'_>) -> Result<Option<Value>> {
-    let all = context.get("/networks").await?;
-    let ingress = items(&all).find(|network| network["Ingress"] == true);
+async fn find_ingress(context: &FixContext<'_>) -> Result<Option<Value>> {
+    let networks = context.get("/networks").await?;
+    let ingress = items(&networks).find(|network| network["Ingress"] == true);
     Ok(ingress.cloned())
 }
 
-/// The request that creates such a network.
-fn request(network: &Value) -> Value {
+/// The request that creates a network with the same settings.
+fn creation_request(network: &Value) -> Value {
     let mut options = network["Options"].as_object().cloned().unwrap_or_default();
     // The managers assign the VXLAN id.
     options.remove("com.docker.network.driver.overlay.vxlanid_list");

@@ -1,6 +1,6 @@
-//! Whether the other managers are gone. A new cluster beside one of them would be a second swarm with the same ID.
+//! Makes sure that the other managers are gone. A new cluster beside one of them would be a second swarm with the same ID.
 
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
@@ -14,7 +14,7 @@ use swarm_facts::join::TlsHandshake;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the kernel may take to probe a neighbour again that it believes reachable: up to 45 s of reachable state, 5 s
 /// of delay and three probes (Linux `net/core/neighbour.c`).
-const PROBED_AGAIN: Duration = Duration::from_secs(60);
+const REPROBE_TIME: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// How many errors in a row, without a neighbour entry, show that a router is in between.
@@ -22,16 +22,16 @@ const ROUTER_ERRORS: u32 = 3;
 /// How many workers are tried at a time.
 const AT_ONCE: usize = 256;
 
-/// What shows that the host of another manager may be running.
+/// A reason to believe that the host of another manager may be running.
 #[derive(Debug)]
 enum SignOfLife {
-    /// Its manager port accepts connections.
+    /// The manager port accepts connections.
     ManagerPortOpen,
-    /// Its manager port has the certificate of another swarm, as after `docker swarm leave --force` and `init`.
+    /// The manager port has the certificate of another swarm, as after `docker swarm leave --force` and `init`.
     OtherSwarm,
-    /// Its host refuses connections to the manager port.
+    /// The host refuses connections to the manager port.
     HostAnswers,
-    /// Its host answers ARP or neighbour discovery, behind a firewall.
+    /// The host answers ARP or neighbour discovery, behind a firewall.
     NeighbourReachable,
     /// The kernel has not found out yet that its host is down.
     NeighbourNotYetFailed,
@@ -75,43 +75,56 @@ pub(super) async fn ensure_all_lost(
     addrs: &BTreeSet<SocketAddr>,
     context: &FixContext<'_>,
 ) -> Result<Vec<String>> {
-    let mut notes = Vec::new();
-    let signs = join_all(addrs.iter().map(|addr| sign_of_life(*addr, context))).await;
-    for (addr, sign) in addrs.iter().zip(signs) {
-        let name = addr.ip().to_string();
-        let Some(sign) = sign else {
-            notes.push(format!("The manager at {name} did not answer."));
-            continue;
-        };
-        if !sign.can_be_overridden() {
-            return Err(FixError::Refused(format!(
-                "the manager at {name} is running: {sign}; a new cluster would be a second swarm beside it"
-            )));
-        }
-        if matches!(sign, SignOfLife::HostAnswers | SignOfLife::OtherSwarm)
-            && context.departed.contains(&addr.ip())
-        {
-            notes.push(format!("The manager at {name} has left: its engine is not in this swarm, and its manager port does not answer for it."));
-            continue;
-        }
-        if !context.lost.contains(&name) {
-            return Err(FixError::Refused(format!(
-                "the manager at {name} may return: {sign}; restore it, or declare it permanently lost with --lost \
-                 {name} once it is switched off or wiped. With --all-nodes, the doctor asks it whether it has left"
-            )));
-        }
-        notes.push(format!(
-            "The manager at {name} counts as lost only because of --lost: {sign}."
-        ));
-    }
-    Ok(notes)
+    let signs = join_all(addrs.iter().map(|addr| find_sign_of_life(*addr, context))).await;
+    addrs
+        .iter()
+        .zip(signs)
+        .map(|(addr, sign)| ensure_lost(*addr, sign, context))
+        .collect()
 }
 
-async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
+/// Returns a sentence that says why the manager counts as lost.
+fn ensure_lost(
+    addr: SocketAddr,
+    sign: Option<SignOfLife>,
+    context: &FixContext<'_>,
+) -> Result<String> {
+    let name = addr.ip().to_string();
+    let Some(sign) = sign else {
+        return Ok(format!("The manager at {name} did not answer."));
+    };
+    if !sign.can_be_overridden() {
+        return Err(FixError::Refused(format!(
+            "the manager at {name} is running: {sign}; a new cluster would be a second swarm beside it"
+        )));
+    }
+
+    if matches!(sign, SignOfLife::HostAnswers | SignOfLife::OtherSwarm)
+        && context.departed.contains(&addr.ip())
+    {
+        return Ok(format!(
+            "The manager at {name} has left: its engine is not in this swarm, and its manager port does not answer for it."
+        ));
+    }
+
+    if !context.lost.contains(&name) {
+        return Err(FixError::Refused(format!(
+            "the manager at {name} may return: {sign}; restore it, or declare it permanently lost with --lost \
+             {name} once it is switched off or wiped. With --all-nodes, the doctor asks it whether it has left"
+        )));
+    }
+    Ok(format!(
+        "The manager at {name} counts as lost only because of --lost: {sign}."
+    ))
+}
+
+/// Probes a manager until its state is clear. `None` if its host is down.
+async fn find_sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
     let began = context.system.uptime();
     let elapsed = || context.system.uptime().saturating_sub(began);
     let mut failed_before = false;
     let mut errors_without_entry = 0;
+
     loop {
         if !context.system.has_route(addr) {
             return Some(SignOfLife::NoRoute);
@@ -126,13 +139,14 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
             }
             Err(error) => error.kind(),
         };
+
         // A host whose firewall drops everything still answers ARP. The entry of a host that is down looks the same until
         // the kernel has probed it again.
         let neighbour = match context.system.neighbour(addr.ip()) {
             Ok(Some(neighbour)) => neighbour,
-            // The manager is behind a router.
+            // The manager is behind a router, so the timeout is all that can be known.
             Ok(None) if failure == io::ErrorKind::TimedOut => return None,
-            // The error comes from a hop before it, such as a dead gateway, or the kernel has just dropped a failed entry.
+            // A hop on the way has failed, such as a dead gateway, or the kernel has just dropped a failed entry.
             Ok(None) => {
                 errors_without_entry += 1;
                 if errors_without_entry == ROUTER_ERRORS {
@@ -144,18 +158,20 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
             Err(error) => return Some(SignOfLife::Undetermined(error)),
         };
         errors_without_entry = 0;
+
         if neighbour.failed {
-            // Three probes within three seconds can all be lost on a busy host.
+            // A busy host can miss three probes within three seconds, so the entry has to fail twice in a row.
             if failed_before {
                 return None;
             }
         } else if neighbour.confirmed < elapsed() {
             return Some(SignOfLife::NeighbourReachable);
-        } else if elapsed() >= PROBED_AGAIN {
+        } else if elapsed() >= REPROBE_TIME {
             return Some(SignOfLife::NeighbourNotYetFailed);
         }
         failed_before = neighbour.failed;
-        // No time passes where this host itself rejects the connection.
+
+        // If this host itself rejects the connection, the attempt takes no time, and the loop would spin.
         context.system.sleep(RETRY_INTERVAL).await;
     }
 }
@@ -166,7 +182,9 @@ async fn is_of_other_swarm(addr: SocketAddr, context: &FixContext<'_>) -> bool {
         return false;
     };
     match (answer.certificate, &context.cluster) {
-        (Some(certificate), Some(own)) => !own.is_empty() && certificate.organisation != *own,
+        (Some(certificate), Some(cluster)) => {
+            !cluster.is_empty() && certificate.organisation != *cluster
+        }
         _ => false,
     }
 }
@@ -178,12 +196,11 @@ pub(super) async fn ensure_none_promoted(
     context: &FixContext<'_>,
 ) -> Result<()> {
     let greet = async |addr: &SocketAddr| {
-        (
-            addr.ip(),
-            context.system.greet(*addr, CONNECT_TIMEOUT).await,
-        )
+        let greeting = context.system.greet(*addr, CONNECT_TIMEOUT).await;
+        (addr.ip(), greeting)
     };
     let mut greetings = stream::iter(workers).map(greet).buffered(AT_ONCE);
+
     while let Some((ip, greeting)) = greetings.next().await {
         // The address may belong to another swarm by now, which its certificate shows.
         if let TlsHandshake::Tls(answer) = greeting

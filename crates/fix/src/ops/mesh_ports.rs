@@ -1,35 +1,37 @@
 //! Removing and adding the ports that a service publishes through the ingress network.
 //!
-//! Only these ports are compared and written, so they return to a service that a deployment has changed in between.
+//! Only these ports are compared and written, so they can be given back even if a deploy has changed the service meanwhile.
 
-use super::service::{find, rolled_out, side_effects, update};
-use super::{Change, text};
+use super::Change;
+use super::service::{find, side_effects, update, wait_for_rollout};
+use crate::api::text;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::spec::ServiceSpec;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
 use swarm_model::shell_quote;
+use swarm_options::Level;
 
-/// How often an update is sent while other updates of the service keep coming first.
+/// How often an update is tried if other updates of the service keep getting in first.
 const ATTEMPTS: usize = 10;
 
-/// The ports of the routing mesh are taken from a service, or given back to it.
+/// Takes the routing mesh ports from a service, or gives them back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct MeshPorts {
     pub(super) id: String,
     pub(super) name: String,
     job: bool,
-    /// All ports before the fix. Those in host mode only give the order.
+    /// All ports before the fix. Those in host mode are kept only to restore the order.
     ports: Vec<Value>,
-    /// Whether it gives the ports back.
+    /// True to give the ports back, false to take them.
     publish: bool,
 }
 
 impl MeshPorts {
-    /// The removal of the ports of a service that has some.
+    /// The operation that takes the mesh ports from a service. `None` if it has none.
     pub(super) fn removal(service: &Value) -> Option<Self> {
         let spec = ServiceSpec::current(service);
         let ports = spec.ports();
@@ -42,7 +44,6 @@ impl MeshPorts {
         })
     }
 
-    /// The same the other way.
     pub(super) fn inverse(&self) -> Self {
         Self {
             publish: !self.publish,
@@ -50,10 +51,13 @@ impl MeshPorts {
         }
     }
 
-    /// What taking the ports and giving them back does to the service besides.
+    /// Describes the side effects of taking the ports and giving them back.
     pub(super) fn side_effects(&self) -> String {
         let mut note = side_effects(&self.name, self.job, "remove its published ports");
-        if self.in_mesh().any(|port| port["PublishedPort"].is_null()) {
+        if self
+            .mesh_ports()
+            .any(|port| port["PublishedPort"].is_null())
+        {
             note += " The published port that swarm chose for it may change.";
         }
         note
@@ -62,71 +66,70 @@ impl MeshPorts {
     /// Fails if the service now has other ports in the routing mesh.
     pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
         match find(&self.id, context).await? {
-            Some(service) if !self.are_same(&ports(&service)) => Err(self.changed()),
+            Some(service) if !self.has_same_mesh_ports(&current_ports(&service)) => {
+                Err(self.changed_error())
+            }
             _ => Ok(()),
         }
     }
 
-    fn in_mesh(&self) -> impl Iterator<Item = &Value> {
+    fn mesh_ports(&self) -> impl Iterator<Item = &Value> {
         self.ports.iter().filter(|port| is_in_mesh(port))
     }
 
-    /// The order does not count: `docker service update` sorts the list.
-    fn are_same(&self, present: &[Value]) -> bool {
-        self.in_mesh().all(|port| present.contains(port))
+    /// Whether `present` has exactly the recorded mesh ports. Their order is ignored, because `docker service update` sorts them.
+    fn has_same_mesh_ports(&self, present: &[Value]) -> bool {
+        self.mesh_ports().all(|port| present.contains(port))
             && present
                 .iter()
                 .filter(|port| is_in_mesh(port))
                 .all(|port| self.ports.contains(port))
     }
 
-    fn changed(&self) -> FixError {
+    fn changed_error(&self) -> FixError {
         FixError::Changed {
             what: format!("the list of published ports of {}", self.name),
         }
     }
 
-    /// What becomes of the present ports of the service.
-    fn wanted(&self, publish: bool, present: &[Value]) -> Result<Vec<Value>> {
-        let in_host_mode = |ports: &[Value]| {
-            Vec::from_iter(ports.iter().filter(|port| !is_in_mesh(port)).cloned())
-        };
-        if !publish {
-            // Ports that are not recorded could not be given back.
-            let is_recorded = self.are_same(present) || !present.iter().any(is_in_mesh);
-            return if is_recorded {
-                Ok(in_host_mode(present))
-            } else {
-                Err(self.changed())
-            };
+    /// The ports that the service has after this operation.
+    fn wanted_ports(&self, present: &[Value]) -> Result<Vec<Value>> {
+        if self.publish {
+            return Ok(self.with_mesh_ports(present));
         }
-        if present == in_host_mode(&self.ports) {
-            return Ok(self.ports.clone());
+
+        // Mesh ports that the receipt does not record could not be given back.
+        if present.iter().any(is_in_mesh) && !self.has_same_mesh_ports(present) {
+            return Err(self.changed_error());
         }
-        let missing = self
-            .in_mesh()
-            .filter(|port| !present.iter().any(|newer| replaces(newer, port)));
-        Ok(present.iter().chain(missing).cloned().collect())
+        Ok(host_mode_ports(present))
     }
 
-    /// Adds or removes the ports; whether that changed the service.
-    async fn set(&self, publish: bool, context: &FixContext<'_>) -> Result<bool> {
+    fn with_mesh_ports(&self, present: &[Value]) -> Vec<Value> {
+        if present == host_mode_ports(&self.ports) {
+            return self.ports.clone();
+        }
+
+        let missing = self
+            .mesh_ports()
+            .filter(|port| !present.iter().any(|newer| replaces(newer, port)));
+        present.iter().chain(missing).cloned().collect()
+    }
+
+    /// Adds or removes the ports, and returns whether that changed the service.
+    async fn update_ports(&self, context: &FixContext<'_>) -> Result<bool> {
         let mut attempts = 0;
         // A service that was removed needs no ports.
         while let Some(service) = find(&self.id, context).await? {
-            let present = ports(&service);
-            let wanted = self.wanted(publish, &present)?;
+            let present = current_ports(&service);
+            let wanted = self.wanted_ports(&present)?;
             if wanted == present {
                 break;
             }
+
             attempts += 1;
-            match update(
-                &service,
-                &ServiceSpec::current(&service).with_ports(wanted),
-                context,
-            )
-            .await
-            {
+            let spec = ServiceSpec::current(&service).with_ports(wanted);
+            match update(&service, &spec, context).await {
                 Ok(()) => return Ok(true),
                 // The manager refuses an update if the service changed after it was read.
                 Err(error) if error.refused_by_engine() && attempts < ATTEMPTS => {
@@ -138,20 +141,20 @@ impl MeshPorts {
         Ok(false)
     }
 
-    fn shown(&self) -> Vec<String> {
-        self.in_mesh().map(short_syntax).collect()
+    fn port_names(&self) -> Vec<String> {
+        self.mesh_ports().map(short_syntax).collect()
     }
 
-    fn lost(&self, error: &FixError) -> FixError {
+    fn ports_lost_error(&self, error: &FixError) -> FixError {
         let options: Vec<_> = self
-            .shown()
+            .port_names()
             .iter()
             .map(|port| format!("--publish-add {}", shell_quote(port)))
             .collect();
         FixError::Failed(format!(
             "{} no longer publishes {} ({error}). Once that is resolved, run: docker service update {} {}",
             self.name,
-            self.shown().join(", "),
+            self.port_names().join(", "),
             options.join(" "),
             shell_quote(&self.name)
         ))
@@ -160,7 +163,8 @@ impl MeshPorts {
 
 impl Change for MeshPorts {
     fn describe(&self) -> String {
-        let (name, ports) = (&self.name, self.shown().join(", "));
+        let name = &self.name;
+        let ports = self.port_names().join(", ");
         if self.publish {
             format!("publish {ports} of the service {name} again")
         } else {
@@ -184,9 +188,9 @@ impl Change for MeshPorts {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if self.set(self.publish, context).await? {
-            rolled_out(&self.id, context).await?;
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        if self.update_ports(context).await? {
+            wait_for_rollout(&self.id, context).await?;
         }
         Ok(())
     }
@@ -195,27 +199,35 @@ impl Change for MeshPorts {
         let Some(service) = find(&self.id, context).await? else {
             return Ok(true);
         };
-        let present = ports(&service);
+        let present = current_ports(&service);
         Ok(self
-            .wanted(self.publish, &present)
+            .wanted_ports(&present)
             .is_ok_and(|wanted| wanted == present))
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        match self.set(!self.publish, context).await {
-            // Old tasks hold the network. Whether the new ones run does not decide about a rollback.
-            Ok(true) => drop(rolled_out(&self.id, context).await),
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        match self.inverse().update_ports(context).await {
+            // Wait for the old tasks to release the network. The rollback goes on even if the new ones fail.
+            Ok(true) => drop(wait_for_rollout(&self.id, context).await),
             Ok(false) => {}
             Err(error) if self.publish => return Err(error),
             // No later operation gives the ports back.
-            Err(error) => return Err(self.lost(&error)),
+            Err(error) => return Err(self.ports_lost_error(&error)),
         }
         Ok(())
     }
 }
 
-fn ports(service: &Value) -> Vec<Value> {
+fn current_ports(service: &Value) -> Vec<Value> {
     ServiceSpec::current(service).ports()
+}
+
+fn host_mode_ports(ports: &[Value]) -> Vec<Value> {
+    ports
+        .iter()
+        .filter(|port| !is_in_mesh(port))
+        .cloned()
+        .collect()
 }
 
 fn is_in_mesh(port: &Value) -> bool {
@@ -225,11 +237,12 @@ fn is_in_mesh(port: &Value) -> bool {
 /// Whether a port of the present specification has taken the place of a recorded one.
 fn replaces(newer: &Value, recorded: &Value) -> bool {
     let same = |key: &str| newer[key] == recorded[key];
-    newer == recorded
-        || recorded["PublishedPort"].is_number() && same("PublishedPort") && same("Protocol")
+    let has_same_number =
+        recorded["PublishedPort"].is_number() && same("PublishedPort") && same("Protocol");
+    newer == recorded || has_same_number
 }
 
-/// `8001:80`, or `53/udp` where swarm chooses the published port.
+/// Formats a port as `8001:80`, or as `53/udp` if swarm chooses the published port.
 fn short_syntax(port: &Value) -> String {
     let published = port["PublishedPort"]
         .as_u64()

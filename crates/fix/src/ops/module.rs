@@ -1,16 +1,17 @@
 //! Loading a kernel module, now and at every boot.
 
 use super::{Change, Operation, Planned, file};
+use crate::context::FixContext;
 use crate::error::Result;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
 /// The time limit of modprobe.
 const MODPROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A module that is not loaded.
+/// Loads a module that is not loaded yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ModuleLoad {
     name: String,
@@ -22,6 +23,7 @@ pub(super) fn plan(planned: &mut Planned, module: &str, context: &FixContext<'_>
             name: module.into(),
         }));
     }
+
     let path = format!("/etc/modules-load.d/{module}.conf");
     file::edit(planned, Path::new(&path), context, |_| {
         Ok(format!("{module}\n"))
@@ -45,11 +47,9 @@ impl Change for ModuleLoad {
         Duration::from_secs(5)
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context
-            .system
-            .run(&["modprobe".into(), self.name.clone()], MODPROBE_TIMEOUT)
-            .map(drop)
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        let argv = ["modprobe".into(), self.name.clone()];
+        context.system.run(&argv, MODPROBE_TIMEOUT).map(drop)
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -57,16 +57,12 @@ impl Change for ModuleLoad {
     }
 
     /// A module that is in use stays loaded.
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if context.system.module_users(&self.name) != Some(0) {
             return Ok(());
         }
-        context
-            .system
-            .run(
-                &["modprobe".into(), "-r".into(), self.name.clone()],
-                MODPROBE_TIMEOUT,
-            )
-            .map(drop)
+
+        let argv = ["modprobe".into(), "-r".into(), self.name.clone()];
+        context.system.run(&argv, MODPROBE_TIMEOUT).map(drop)
     }
 }

@@ -1,20 +1,23 @@
 //! Re-creating a cluster from the raft log of one manager (`--force-new-cluster`): when it is allowed, and how.
 
+use super::join::Init;
+use super::leave::forget_swarm;
 use super::lost_managers::ensure_all_lost;
-use super::membership::{
-    self, Init, Unlock, ensure_advertisable, forget, known_managers, live_state_copy, plan_backup,
-    recorded,
-};
-use super::{Change, Operation, Planned, Reversal, engine, gossip, raft_compare, swarm_state};
+use super::membership::{ensure_advertisable, known_managers, recorded_settings};
+use super::state_copy::{self, live_state_copy, plan_backup};
+use super::unlock::Unlock;
+use super::{Change, Operation, Planned, Reversal, engine, gossip, raft_compare};
+use crate::api::swarm_state;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::node_key;
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
 /// The pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
@@ -24,7 +27,7 @@ const LOCKED: &str = "autolock is on in this swarm, and a new cluster takes no u
                       encrypted state and leaves the engine in no swarm until it is restarted and unlocked; restore \
                       managers instead, or run `swarm-doctor backup` and then `swarm-doctor restore`, which takes the key";
 
-/// The cluster is re-created.
+/// Runs `docker swarm init --force-new-cluster`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NewCluster {}
 
@@ -40,22 +43,28 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
             "the swarm has a leader: --force-new-cluster is refused".into(),
         ));
     }
-    planned
-        .notes
-        .extend(ensure_no_live_manager(&info, context).await?);
+
+    let lost_managers = ensure_no_live_manager(&info, context).await?;
+    planned.notes.extend(lost_managers);
     if is_autolocked(&info, context) {
         return Err(FixError::Refused(LOCKED.into()));
     }
-    planned.notes.push(format!("If {} is the one that is cut off, the others still work. First try `docker node ls` on one of them.", context.here));
-    planned
-        .notes
-        .push(raft_compare::ensure_newest(&info, context).await?);
+
+    planned.notes.push(format!(
+        "If {} is the one that is cut off, the others still work. First try `docker node ls` on one of them.",
+        context.here
+    ));
+    let raft_logs = raft_compare::ensure_newest(&info, context).await?;
+    planned.notes.push(raft_logs);
     planned.notes.extend(root_ca_warning(&info, context));
+
+    // Refuse now, rather than halfway, if the request or a restart of dockerd is impossible.
     init_request(&info, context)?;
     if let Some(advertise) = &context.advertise {
         ensure_advertisable(advertise, context)?;
     }
-    engine::argv(engine::Action::Restart, context)?;
+    engine::command_for(engine::Action::Restart, context)?;
+
     // Without a leader no task would start again, so dockerd keeps running during the copy.
     planned.push(live_state_copy(&info));
     planned.notes.push(
@@ -74,7 +83,8 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
             "the swarm component of this engine runs".into(),
         ));
     }
-    // An engine whose swarm component does not run has no node id to exclude itself by.
+
+    // Without its swarm component, the engine reports no node ID. So this node is recognised by its address.
     let is_own = |addr: &String| {
         addr.parse::<SocketAddr>()
             .is_ok_and(|addr| context.system.holds(addr.ip()))
@@ -90,9 +100,10 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
     if is_autolocked(&info, context) {
         return Err(FixError::Refused(LOCKED.into()));
     }
+
     let request = init_request(&info, context)?;
     planned.notes.extend(root_ca_warning(&info, context));
-    plan_backup(planned, &info, Some(forget(&info)), context)?;
+    plan_backup(planned, &info, Some(forget_swarm(&info)), context)?;
     planned.push(Operation::Init(Init { request }));
     Ok(())
 }
@@ -100,11 +111,8 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
 /// Refuses while another manager may return with the old cluster: two clusters would run the same services.
 async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Result<Vec<String>> {
     let known = known_managers(info, context);
-    let notes = ensure_all_lost(
-        &known.iter().filter_map(|addr| addr.parse().ok()).collect(),
-        context,
-    )
-    .await?;
+    let addresses = known.iter().filter_map(|addr| addr.parse().ok()).collect();
+    let notes = ensure_all_lost(&addresses, context).await?;
     raft_compare::ensure_newest(info, context).await?;
     Ok(notes)
 }
@@ -112,9 +120,7 @@ async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Resul
 /// Whether the key of this node is encrypted, as it is with autolock.
 fn is_autolocked(info: &Value, context: &FixContext<'_>) -> bool {
     let key = context.system.read(&swarm_state(info).join(node_key::PATH));
-    key.ok()
-        .flatten()
-        .is_some_and(|key| node_key::is_locked(&key))
+    matches!(key, Ok(Some(key)) if node_key::is_locked(&key))
 }
 
 /// A note for the plan if the root CA cannot be kept for certain.
@@ -128,12 +134,13 @@ fn root_ca_warning(info: &Value, context: &FixContext<'_>) -> Option<String> {
 /// The request that re-creates the cluster with the addresses that the engine recorded: without them, it would use its
 /// defaults.
 fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
-    let old = recorded(info, context);
+    let old = recorded_settings(info, context);
     if old.is_null() {
         return Err(FixError::Refused(
             "docker-state.json of this engine cannot be read".into(),
         ));
     }
+
     // Any other count than the swarm's own starts a rotation of the root CA. The plan warns if the count is unknown.
     let rotations = context
         .system
@@ -157,7 +164,7 @@ fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
 impl NewCluster {
     async fn request(&self, body: &Value, context: &FixContext<'_>) -> Result<()> {
         match context.change(Method::POST, "/swarm/init", body).await {
-            // It can fail or time out after the manager has started.
+            // The request can fail or time out after the manager has started.
             Err(_) if self.is_applied(context).await? => Ok(()),
             result => result,
         }
@@ -192,19 +199,21 @@ impl Change for NewCluster {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         let info = context.get("/info").await?;
         // Another manager may have returned while the state was copied.
         ensure_no_live_manager(&info, context).await?;
+
         let mut body = init_request(&info, context)?;
         if let Some(advertise) = &context.advertise {
             body["AdvertiseAddr"] = advertise.as_str().into();
         }
+
         context.ensure_not_interrupted().await?;
         if self.request(&body, context).await.is_err() {
             // The engine gives up if its tasks take over 15 s to stop. After a restart it has none (moby `noderunner.go`).
             engine::restart(context).await?;
-            // The tasks are down by now, so this is no refusal that changed nothing.
+            // The tasks are down by now, so a refusal has to count as a failure.
             ensure_no_live_manager(&info, context)
                 .await
                 .map_err(|error| FixError::Failed(error.to_string()))?;
@@ -218,9 +227,14 @@ impl Change for NewCluster {
         Ok(context.get("/nodes").await.is_ok())
     }
 
-    /// It is called only if there is no new cluster. A failed request can leave the engine outside its swarm.
-    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        membership::restore(&swarm_state(&context.get("/info").await?), saved, context).await
+    /// Called only if no new cluster exists. A failed request can leave the engine outside its swarm.
+    async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        state_copy::restore(
+            &swarm_state(&context.get("/info").await?),
+            receipt_dir,
+            context,
+        )
+        .await
     }
 }
 
@@ -230,6 +244,7 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
     if gossip::wait(context).await.is_ok() {
         return Ok(());
     }
+
     // The cluster exists by now, so no error from here on may count as a refusal.
     let failed = |error| {
         FixError::Failed(format!(
@@ -237,13 +252,13 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
         ))
     };
     engine::restart(context).await.map_err(failed)?;
+
     // A restored manager with autolock starts locked.
-    if context.key.is_some() && !(Unlock {}).is_applied(context).await.map_err(failed)? {
-        Unlock {}
-            .apply(Path::new(""), context)
-            .await
-            .map_err(failed)?;
+    let unlock = Unlock {};
+    if context.key.is_some() && !unlock.is_applied(context).await.map_err(failed)? {
+        unlock.apply(Path::new(""), context).await.map_err(failed)?;
     }
+
     wait_for_leader(context).await.map_err(failed)?;
     gossip::wait(context).await.map_err(failed)
 }

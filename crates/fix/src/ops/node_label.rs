@@ -1,15 +1,16 @@
 //! Giving a node a label.
 
-use super::nodes::node;
-use super::{Change, Operation, Planned, path_segment, text};
+use super::nodes::{inspect_node, update_node};
+use super::{Change, Operation, Planned};
+use crate::api::text;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::{FixContext, Level};
-use hyper::Method;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
-/// A new value of a label.
+/// Sets a label of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NodeLabel {
     pub(super) id: String,
@@ -26,7 +27,7 @@ pub(super) async fn plan(
     value: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let node = node(name, context).await?;
+    let node = inspect_node(name, context).await?;
     let before = node["Spec"]["Labels"][label].as_str().map(str::to_owned);
     planned.push(Operation::NodeLabel(NodeLabel {
         id: text(&node["ID"]).to_owned(),
@@ -39,34 +40,31 @@ pub(super) async fn plan(
 }
 
 impl NodeLabel {
+    /// Changes the label, provided that it still has the value `from`. `None` stands for no label.
     async fn set(
         &self,
         from: Option<&str>,
         to: Option<&str>,
         context: &FixContext<'_>,
     ) -> Result<()> {
-        let mut node = node(&self.id, context).await?;
+        let mut node = inspect_node(&self.id, context).await?;
         let labels = &mut node["Spec"]["Labels"];
-        match (labels[&self.label].as_str(), to) {
-            (now, _) if now == to => return Ok(()),
-            (now, _) if now != from => {
-                return Err(FixError::Changed {
-                    what: format!("the label {} of {}", self.label, self.name),
-                });
-            }
-            (_, Some(value)) => labels[&self.label] = value.into(),
-            (_, None) => drop(
-                labels
-                    .as_object_mut()
-                    .and_then(|all| all.remove(&self.label)),
-            ),
+        let current = labels[&self.label].as_str();
+        if current == to {
+            return Ok(());
         }
-        let path = format!(
-            "/nodes/{}/update?version={}",
-            path_segment(&self.id)?,
-            node["Version"]["Index"]
-        );
-        context.change(Method::POST, &path, &node["Spec"]).await
+        if current != from {
+            return Err(FixError::Changed {
+                what: format!("the label {} of {}", self.label, self.name),
+            });
+        }
+
+        if let Some(value) = to {
+            labels[&self.label] = value.into();
+        } else if let Some(labels) = labels.as_object_mut() {
+            labels.remove(&self.label);
+        }
+        update_node(&self.id, &node, context).await
     }
 
     fn old_value(&self) -> &str {
@@ -107,16 +105,16 @@ impl Change for NodeLabel {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.set(self.before.as_deref(), Some(&self.after), context)
             .await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(node(&self.id, context).await?["Spec"]["Labels"][&self.label] == self.after)
+        Ok(inspect_node(&self.id, context).await?["Spec"]["Labels"][&self.label] == self.after)
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.set(Some(&self.after), self.before.as_deref(), context)
             .await
     }

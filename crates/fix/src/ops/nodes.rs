@@ -1,19 +1,21 @@
 //! Changing entries of the node list.
 
-use super::{Change, Operation, Planned, Reversal, items, path_segment, text};
+use super::{Change, Operation, Planned, Reversal};
+use crate::api::{items, path_segment, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
 /// How long raft may take to release a demoted manager.
 const DEMOTION_TIMEOUT: Duration = Duration::from_secs(40);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// A new availability of a node.
+/// Sets the availability of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Availability {
     pub(super) id: String,
@@ -21,14 +23,14 @@ pub(crate) struct Availability {
     pub(super) after: String,
 }
 
-/// An entry is removed from the node list.
+/// Removes an entry from the node list.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NodeRemove {
     pub(super) id: String,
     pub(super) manager: bool,
 }
 
-/// A manager becomes a worker.
+/// Makes a manager a worker.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Demote {
     pub(super) id: String,
@@ -39,7 +41,7 @@ pub(super) async fn plan_activate(
     id: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let node = node(id, context).await?;
+    let node = inspect_node(id, context).await?;
     let before = node["Spec"]["Availability"].as_str().unwrap_or("active");
     planned.push(Operation::Availability(Availability::activation(
         id, before,
@@ -48,9 +50,8 @@ pub(super) async fn plan_activate(
 }
 
 pub(super) fn plan_remove(planned: &mut Planned, id: &str, manager: bool) -> Result<()> {
-    path_segment(id)?;
     planned.push(Operation::NodeRemove(NodeRemove {
-        id: id.into(),
+        id: path_segment(id)?.into(),
         manager,
     }));
     Ok(())
@@ -63,23 +64,35 @@ pub(super) fn plan_demote(planned: &mut Planned, id: &str) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn node(id: &str, context: &FixContext<'_>) -> Result<Value> {
+pub(super) async fn inspect_node(id: &str, context: &FixContext<'_>) -> Result<Value> {
     context.get(&format!("/nodes/{}", path_segment(id)?)).await
 }
 
-/// Sets one key of a node's specification. The rest goes back as it came.
-async fn set(id: &str, key: &str, from: &str, to: &str, context: &FixContext<'_>) -> Result<()> {
-    let mut node = node(id, context).await?;
-    let now = text(&node["Spec"][key]);
-    if now == to {
+/// Changes one key of a node's specification, provided that it still has the value `from`.
+async fn change_spec(
+    id: &str,
+    key: &str,
+    from: &str,
+    to: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let mut node = inspect_node(id, context).await?;
+    let current = text(&node["Spec"][key]);
+    if current == to {
         return Ok(());
     }
-    if now != from {
+    if current != from {
         return Err(FixError::Changed {
             what: format!("{key} of the node {id}"),
         });
     }
+
     node["Spec"][key] = to.into();
+    update_node(id, &node, context).await
+}
+
+/// Sends the specification of an inspected node back to the manager.
+pub(super) async fn update_node(id: &str, node: &Value, context: &FixContext<'_>) -> Result<()> {
     let path = format!(
         "/nodes/{}/update?version={}",
         path_segment(id)?,
@@ -125,16 +138,16 @@ impl Change for Availability {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        set(&self.id, "Availability", &self.before, &self.after, context).await
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        change_spec(&self.id, "Availability", &self.before, &self.after, context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(text(&node(&self.id, context).await?["Spec"]["Availability"]) == self.after)
+        Ok(text(&inspect_node(&self.id, context).await?["Spec"]["Availability"]) == self.after)
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        set(&self.id, "Availability", &self.after, &self.before, context).await
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        change_spec(&self.id, "Availability", &self.after, &self.before, context).await
     }
 }
 
@@ -159,16 +172,16 @@ impl Change for Demote {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        set(&self.id, "Role", "manager", "worker", context).await
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        change_spec(&self.id, "Role", "manager", "worker", context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(node(&self.id, context).await?["Spec"]["Role"] == "worker")
+        Ok(inspect_node(&self.id, context).await?["Spec"]["Role"] == "worker")
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        set(&self.id, "Role", "worker", "manager", context).await
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        change_spec(&self.id, "Role", "worker", "manager", context).await
     }
 }
 
@@ -209,8 +222,8 @@ impl Change for NodeRemove {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let node = node(&self.id, context).await?;
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        let node = inspect_node(&self.id, context).await?;
         if node["Status"]["State"] != "down" {
             let state = text(&node["Status"]["State"]);
             return Err(FixError::Refused(format!(
@@ -218,9 +231,11 @@ impl Change for NodeRemove {
                 self.id
             )));
         }
+
         if self.manager && node["Spec"]["Role"] == "manager" {
-            set(&self.id, "Role", "manager", "worker", context).await?;
+            change_spec(&self.id, "Role", "manager", "worker", context).await?;
         }
+
         let path = format!("/nodes/{}", path_segment(&self.id)?);
         let deadline = context.system.uptime() + DEMOTION_TIMEOUT;
         loop {
@@ -242,10 +257,10 @@ impl Change for NodeRemove {
         Ok(!self.is_listed(context).await?)
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        // It is called only while the entry is still listed.
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        // This is called only while the entry is still listed, so only the demotion has to be reverted.
         if self.manager {
-            set(&self.id, "Role", "worker", "manager", context).await
+            change_spec(&self.id, "Role", "worker", "manager", context).await
         } else {
             Ok(())
         }

@@ -1,13 +1,15 @@
 //! Opens a published port to everyone, and says what else that opens.
 
-use super::{Planned, firewall, items, text};
-use crate::FixContext;
+use super::{Planned, firewall};
+use crate::api::{items, text};
+use crate::context::FixContext;
 use crate::error::Result;
+use serde_json::Value;
 use std::collections::BTreeSet;
 use swarm_model::FirewallChange;
 use swarm_model::phrase::join_names;
 
-/// A forwarding rule sees only the port `inside` the container, and several containers may use that one.
+/// A forwarding rule matches only the port inside the container, so it opens every published port that leads to `inside`.
 pub(super) async fn plan(
     planned: &mut Planned,
     change: FirewallChange,
@@ -15,24 +17,32 @@ pub(super) async fn plan(
     inside: u16,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let mut opened = BTreeSet::new();
-    for container in items(&context.get("/containers/json").await?) {
-        let service = container["Labels"]["com.docker.swarm.service.name"].as_str();
-        let name = service.unwrap_or(text(&container["Names"][0]).trim_start_matches('/'));
-        let same = items(&container["Ports"])
-            .filter(|port| port["PrivatePort"] == inside && port["Type"] == protocol);
-        opened.extend(
-            same.filter_map(|port| {
-                Some(format!("port {} of {name}", port["PublicPort"].as_u64()?))
-            }),
-        );
-    }
-    let mut opened = Vec::from_iter(opened);
+    let containers = context.get("/containers/json").await?;
+    let mut opened = describe_published_ports(&containers, protocol, inside);
     opened.push(format!(
         "any other published port that leads to {inside}/{protocol}, now or later"
     ));
     planned
         .notes
         .push(format!("This can open {}.", join_names(&opened)));
+
     firewall::plan(planned, &[change], context)
+}
+
+fn describe_published_ports(containers: &Value, protocol: &str, inside: u16) -> Vec<String> {
+    let mut descriptions = BTreeSet::new();
+    for container in items(containers) {
+        let service = container["Labels"]["com.docker.swarm.service.name"].as_str();
+        let name = service.unwrap_or(text(&container["Names"][0]).trim_start_matches('/'));
+
+        for port in items(&container["Ports"]) {
+            if port["PrivatePort"] == inside
+                && port["Type"] == protocol
+                && let Some(published) = port["PublicPort"].as_u64()
+            {
+                descriptions.insert(format!("port {published} of {name}"));
+            }
+        }
+    }
+    descriptions.into_iter().collect()
 }

@@ -1,63 +1,73 @@
-//! Whether another manager has a newer raft log, as far as it can be seen from here.
+//! Makes sure that no other manager has a newer raft log, as far as this host can tell.
 
-use super::{items, swarm_state};
-use crate::FixContext;
+use crate::api::{items, swarm_state};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use serde_json::Value;
+use std::path::Path;
 use swarm_diagnosis::members;
-use swarm_facts::log::Log;
+use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::{Certificate, RaftLog};
 use swarm_facts::{Fact, Host};
 
-/// What is known about the raft logs of all managers, in a sentence.
+/// Compares the raft log here with those in the bundles of `--compare` and in vote requests. Returns a note for the plan.
 ///
 /// # Errors
-/// Where another manager's log is newer, or the log here cannot be read.
+/// If another manager's log is newer, or the log here cannot be read.
 pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Result<String> {
-    let (state, id) = (
-        swarm_state(info),
-        info["Swarm"]["NodeID"].as_str().unwrap_or_default(),
-    );
+    let state = swarm_state(info);
+    let id = info["Swarm"]["NodeID"].as_str().unwrap_or_default();
     let own = context.system.raft_log(&state)?;
     let own = own
         .ok_or_else(|| FixError::Refused(format!("there is no raft log in {}", state.display())))?;
-    let ensure_older = |which: &str, theirs: RaftLog| {
-        if theirs > own {
-            return Err(FixError::Refused(format!(
-                "{which} has a newer raft log: it ends with {theirs}, the one here with {own}; re-create the cluster there"
-            )));
-        }
-        Ok(())
-    };
-    let pem = context
-        .system
-        .read(&state.join("certificates/swarm-node.crt"))?
-        .unwrap_or_default();
-    let swarm = swarm_facts::parse::certificate_of_pem(&pem)
-        .map_err(|why| {
-            FixError::Refused(format!(
-                "the certificate of this node cannot be read: {why}"
-            ))
-        })?
-        .organisation;
+    let swarm = read_cluster_id(&state, context)?;
+
     let mut seen = vec![id.to_owned()];
     for member in members(&context.compare).map_err(|error| FixError::Refused(error.to_string()))? {
         for host in &member.snapshot.hosts {
-            let (certificate, theirs) = of_bundle(host, &swarm)?;
-            ensure_older(&format!("the manager {}", host.name), theirs)?;
+            let (certificate, theirs) = read_manager_bundle(host, &swarm)?;
+            ensure_not_newer(&format!("the manager {}", host.name), theirs, own)?;
             seen.push(certificate.common_name.clone());
         }
     }
     if let Some(log) = context.system.engine_log().await {
         for theirs in vote_requests(&log, id) {
-            ensure_older("a manager that asked this one for its vote", theirs)?;
+            ensure_not_newer("a manager that asked this one for its vote", theirs, own)?;
         }
     }
+
+    let hidden = describe_unseen_managers(info, &seen);
+    Ok(format!("The raft log here ends with {own}.{hidden}"))
+}
+
+fn ensure_not_newer(which: &str, theirs: RaftLog, own: RaftLog) -> Result<()> {
+    if theirs > own {
+        return Err(FixError::Refused(format!(
+            "{which} has a newer raft log: it ends with {theirs}, the one here with {own}; re-create the cluster there"
+        )));
+    }
+    Ok(())
+}
+
+/// The organisation in a node's certificate is the ID of its swarm.
+fn read_cluster_id(state: &Path, context: &FixContext<'_>) -> Result<String> {
+    let path = state.join("certificates/swarm-node.crt");
+    let pem = context.system.read(&path)?.unwrap_or_default();
+    match swarm_facts::parse::certificate_of_pem(&pem) {
+        Ok(certificate) => Ok(certificate.organisation),
+        Err(why) => Err(FixError::Refused(format!(
+            "the certificate of this node cannot be read: {why}"
+        ))),
+    }
+}
+
+/// `seen` has the node IDs of the managers whose logs were compared.
+fn describe_unseen_managers(info: &Value, seen: &[String]) -> String {
     let unseen: Vec<&str> = items(&info["Swarm"]["RemoteManagers"])
         .filter(|manager| !seen.iter().any(|id| manager["NodeID"] == id.as_str()))
         .filter_map(|manager| manager["Addr"].as_str())
         .collect();
-    let hidden = if unseen.is_empty() {
+    if unseen.is_empty() {
         String::new()
     } else {
         format!(
@@ -65,12 +75,11 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
              --compare.",
             unseen.join(" and at ")
         )
-    };
-    Ok(format!("The raft log here ends with {own}.{hidden}"))
+    }
 }
 
-/// What a bundle shows of another manager of this swarm.
-fn of_bundle<'a>(host: &'a Host, swarm: &str) -> Result<(&'a Certificate, RaftLog)> {
+/// The certificate and the end of the raft log in the bundle of another manager of this swarm.
+fn read_manager_bundle<'a>(host: &'a Host, swarm: &str) -> Result<(&'a Certificate, RaftLog)> {
     let name = &host.name;
     let certificate = match &host.certificate {
         Fact::Seen(seen) => seen
@@ -79,9 +88,10 @@ fn of_bundle<'a>(host: &'a Host, swarm: &str) -> Result<(&'a Certificate, RaftLo
             .filter(|certificate| certificate.organisation == swarm),
         Fact::Unseen(_) => None,
     };
-    let refused = |why: String| FixError::Refused(why);
+    let refused = FixError::Refused;
     let certificate = certificate
         .ok_or_else(|| refused(format!("the bundle of {name} belongs to another swarm")))?;
+
     match host.raft_log.get() {
         Ok(log) => match log.value {
             Some(end) => Ok((certificate, end)),
@@ -98,16 +108,20 @@ fn of_bundle<'a>(host: &'a Host, swarm: &str) -> Result<(&'a Certificate, RaftLo
 
 /// The ends of the raft logs of candidates, as this manager logged them.
 fn vote_requests(log: &Log, id: &str) -> Vec<RaftLog> {
-    let own = log.lines.iter().filter(|line| {
-        let has =
-            |name: &str, value: &str| line.fields.get(name).is_some_and(|field| field == value);
-        has("module", "raft") && has("node.id", id)
-    });
-    own.filter_map(|line| vote_request(&line.message)).collect()
+    log.lines
+        .iter()
+        .filter(|line| has_field(line, "module", "raft") && has_field(line, "node.id", id))
+        .filter_map(|line| parse_vote_request(&line.message))
+        .collect()
 }
 
+fn has_field(line: &Line, name: &str, value: &str) -> bool {
+    line.fields.get(name).is_some_and(|field| field == value)
+}
+
+/// Parses the end of the candidate's log from a line such as
 /// `1a [logterm: 2, index: 41, vote: 0] rejected MsgVote from 2b [logterm: 3, index: 57] at term 4` (etcd `raft/raft.go`).
-fn vote_request(message: &str) -> Option<RaftLog> {
+fn parse_vote_request(message: &str) -> Option<RaftLog> {
     let (_, answer) = message.split_once("] ")?;
     if !["cast ", "rejected ", "ignored "]
         .iter()
@@ -115,6 +129,7 @@ fn vote_request(message: &str) -> Option<RaftLog> {
     {
         return None;
     }
+
     let (_, log) = answer.split_once("[logterm: ")?;
     let (term, log) = log.split_once(", index: ")?;
     let (index, _) = log.split_once(']')?;
@@ -126,17 +141,20 @@ fn vote_request(message: &str) -> Option<RaftLog> {
 
 #[cfg(test)]
 mod tests {
-    use super::vote_request;
+    use super::parse_vote_request;
     use swarm_facts::swarm::RaftLog;
 
     #[test]
     fn only_the_log_of_another_candidate_counts() {
         let line = "1a [logterm: 2, index: 41, vote: 0] rejected MsgVote from 2b [logterm: 3, index: 57] at term 4";
-        assert_eq!(vote_request(line), Some(RaftLog { term: 3, index: 57 }));
         assert_eq!(
-            vote_request("1a [logterm: 2, index: 41] sent MsgVote request to 2b at term 4"),
+            parse_vote_request(line),
+            Some(RaftLog { term: 3, index: 57 })
+        );
+        assert_eq!(
+            parse_vote_request("1a [logterm: 2, index: 41] sent MsgVote request to 2b at term 4"),
             None
         );
-        assert_eq!(vote_request("1a became follower at term 2"), None);
+        assert_eq!(parse_vote_request("1a became follower at term 2"), None);
     }
 }

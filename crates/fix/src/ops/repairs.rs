@@ -1,19 +1,24 @@
-//! The operations of an ordinary repair.
+//! Turns each [`Repair`] into operations.
 
 use super::{
     Planned, address, attachment, config, container, engine, file, folder, node_label, opening,
     service,
 };
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::lasting::Owner;
+use crate::spec::Owner;
 use crate::spec::diff::ServiceDiff;
-use crate::{FixContext, stack_file};
+use crate::stack_file;
 use std::path::Path;
 use swarm_model::paths::Platform;
 use swarm_model::{FirewallChange, Repair};
 
 impl Planned {
-    pub(crate) async fn repair(&mut self, repair: &Repair, context: &FixContext<'_>) -> Result<()> {
+    pub(crate) async fn add_repair(
+        &mut self,
+        repair: &Repair,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
         match repair {
             Repair::Update { service, changes } => {
                 service::plan(self, service, changes, context).await
@@ -33,7 +38,7 @@ impl Planned {
                     "change line {} in the source of the config {config}",
                     edit.line
                 );
-                let copy = config::Copy {
+                let copy = config::EditedCopy {
                     old: config,
                     new: copy,
                     advice,
@@ -51,26 +56,21 @@ impl Planned {
                     service::plan(self, service, changes, context).await?;
                 }
                 let advice = format!("in the source of the config {config}, {properties}");
-                let copy = config::Copy {
+                let copy = config::EditedCopy {
                     old: config,
                     new: copy,
                     advice,
                 };
-                config::plan(
-                    self,
-                    service,
-                    copy,
-                    |text| Some(properties.apply(text)),
-                    context,
-                )
-                .await
+                let edit = |text: &str| Some(properties.apply(text));
+                config::plan(self, service, copy, edit, context).await
             }
             Repair::SetProperties { path, properties } => {
                 file::edit(self, Path::new(path), context, |text| {
-                    // An empty text is a file that has gone.
-                    (!text.is_empty())
-                        .then(|| properties.apply(text))
-                        .ok_or_else(|| FixError::Changed { what: path.clone() })
+                    // A file that has been removed since the examination reads as empty.
+                    if text.is_empty() {
+                        return Err(FixError::Changed { what: path.clone() });
+                    }
+                    Ok(properties.apply(text))
                 })
             }
             Repair::CreateFolder { path } => {
@@ -143,18 +143,18 @@ impl Planned {
             path: path.to_owned(),
             reason,
         };
-        match &diff.owner {
-            _ if Platform::generates(&path.to_string_lossy()) => {
-                Err(refused("a platform generates it".into()))
-            }
-            Owner::Stack { name, .. } => file::edit(self, path, context, |text| {
-                stack_file::edited(text, diff, name)
-                    .map_err(|obstacle| refused(obstacle.to_string()))
-            }),
-            _ => Err(refused(format!(
+        if Platform::generates(&path.to_string_lossy()) {
+            return Err(refused("a platform generates it".into()));
+        }
+        let Owner::Stack { name, .. } = &diff.owner else {
+            return Err(refused(format!(
                 "{} is not deployed from a stack file",
                 diff.service
-            ))),
-        }
+            )));
+        };
+
+        file::edit(self, path, context, |text| {
+            stack_file::edited(text, diff, name).map_err(|obstacle| refused(obstacle.to_string()))
+        })
     }
 }

@@ -1,31 +1,33 @@
 //! Copying the swarm state of a manager for a backup, and putting a backup in its place.
 
-use super::membership::{COPY, plan_backup};
 use super::restored_swarm::RestoredSwarm;
-use super::{Change, Planned, Reversal, engine, new_cluster, text};
+use super::state_copy::{COPY, plan_backup};
+use super::{Change, Planned, Reversal, engine, new_cluster};
+use crate::api::text;
+use crate::context::FixContext;
 use crate::error::Result;
-use crate::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_options::Level;
 
-/// The swarm state of a stopped engine is replaced by one in which it starts in no swarm.
+/// Replaces the swarm state of a stopped engine with a prepared backup. The engine then starts outside any swarm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StateInstall {
     pub(super) from: PathBuf,
     pub(super) place: PathBuf,
 }
 
-/// A cluster is created from the installed state.
+/// Creates a cluster from the installed state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Revive {
     pub(super) request: Value,
     /// None in receipts of releases that did not verify a restore.
     #[serde(default)]
     pub(super) expected: Option<RestoredSwarm>,
-    /// The manager gets an address at which the other nodes do not look for one.
+    /// The manager gets an address that the other nodes do not know.
     #[serde(default)]
     pub(super) moved: bool,
 }
@@ -68,20 +70,22 @@ impl Change for StateInstall {
         Duration::ZERO
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         context.system.install_tree(&self.from, &self.place)
     }
 
     async fn is_applied(&self, _context: &FixContext<'_>) -> Result<bool> {
-        // It is never the last operation, so an interruption here is rolled back.
+        // This is never the last operation, so a fix that is interrupted here has to be rolled back.
         Ok(false)
     }
 
-    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         engine::stop(context)?;
-        // A host without a swarm state gets an empty one.
-        context.system.create_directory(&saved.join(COPY))?;
-        context.system.install_tree(&saved.join(COPY), &self.place)
+        // If the host had no swarm state, there is no copy, so an empty one is installed.
+        context.system.create_directory(&receipt_dir.join(COPY))?;
+        context
+            .system
+            .install_tree(&receipt_dir.join(COPY), &self.place)
     }
 }
 
@@ -113,18 +117,21 @@ impl Change for Revive {
         true
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let Some(expected) = &self.expected {
             expected.ensure_engine_uses_place(context).await?;
         }
+
         // The request can fail or time out after the manager has started. Then the comparison with the backup decides.
-        if let Err(error) = context
+        let created = context
             .change(Method::POST, "/swarm/init", &self.request)
-            .await
+            .await;
+        if let Err(error) = created
             && context.get("/info").await?["Swarm"]["ControlAvailable"] != true
         {
             return Err(error);
         }
+
         new_cluster::settle(context).await?;
         self.verify(context).await
     }
@@ -133,7 +140,7 @@ impl Change for Revive {
         Ok(self.verify(context).await.is_ok())
     }
 
-    async fn revert(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, _context: &FixContext<'_>) -> Result<()> {
         Ok(())
     }
 }

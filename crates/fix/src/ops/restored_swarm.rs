@@ -1,7 +1,7 @@
-//! What the engine has to show before a restore counts as done.
+//! Compares the running swarm with the backup that it was restored from.
 
-use super::{items, swarm_state, text};
-use crate::FixContext;
+use crate::api::{items, swarm_state, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::{ObjectKind, SavedManager};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use swarm_os::sha256;
 /// The swarm of a backup. The journal has it, so that an interrupted restore is verified too.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct RestoredSwarm {
-    /// Where the state is installed.
+    /// The folder in which the state is installed.
     place: PathBuf,
     cluster_id: String,
     /// The digest of the root certificate; none if the raft log cannot be decrypted.
@@ -55,11 +55,8 @@ impl RestoredSwarm {
         self.ensure_engine_uses_place(context).await?;
         self.compare_swarm(&context.get("/swarm").await?)?;
         for (kind, saved) in &self.objects {
-            compare_objects(
-                *kind,
-                saved,
-                &context.get(&format!("/{}s", kind.noun())).await?,
-            )?;
+            let listed = context.get(&format!("/{}s", kind.noun())).await?;
+            compare_objects(*kind, saved, &listed)?;
         }
         Ok(())
     }
@@ -72,6 +69,7 @@ impl RestoredSwarm {
                 self.cluster_id
             )));
         }
+
         let root_ca = Some(sha256::of(text(&swarm["TLSInfo"]["TrustRoot"]).as_bytes()));
         let is_other = root_ca != self.root_ca && root_ca != self.next_root_ca;
         let began_rotation = swarm["RootRotationInProgress"] == true && self.next_root_ca.is_none();
@@ -93,13 +91,14 @@ fn compare_objects(kind: ObjectKind, saved: &BTreeMap<String, u64>, listed: &Val
     let versions: BTreeMap<&str, Option<u64>> = items(listed)
         .map(|object| (text(&object[id_key]), object["Version"]["Index"].as_u64()))
         .collect();
+
     for (id, saved_version) in saved {
         let problem = match versions.get(id.as_str()) {
             None => "is missing from the new swarm",
             Some(Some(version)) if version < saved_version => {
                 "lacks its last change in the new swarm"
             }
-            // A new leader updates nodes and services, and the engine shows no version for a network.
+            // A newer version is fine, because a new leader updates nodes and services. Networks show no version.
             Some(_) => continue,
         };
         return Err(FixError::Failed(format!(

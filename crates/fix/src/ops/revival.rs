@@ -1,12 +1,14 @@
-//! Planning a restore: the address of the manager, who must be gone, and what changes in the saved state.
+//! Plans a restore: chooses the manager's address, makes sure that the old swarm is gone, and adapts the saved state.
 
 use super::membership::{
-    DOCKER_STATE, address_of, ensure_advertisable, json_file, known_managers, state_copy,
+    DOCKER_STATE, address_if_held, address_of, ensure_advertisable, known_managers, read_json_file,
 };
 use super::restore::{Revive, StateInstall};
 use super::restored_swarm::RestoredSwarm;
-use super::{Operation, Planned, engine, items, lost_managers, swarm_state, text};
-use crate::FixContext;
+use super::state_copy::state_copy;
+use super::{Operation, Planned, engine, lost_managers};
+use crate::api::{items, swarm_state, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::{SavedManager, node_key};
 use serde_json::{Value, json};
@@ -22,17 +24,94 @@ const MANAGERS: &str = "state.json";
 /// The address of each manager, by its node ID.
 type Managers = BTreeMap<String, SocketAddr>;
 
-/// The managers that a swarm state remembers.
-fn remembered_managers(state: &Path, context: &FixContext<'_>) -> Managers {
-    let parse = |manager: &Value| {
-        Some((
-            text(&manager["node_id"]).to_owned(),
-            text(&manager["addr"]).parse().ok()?,
-        ))
+/// The managers of a backup. The raft log takes precedence over `state.json`.
+fn saved_managers(state: &Path, saved: &SavedManager, context: &FixContext<'_>) -> Managers {
+    let mut managers = Managers::new();
+    for manager in items(&read_json_file(&state.join(MANAGERS), context)) {
+        if let Ok(addr) = text(&manager["addr"]).parse() {
+            managers.insert(text(&manager["node_id"]).to_owned(), addr);
+        }
+    }
+    for member in saved.store.iter().flat_map(|store| store.managers.values()) {
+        if let Ok(addr) = member.addr.parse() {
+            managers.insert(member.node_id.clone(), addr);
+        }
+    }
+    managers
+}
+
+struct ManagerAddress {
+    advertise: SocketAddr,
+    /// Whether this address replaces the one in the raft log.
+    is_move: bool,
+}
+
+/// Takes `--advertise-addr`, or else an address of the saved manager that this host has.
+fn choose_address(
+    settings: &Value,
+    in_raft: Option<SocketAddr>,
+    context: &FixContext<'_>,
+) -> Result<ManagerAddress> {
+    let held = |key: &str| address_if_held(&settings[key], context);
+    let port = text(&settings["ListenAddr"])
+        .parse()
+        .map_or(MANAGER_PORT, |addr: SocketAddr| addr.port());
+
+    if let Some(named) = context
+        .advertise
+        .as_deref()
+        .or_else(|| held("AdvertiseAddr"))
+    {
+        let advertise = resolve_advertise_addr(named, port, context)?;
+        return Ok(ManagerAddress {
+            advertise,
+            is_move: Some(advertise) != in_raft,
+        });
+    }
+
+    let held_raft_address = in_raft.filter(|addr| context.system.holds(addr.ip()));
+    // Behind NAT the host has only the local address, and raft keeps the public one.
+    let local = held("LocalAddr")
+        .and_then(address_of)
+        .map(|ip| SocketAddr::new(ip, port));
+    let Some(advertise) = held_raft_address.or(local) else {
+        let why = "this host does not have the address of the saved manager: give it that address, so that the workers \
+                   find it, or name another one with --advertise-addr";
+        return Err(FixError::Refused(why.into()));
     };
-    items(&json_file(&state.join(MANAGERS), context))
-        .filter_map(parse)
-        .collect()
+    Ok(ManagerAddress {
+        advertise,
+        is_move: false,
+    })
+}
+
+fn init_request(
+    address: &ManagerAddress,
+    settings: &Value,
+    saved: &SavedManager,
+    context: &FixContext<'_>,
+) -> Value {
+    let listen = match address_if_held(&settings["ListenAddr"], context) {
+        Some(old) if !address.is_move => old.to_owned(),
+        _ => SocketAddr::from((Ipv4Addr::UNSPECIFIED, address.advertise.port())).to_string(),
+    };
+    let rotations = saved
+        .store
+        .as_ref()
+        .map_or(0, |store| store.root_ca.last_forced_rotation);
+
+    json!({
+        "ForceNewCluster": true,
+        "AdvertiseAddr": address.advertise,
+        "ListenAddr": listen,
+        "DataPathAddr": address_if_held(&settings["DataPathAddr"], context).unwrap_or_default(),
+        "DataPathPort": settings["DataPathPort"].as_u64().unwrap_or(0),
+        // The engine keeps the other settings of the swarm, and takes these two from the request even if they are absent.
+        "Spec": {
+            "EncryptionConfig": {"AutoLockManagers": context.key.is_some()},
+            "CAConfig": {"ForceRotate": rotations},
+        },
+    })
 }
 
 /// An unpacked backup that is to become the only manager.
@@ -47,79 +126,35 @@ pub(crate) struct Revival {
 }
 
 impl Revival {
-    /// Chooses the addresses: those of the saved manager, as far as this host has them.
     pub(crate) fn new(
         from: PathBuf,
         saved: SavedManager,
         context: &FixContext<'_>,
     ) -> Result<Self> {
-        let mut managers = remembered_managers(&from, context);
-        for member in saved.store.iter().flat_map(|store| store.managers.values()) {
-            managers.extend(
-                member
-                    .addr
-                    .parse()
-                    .map(|addr| (member.node_id.clone(), addr)),
-            );
-        }
+        let managers = saved_managers(&from, &saved, context);
         let in_raft = managers.get(&saved.log.owner.node_id).copied();
-        let recorded = json_file(&from.join(DOCKER_STATE), context);
-        let held = |key: &str| {
-            recorded[key]
-                .as_str()
-                .filter(|text| address_of(text).is_some_and(|ip| context.system.holds(ip)))
-        };
-        let port = text(&recorded["ListenAddr"])
-            .parse()
-            .map_or(MANAGER_PORT, |addr: SocketAddr| addr.port());
-        let chosen = match context
-            .advertise
-            .as_deref()
-            .or_else(|| held("AdvertiseAddr"))
-        {
-            Some(named) => Some(resolve(named, port, context)?),
-            None => in_raft.filter(|addr| context.system.holds(addr.ip())),
-        };
-        // Behind NAT the host has only the local address, and raft keeps the public one.
-        let local = held("LocalAddr")
-            .and_then(address_of)
-            .map(|ip| SocketAddr::new(ip, port));
-        let Some(advertise) = chosen.or(local) else {
-            let why = "this host does not have the address of the saved manager: give it that address, so that the workers \
-                       find it, or name another one with --advertise-addr";
-            return Err(FixError::Refused(why.into()));
-        };
-        ensure_advertisable(&advertise.to_string(), context)?;
-        let moves_to = chosen.filter(|addr| Some(*addr) != in_raft);
-        if moves_to.is_some() && saved.store.is_none() {
+        let settings = read_json_file(&from.join(DOCKER_STATE), context);
+
+        let address = choose_address(&settings, in_raft, context)?;
+        ensure_advertisable(&address.advertise.to_string(), context)?;
+        if address.is_move && saved.store.is_none() {
             return Err(FixError::Refused(
                 "a swarm in FIPS mode can only be restored at the address of the saved manager"
                     .into(),
             ));
         }
-        let everywhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, advertise.port())).to_string();
-        let request = json!({
-            "ForceNewCluster": true,
-            "AdvertiseAddr": advertise,
-            "ListenAddr": held("ListenAddr").filter(|_| moves_to.is_none()).unwrap_or(&everywhere),
-            "DataPathAddr": held("DataPathAddr").unwrap_or_default(),
-            "DataPathPort": recorded["DataPathPort"].as_u64().unwrap_or(0),
-            // The engine keeps the other settings of the swarm, and takes these two from the request even if they are absent.
-            "Spec": {
-                "EncryptionConfig": {"AutoLockManagers": context.key.is_some()},
-                "CAConfig": {"ForceRotate": saved.store.as_ref().map_or(0, |store| store.root_ca.last_forced_rotation)},
-            },
-        });
+
+        let request = init_request(&address, &settings, &saved, context);
         Ok(Self {
             from,
             saved,
             managers,
             request,
-            moves_to,
+            moves_to: address.is_move.then_some(address.advertise),
         })
     }
 
-    /// The operations, unless a swarm lives on this host or on a node that this host or the backup knows.
+    /// Plans the restore. Refuses if a swarm is alive on this host, or on a node that this host or the backup knows.
     pub(crate) async fn plan(&self, info: &Value, context: &FixContext<'_>) -> Result<Planned> {
         let is_worker = info["Swarm"]["LocalNodeState"] == "active"
             && info["Swarm"]["ControlAvailable"] != true;
@@ -127,24 +162,24 @@ impl Revival {
             let why = "this host is a member of a swarm; restore on another host, or leave that swarm first";
             return Err(FixError::Refused(why.into()));
         }
+
         let mut planned = Planned {
             notes: self.ensure_swarm_is_lost(info, context).await?,
             ..Planned::default()
         };
         let place = swarm_state(info);
         let expected = Some(RestoredSwarm::new(&self.saved, place.clone()));
+
         engine::plan(&mut planned, engine::Action::Stop, context)?;
-        planned.operations.extend(
-            context
-                .system
-                .is_directory(&place)
-                .then(|| state_copy(info)),
-        );
+        if context.system.is_directory(&place) {
+            planned.push(state_copy(info));
+        }
         planned.push(Operation::StateInstall(StateInstall {
             from: self.from.clone(),
             place,
         }));
         engine::plan_start_after_stop(&mut planned, context)?;
+
         let moved = self
             .moves_to
             .is_some_and(|addr| self.managers.values().all(|known| *known != addr));
@@ -153,8 +188,16 @@ impl Revival {
             expected,
             moved,
         }));
+
+        self.add_notes(&mut planned);
+        Ok(planned)
+    }
+
+    fn add_notes(&self, planned: &mut Planned) {
         if let Some(addr) = self.moves_to {
-            planned.notes.push(format!("The manager moves to {addr}. Workers that do not know this address have to leave and join again."));
+            planned.notes.push(format!(
+                "The manager moves to {addr}. Workers that do not know this address have to leave and join again."
+            ));
         }
         if self.saved.store.is_none() {
             planned.notes.push(
@@ -166,7 +209,6 @@ impl Revival {
             "All tasks on this host restart. Changes to the swarm since the backup are lost."
                 .into(),
         );
-        Ok(planned)
     }
 
     /// Makes the unpacked state ready to be installed.
@@ -180,9 +222,11 @@ impl Revival {
             self.saved.log.move_owner(addr, &self.saved.keys)?;
         }
         self.saved.log.write(&self.from)?;
+
         let only_manager = json!([{"node_id": self.saved.log.owner.node_id, "addr": self.request["AdvertiseAddr"]}]);
         fs::write(self.from.join(MANAGERS), only_manager.to_string())?;
         fs::write(self.from.join(node_key::PATH), key_file)?;
+
         // Without this file the engine dials no manager, whatever interrupts the restore.
         match fs::remove_file(self.from.join(DOCKER_STATE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -190,7 +234,7 @@ impl Revival {
         }
     }
 
-    /// Returns a sentence on each manager that was tried.
+    /// Refuses if a former manager is alive, or a former worker has become a manager. Returns a note on each manager.
     async fn ensure_swarm_is_lost(
         &self,
         info: &Value,
@@ -202,33 +246,44 @@ impl Revival {
                 .iter()
                 .filter_map(|addr| addr.parse::<SocketAddr>().ok()),
         );
-        let ports: BTreeSet<u16> = managers
-            .iter()
-            .map(SocketAddr::port)
-            .chain([MANAGER_PORT])
-            .collect();
-        let mut workers = BTreeSet::new();
-        for addr in self
-            .saved
-            .store
-            .iter()
-            .flat_map(|store| store.node_addresses.values())
-        {
-            let Ok(ip) = addr.parse() else { continue };
-            workers.extend(ports.iter().map(|port| SocketAddr::new(ip, *port)));
-        }
+        let mut workers = self.possible_manager_addresses(&managers);
+
         managers.retain(|addr| !context.system.holds(addr.ip()));
         workers.retain(|addr| !context.system.holds(addr.ip()) && !managers.contains(addr));
         lost_managers::ensure_none_promoted(&workers, &self.saved.cluster_id, context).await?;
         lost_managers::ensure_all_lost(&managers, context).await
     }
+
+    /// The addresses at which the saved nodes would listen if they had been promoted since the backup.
+    fn possible_manager_addresses(&self, managers: &BTreeSet<SocketAddr>) -> BTreeSet<SocketAddr> {
+        let Some(store) = &self.saved.store else {
+            return BTreeSet::new();
+        };
+        let mut ports: BTreeSet<u16> = managers.iter().map(SocketAddr::port).collect();
+        ports.insert(MANAGER_PORT);
+
+        let mut addresses = BTreeSet::new();
+        for ip in store
+            .node_addresses
+            .values()
+            .filter_map(|addr| addr.parse().ok())
+        {
+            addresses.extend(ports.iter().map(|port| SocketAddr::new(ip, *port)));
+        }
+        addresses
+    }
 }
 
-/// An address or the name of an interface, with or without a port, as `docker swarm init --advertise-addr` takes it.
-fn resolve(named: &str, default_port: u16, context: &FixContext<'_>) -> Result<SocketAddr> {
+/// Resolves an address or the name of an interface, with or without a port, as `docker swarm init --advertise-addr` does.
+fn resolve_advertise_addr(
+    named: &str,
+    default_port: u16,
+    context: &FixContext<'_>,
+) -> Result<SocketAddr> {
     if let Some(ip) = address_of(named) {
         return Ok(named.parse().unwrap_or(SocketAddr::new(ip, default_port)));
     }
+
     let with_port = named
         .rsplit_once(':')
         .and_then(|(name, port)| Some((name, port.parse().ok()?)));
@@ -238,6 +293,7 @@ fn resolve(named: &str, default_port: u16, context: &FixContext<'_>) -> Result<S
     if addresses.iter().any(IpAddr::is_ipv4) {
         addresses.retain(IpAddr::is_ipv4);
     }
+
     match addresses.as_slice() {
         [ip] => Ok(SocketAddr::new(*ip, port)),
         _ => Err(FixError::Refused(format!(

@@ -1,16 +1,16 @@
-//! State that an operation replaces: in memory while it is planned, a file beside the journal once it is saved.
+//! The content that an operation replaces or writes. A plan holds it in memory, and a receipt in a file beside the journal.
 
-use crate::FixContext;
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::journal::Receipt;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::path::Path;
 use swarm_os::sha256;
 
 /// Some bytes, or the absence of a file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Saved {
-    /// The SHA-256 of the content; none where there is no file.
+    /// The SHA-256 of the content. `None` stands for a missing file.
     digest: Option<String>,
     /// The name of the copy beside the journal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -28,7 +28,7 @@ impl Saved {
         }
     }
 
-    /// A content that a journal records: its digest, and the name of its copy.
+    /// Refers to content that a journal records by its digest and the name of its copy.
     pub(super) fn stored(digest: Option<String>, file: Option<String>) -> Self {
         Self {
             digest,
@@ -38,35 +38,46 @@ impl Saved {
     }
 
     /// Writes the content beside the journal.
-    pub(super) fn store(&mut self, receipt: &Receipt<'_>) -> Result<()> {
+    pub(super) fn store(&mut self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let (Some(bytes), None) = (&self.bytes, &self.file) {
-            self.file = Some(receipt.save(bytes)?);
+            let name = format!("backup-{}", context.system.list(receipt_dir)?.len());
+            context.system.create(&receipt_dir.join(&name), bytes)?;
+            self.file = Some(name);
         }
         Ok(())
     }
 
-    /// Whether it is this content.
+    /// Whether `bytes` is the same content.
     pub(super) fn is(&self, bytes: Option<&[u8]>) -> bool {
         self.digest == bytes.map(sha256::of)
     }
 
-    /// The content as long as it is planned; none where there is no file.
+    /// The content in memory. `None` for a missing file, or if this was read from a journal.
     pub(super) fn planned(&self) -> Option<&[u8]> {
         self.bytes.as_deref()
+    }
+
+    pub(super) fn planned_text(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(self.planned().unwrap_or_default())
     }
 
     /// The content, from memory or from the copy.
     ///
     /// # Errors
-    /// Where the copy is missing or damaged.
-    pub(super) fn load(&self, saved: &Path, context: &FixContext<'_>) -> Result<Option<Vec<u8>>> {
+    /// If the copy is missing or damaged.
+    pub(super) fn load(
+        &self,
+        receipt_dir: &Path,
+        context: &FixContext<'_>,
+    ) -> Result<Option<Vec<u8>>> {
         let Some(expected) = &self.digest else {
             return Ok(None);
         };
         if let Some(bytes) = &self.bytes {
             return Ok(Some(bytes.clone()));
         }
-        let path = saved.join(self.file.as_deref().unwrap_or_default());
+
+        let path = receipt_dir.join(self.file.as_deref().unwrap_or_default());
         let found = context.system.read(&path)?;
         match found {
             Some(bytes) if sha256::of(&bytes) == *expected => Ok(Some(bytes)),

@@ -1,13 +1,14 @@
-//! Changing the specification of a service, and nothing besides.
+//! Changing the specification of a service.
+//!
+//! A pin is a placement constraint that a fix adds, so that a restarted task stays on the node that has its data.
 
 use super::saved::Saved;
-use super::{Change, Operation, Planned, items, path_segment, text};
+use super::{Change, Operation, Planned};
+use crate::api::{items, path_segment, text};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
-use crate::journal::Receipt;
-use crate::lasting::Owner;
-use crate::spec::ServiceSpec;
 use crate::spec::diff::ServiceDiff;
-use crate::{FixContext, Level};
+use crate::spec::{Owner, ServiceSpec};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,34 +17,42 @@ use std::time::Duration;
 use swarm_checks::forecast::Pin;
 use swarm_facts::GapReason;
 use swarm_model::ServiceChange;
+use swarm_options::Level;
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
 const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long the managers may take to begin an update.
 const UPDATE_START_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A new specification of a service. Specifications can hold secrets, so that the journal has only their digests and the
-/// copies are readable for root alone.
+/// Replaces the specification of a service. Specifications can hold secrets, so the journal has only their digests, and
+/// only root can read the copies.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ServiceEdit {
     pub(super) id: String,
     pub(super) name: String,
     before: Saved,
     after: Saved,
-    /// The old specification with the pin that the new one got. The way back restarts the tasks too, so it leads through this one.
+    /// The old specification plus the pin. A revert restarts the tasks too, so it goes through this one before it removes the pin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pinned: Option<Saved>,
     /// The new specification is the previous one, perhaps with a pin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_rollback: bool,
-    /// It only adds a pin, so no rollout is awaited: the pinned node may still be down.
+    /// The edit only adds a pin. No rollout is awaited then, because the pinned node may still be down.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_only_pin: bool,
     /// The published ports change.
     ports: bool,
-    /// It is a job; false in receipts that do not record it.
+    /// The service is a job. False in receipts that do not record it.
     #[serde(default)]
     pub(super) job: bool,
+}
+
+/// The kind of rollout that an edit starts.
+#[derive(Clone, Copy)]
+enum Rollout {
+    Update,
+    Rollback,
 }
 
 pub(super) async fn plan(
@@ -52,9 +61,7 @@ pub(super) async fn plan(
     changes: &[ServiceChange],
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let service = context
-        .get(&format!("/services/{}", path_segment(name)?))
-        .await?;
+    let service = inspect(name, context).await?;
     let mut after = ServiceSpec::current(&service);
     for change in changes {
         match change {
@@ -71,15 +78,13 @@ pub(super) async fn plan(
     plan_spec(planned, &service, after, context).await
 }
 
-/// Plans the return to the previous specification. It is compared, journaled and can be undone.
+/// Plans the return to the previous specification as an ordinary edit, so that it is journaled and can be undone.
 pub(super) async fn plan_rollback(
     planned: &mut Planned,
     name: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let service = context
-        .get(&format!("/services/{}", path_segment(name)?))
-        .await?;
+    let service = inspect(name, context).await?;
     let Some(previous) = ServiceSpec::previous(&service) else {
         return Err(FixError::Refused(format!(
             "{name} has no previous specification"
@@ -96,16 +101,15 @@ async fn plan_spec(
 ) -> Result<()> {
     let before = ServiceSpec::current(service);
     let previous = ServiceSpec::previous(service);
-    let is_only_pin =
-        after == before && planned.pins.iter().any(|pin| pin.service == before.name());
+    let pin_index = planned
+        .pins
+        .iter()
+        .position(|pin| pin.service == before.name());
+    let is_only_pin = after == before && pin_index.is_some();
     let is_rollback = !is_only_pin && previous.as_ref() == Some(&after);
 
     let mut pinned = None;
-    if let Some(index) = planned
-        .pins
-        .iter()
-        .position(|pin| pin.service == before.name())
-    {
+    if let Some(index) = pin_index {
         let Pin {
             constraint, reason, ..
         } = planned.pins.remove(index);
@@ -195,9 +199,13 @@ impl ServiceEdit {
     }
 
     /// The specification from which new tasks start when the edit is reverted.
-    pub(super) fn old_spec(&self, saved: &Path, context: &FixContext<'_>) -> Result<ServiceSpec> {
+    pub(super) fn old_spec(
+        &self,
+        receipt_dir: &Path,
+        context: &FixContext<'_>,
+    ) -> Result<ServiceSpec> {
         let old = self.pinned.as_ref().unwrap_or(&self.before);
-        ServiceSpec::from_bytes(&old.load(saved, context)?.unwrap_or_default())
+        ServiceSpec::from_bytes(&old.load(receipt_dir, context)?.unwrap_or_default())
     }
 
     /// Whether the engine itself has cancelled the newest failed task, which says nothing about the change.
@@ -213,9 +221,9 @@ impl ServiceEdit {
             .is_some_and(|task| text(&task["Status"]["Err"]).ends_with("context canceled"))
     }
 
-    /// Fails if the service has none of its specifications.
+    /// Fails if the service has none of the specifications that this edit knows.
     pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
-        let spec = ServiceSpec::current(&self.now(context).await?).to_bytes();
+        let spec = ServiceSpec::current(&inspect(&self.id, context).await?).to_bytes();
         let is_known = [&self.before, &self.after]
             .into_iter()
             .chain(&self.pinned)
@@ -223,41 +231,38 @@ impl ServiceEdit {
         if is_known {
             Ok(())
         } else {
-            Err(self.changed())
+            Err(self.changed_error())
         }
     }
 
-    fn changed(&self) -> FixError {
+    fn changed_error(&self) -> FixError {
         FixError::Changed {
             what: format!("service {}", self.name),
         }
     }
 
-    async fn now(&self, context: &FixContext<'_>) -> Result<Value> {
-        context
-            .get(&format!("/services/{}", path_segment(&self.id)?))
-            .await
-    }
-
-    async fn set(
+    /// Changes the specification, provided that it is still `from`. Returns false if it already is `to`.
+    async fn replace_spec(
         &self,
         from: &Saved,
         to: &Saved,
-        saved: &Path,
+        receipt_dir: &Path,
         context: &FixContext<'_>,
     ) -> Result<bool> {
-        let service = self.now(context).await?;
+        let service = inspect(&self.id, context).await?;
         let spec = ServiceSpec::current(&service).to_bytes();
         if to.is(Some(&spec)) {
             return Ok(false);
         }
         if !from.is(Some(&spec)) {
-            return Err(self.changed());
+            return Err(self.changed_error());
         }
-        let body = to.load(saved, context)?.unwrap_or_default();
+
+        let body = to.load(receipt_dir, context)?.unwrap_or_default();
         let body = ServiceSpec::from_bytes(&body)?;
         // Swarm's own rollback follows `rollback_config`. Either way, the earlier image gets the earlier registry login.
-        let options = if !self.is_rollback || *to != self.after {
+        let is_rolling_back = self.is_rollback && *to == self.after;
+        let options = if !is_rolling_back {
             ""
         } else if ServiceSpec::previous(&service).as_ref() == Some(&body) {
             "&rollback=previous"
@@ -267,6 +272,12 @@ impl ServiceEdit {
         update_with(options, &service, &body, context).await?;
         Ok(true)
     }
+}
+
+async fn inspect(name: &str, context: &FixContext<'_>) -> Result<Value> {
+    context
+        .get(&format!("/services/{}", path_segment(name)?))
+        .await
 }
 
 /// The service with this id; `None` if it was removed.
@@ -291,12 +302,12 @@ async fn update_with(
     spec: &ServiceSpec,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let (id, version) = (
-        path_segment(text(&service["ID"]))?,
-        &service["Version"]["Index"],
-    );
+    let id = path_segment(text(&service["ID"]))?;
+    let version = &service["Version"]["Index"];
     let path = format!("/services/{id}/update?version={version}{options}");
     let mut answer = context.change(Method::POST, &path, spec.as_json()).await;
+
+    // The engine's error may quote the specification.
     if let Err(FixError::Api {
         why: GapReason::Refused { what, .. },
         ..
@@ -307,7 +318,7 @@ async fn update_with(
     answer
 }
 
-/// What each update does besides: it overwrites `PreviousSpec`, and starts a job again.
+/// Describes the side effects of any update: it overwrites `PreviousSpec`, and runs a job again.
 pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> String {
     let job = if is_job {
         format!("{name} is a job, and each update runs it again. ")
@@ -320,24 +331,24 @@ pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> St
 }
 
 /// Waits until the tasks of a service are replaced; an update that was paused has failed.
-pub(super) async fn rolled_out(id: &str, context: &FixContext<'_>) -> Result<()> {
-    wait_for_tasks(id, false, context).await
+pub(super) async fn wait_for_rollout(id: &str, context: &FixContext<'_>) -> Result<()> {
+    wait_for_tasks(id, Rollout::Update, context).await
 }
 
-/// Unless a rollback `is_wanted`, it shows that the update has failed.
-async fn wait_for_tasks(id: &str, is_wanted: bool, context: &FixContext<'_>) -> Result<()> {
+async fn wait_for_tasks(id: &str, rollout: Rollout, context: &FixContext<'_>) -> Result<()> {
     let began = context.system.uptime();
     loop {
         let Some(service) = find(id, context).await? else {
             return Ok(());
         };
         let update = &service["UpdateStatus"];
-        let state = text(&update["State"]);
-        match if is_wanted {
-            state.trim_start_matches("rollback_")
-        } else {
-            state
-        } {
+        let state = match rollout {
+            Rollout::Update => text(&update["State"]),
+            // A rollback that we asked for is not a sign of failure.
+            Rollout::Rollback => text(&update["State"]).trim_start_matches("rollback_"),
+        };
+
+        match state {
             "completed" => return Ok(()),
             "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
                 let name = ServiceSpec::current(&service).name().to_owned();
@@ -346,7 +357,7 @@ async fn wait_for_tasks(id: &str, is_wanted: bool, context: &FixContext<'_>) -> 
                     "the new tasks of {name} fail: {why}"
                 )));
             }
-            // The manager drops the status of the last update when it accepts a new one, and sets none where no task is replaced.
+            // The manager clears the status when it accepts an update, and sets no new one if no task is replaced.
             "" if context.system.uptime() >= began + UPDATE_START_TIMEOUT => return Ok(()),
             _ if context.system.uptime() >= began + ROLLOUT_TIMEOUT => return Ok(()),
             _ => context.system.sleep(Duration::from_millis(500)).await,
@@ -375,54 +386,64 @@ impl Change for ServiceEdit {
         true
     }
 
-    fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
-        self.before.store(receipt)?;
-        self.pinned
-            .iter_mut()
-            .try_for_each(|pinned| pinned.store(receipt))?;
-        self.after.store(receipt)
+    fn save(&mut self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.before.store(receipt_dir, context)?;
+        if let Some(pinned) = &mut self.pinned {
+            pinned.store(receipt_dir, context)?;
+        }
+        self.after.store(receipt_dir, context)
     }
 
-    async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        if !self.set(&self.before, &self.after, saved, context).await? || self.is_only_pin {
+    async fn apply(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        let changed = self
+            .replace_spec(&self.before, &self.after, receipt_dir, context)
+            .await?;
+        if !changed || self.is_only_pin {
             return Ok(());
         }
 
-        let rollout =
-            wait_for_tasks(&self.id, self.is_rollback && self.pinned.is_none(), context).await;
+        let kind = if self.is_rollback && self.pinned.is_none() {
+            Rollout::Rollback
+        } else {
+            Rollout::Update
+        };
+        let rollout = wait_for_tasks(&self.id, kind, context).await;
         if rollout.is_err()
             && self.is_applied(context).await?
             && self.was_task_cancelled(context).await
         {
             // Sending the specification again resumes the paused update.
-            update(&self.now(context).await?, &self.new_spec()?, context).await?;
-            return rolled_out(&self.id, context).await;
+            let service = inspect(&self.id, context).await?;
+            update(&service, &self.new_spec()?, context).await?;
+            return wait_for_rollout(&self.id, context).await;
         }
         rollout
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(self.after.is(Some(
-            &ServiceSpec::current(&self.now(context).await?).to_bytes(),
-        )))
+        let spec = ServiceSpec::current(&inspect(&self.id, context).await?);
+        Ok(self.after.is(Some(&spec.to_bytes())))
     }
 
-    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         if let Some(pinned) = &self.pinned {
             if self.is_applied(context).await? {
-                self.set(&self.after, pinned, saved, context).await?;
-                drop(rolled_out(&self.id, context).await);
+                self.replace_spec(&self.after, pinned, receipt_dir, context)
+                    .await?;
+                let _ = wait_for_rollout(&self.id, context).await;
             }
-            return self
-                .set(pinned, &self.before, saved, context)
-                .await
-                .map(drop);
+            self.replace_spec(pinned, &self.before, receipt_dir, context)
+                .await?;
+            return Ok(());
         }
-        let changed = self.set(&self.after, &self.before, saved, context).await?;
-        // Old tasks hold the network of their published ports. How the others fare is not judged: what is rolled back
-        // may be what did not work.
+
+        let changed = self
+            .replace_spec(&self.after, &self.before, receipt_dir, context)
+            .await?;
+        // Wait for the old tasks to release the network of their published ports. A failed rollout is ignored, because the
+        // restored specification may be the one that did not work.
         if changed && self.ports {
-            drop(rolled_out(&self.id, context).await);
+            let _ = wait_for_rollout(&self.id, context).await;
         }
         Ok(())
     }

@@ -1,18 +1,19 @@
 //! Setting a kernel parameter, now and at every boot.
 
 use super::{Change, Operation, Planned, file};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::lasting::Expiry;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 use swarm_model::SYSCTL_FILE;
+use swarm_options::Level;
 
 /// `sysctl --system` and tuned apply this file after all those in sysctl.d.
 const LAST_FILE: &str = "/etc/sysctl.conf";
 
-/// A new value of a kernel parameter.
+/// Sets a kernel parameter in the running kernel.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SysctlEdit {
     key: String,
@@ -36,26 +37,18 @@ pub(super) fn plan(
     context: &FixContext<'_>,
 ) -> Result<()> {
     let before = context.system.sysctl(key)?;
-    file::edit(planned, Path::new(SYSCTL_FILE), context, |text| {
-        Ok(persistent(text, key, to))
-    })?;
-    let last = context
-        .system
-        .read(Path::new(LAST_FILE))?
-        .unwrap_or_default();
-    if String::from_utf8_lossy(&last)
-        .lines()
-        .any(|line| value_in(line, key).is_some_and(|value| value != to))
-        && file::edit(planned, Path::new(LAST_FILE), context, |text| {
-            Ok(persistent(text, key, to))
-        })
-        .is_err()
+    let edit = |text: &str| Ok(with_parameter(text, key, to));
+    file::edit(planned, Path::new(SYSCTL_FILE), context, edit)?;
+
+    if is_overridden_at_boot(key, to, context)?
+        && file::edit(planned, Path::new(LAST_FILE), context, edit).is_err()
     {
         planned.expiries.push(Expiry::at_reboot(
             format!("set {key} to {to} in {LAST_FILE}"),
             Vec::new(),
         ));
     }
+
     if before != to {
         planned.push(Operation::Sysctl(SysctlEdit {
             key: key.into(),
@@ -66,6 +59,17 @@ pub(super) fn plan(
     Ok(())
 }
 
+fn is_overridden_at_boot(key: &str, wanted: &str, context: &FixContext<'_>) -> Result<bool> {
+    let content = context
+        .system
+        .read(Path::new(LAST_FILE))?
+        .unwrap_or_default();
+    Ok(String::from_utf8_lossy(&content)
+        .lines()
+        .filter_map(|line| value_in(line, key))
+        .any(|value| value != wanted))
+}
+
 /// The value that a line of a sysctl file gives to a parameter.
 fn value_in<'a>(line: &'a str, key: &str) -> Option<&'a str> {
     let (name, value) = line.split_once('=')?;
@@ -73,7 +77,7 @@ fn value_in<'a>(line: &'a str, key: &str) -> Option<&'a str> {
 }
 
 /// The text of a sysctl file with one parameter set.
-fn persistent(text: &str, key: &str, to: &str) -> String {
+fn with_parameter(text: &str, key: &str, to: &str) -> String {
     let mut lines: Vec<String> = text
         .lines()
         .filter(|line| value_in(line, key).is_none())
@@ -85,11 +89,11 @@ fn persistent(text: &str, key: &str, to: &str) -> String {
 
 impl SysctlEdit {
     fn set(&self, from: &str, to: &str, context: &FixContext<'_>) -> Result<()> {
-        let now = context.system.sysctl(&self.key)?;
-        if now == to {
+        let current = context.system.sysctl(&self.key)?;
+        if current == to {
             return Ok(());
         }
-        if now != from {
+        if current != from {
             return Err(FixError::Changed {
                 what: self.key.clone(),
             });
@@ -115,7 +119,7 @@ impl Change for SysctlEdit {
         Duration::from_secs(5)
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.set(&self.before, &self.after, context)
     }
 
@@ -123,23 +127,23 @@ impl Change for SysctlEdit {
         Ok(context.system.sysctl(&self.key)? == self.after)
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.set(&self.after, &self.before, context)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::persistent;
+    use super::with_parameter;
 
     #[test]
     fn a_parameter_stands_once_in_its_file() {
         assert_eq!(
-            persistent("", "net.ipv4.ip_forward", "1"),
+            with_parameter("", "net.ipv4.ip_forward", "1"),
             "net.ipv4.ip_forward = 1\n"
         );
         assert_eq!(
-            persistent("# mine\na.b=1\nc = 2", "a.b", "0"),
+            with_parameter("# mine\na.b=1\nc = 2", "a.b", "0"),
             "# mine\nc = 2\na.b = 0\n"
         );
     }

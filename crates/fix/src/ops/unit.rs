@@ -1,16 +1,16 @@
 //! Starting a systemd unit, and enabling it for the next boot.
 
 use super::{Change, Operation, Planned, Reversal};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::system::ServiceManager;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
+use swarm_options::Level;
 
 const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What is done to the unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Action {
@@ -18,7 +18,7 @@ pub(crate) enum Action {
     Enable,
 }
 
-/// A unit that does not run, or is not enabled.
+/// Starts or enables a unit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct UnitChange {
     action: Action,
@@ -44,6 +44,7 @@ pub(super) fn plan(
             change.verb()
         )));
     }
+
     planned.push(Operation::Unit(change));
     Ok(())
 }
@@ -87,7 +88,7 @@ impl Change for UnitChange {
         Duration::from_secs(30)
     }
 
-    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         self.systemctl(self.verb(), context)
     }
 
@@ -99,7 +100,7 @@ impl Change for UnitChange {
         Ok(self.systemctl(question, context).is_ok())
     }
 
-    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+    async fn revert(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         match self.action {
             Action::Start => Ok(()),
             Action::Enable => self.systemctl("disable", context),

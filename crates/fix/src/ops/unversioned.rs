@@ -1,23 +1,25 @@
 //! An operation in a journal from before format 1. Such a journal records only how to revert it, so it is never applied.
 
 use super::address::AddressAdd;
-use super::firewall::{FirewallEdit, Inverse, NftRule, Query, RuleStore};
-use super::impacts;
+use super::firewall::{FirewallEdit, Inverse, Query};
 use super::module::ModuleLoad;
+use super::nft::NftRule;
 use super::nodes::{Availability, Demote};
+use super::rule_store::RuleStore;
 use super::saved::Saved;
 use super::service::ServiceEdit;
-use super::{Change, Reversal, engine, file, ingress, membership};
+use super::{Change, Reversal, engine, file, impacts, ingress, state_copy};
+use crate::context::FixContext;
 use crate::error::{FixError, Result};
 use crate::spec::ServiceSpec;
-use crate::{FixContext, Level};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use swarm_checks::forecast::Impact;
+use swarm_options::Level;
 
-/// What was done, and how it is reverted.
+/// The description of an old operation, and the way to revert it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Unversioned {
     text: String,
@@ -28,7 +30,7 @@ pub(crate) struct Unversioned {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 enum Undo {
-    /// `before` and `after` are SHA-256 digests; none where there is no file.
+    /// `before` and `after` are SHA-256 digests, or `None` for a missing file.
     File {
         path: PathBuf,
         backup: Option<String>,
@@ -74,7 +76,7 @@ enum Undo {
     },
     /// Nothing has to be reverted.
     Stays,
-    /// It cannot be reverted.
+    /// The operation cannot be reverted.
     Final {},
 }
 
@@ -87,12 +89,12 @@ struct RuleFiles {
 }
 
 impl RuleFiles {
-    fn store(&self, saved: &Path, context: &FixContext<'_>) -> Result<RuleStore> {
+    fn load(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<RuleStore> {
         let mut files = Vec::new();
         for (path, name) in &self.files {
             let content = name
                 .as_ref()
-                .map(|name| backup(&saved.join(name), context))
+                .map(|name| read_backup(&receipt_dir.join(name), context))
                 .transpose()?;
             files.push((path.clone(), Saved::new(content)));
         }
@@ -104,20 +106,37 @@ impl RuleFiles {
     }
 }
 
-fn backup(path: &Path, context: &FixContext<'_>) -> Result<Vec<u8>> {
+fn read_backup(path: &Path, context: &FixContext<'_>) -> Result<Vec<u8>> {
     let missing = || FixError::Failed(format!("the backup {} is missing", path.display()));
     context.system.read(path)?.ok_or_else(missing)
 }
 
-fn specification(path: &Path, context: &FixContext<'_>) -> Result<ServiceSpec> {
-    ServiceSpec::from_bytes(&backup(path, context)?)
+fn read_spec(path: &Path, context: &FixContext<'_>) -> Result<ServiceSpec> {
+    ServiceSpec::from_bytes(&read_backup(path, context)?)
+}
+
+/// Reverts a firewall change of which only the way back is known.
+async fn revert_firewall(
+    applied: Option<Query>,
+    inverse: Inverse,
+    store: Option<RuleStore>,
+    receipt_dir: &Path,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let edit = FirewallEdit {
+        argv: Vec::new(),
+        rule_edit: None,
+        applied,
+        inverse,
+        store,
+    };
+    edit.revert(receipt_dir, context).await
 }
 
 impl Unversioned {
-    /// What reverting it does.
     pub(super) async fn impacts_of_revert(
         &self,
-        saved: &Path,
+        receipt_dir: &Path,
         context: &FixContext<'_>,
     ) -> Result<Vec<Impact>> {
         Ok(match &self.undo {
@@ -126,10 +145,10 @@ impl Unversioned {
                 backup,
                 before,
                 ..
-            } => impacts::of_restored_file(
+            } => impacts::restored_file_impacts(
                 path,
                 &Saved::stored(before.clone(), backup.clone()),
-                saved,
+                receipt_dir,
                 context,
             )?,
             Undo::Sysctl { .. }
@@ -147,12 +166,8 @@ impl Unversioned {
                 to: before.clone(),
             }],
             Undo::Service { id, before, .. } => {
-                impacts::of_update(
-                    id,
-                    Some(specification(&saved.join(before), context)?),
-                    context,
-                )
-                .await?
+                let spec = read_spec(&receipt_dir.join(before), context)?;
+                impacts::update_impacts(id, Some(spec), context).await?
             }
             Undo::Running | Undo::Stays | Undo::Final {} => Vec::new(),
         })
@@ -204,7 +219,7 @@ impl Change for Unversioned {
         Duration::ZERO
     }
 
-    async fn apply(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {
+    async fn apply(&self, _receipt_dir: &Path, _context: &FixContext<'_>) -> Result<()> {
         Err(FixError::Refused(
             "a receipt of an older format does not record how to apply it".into(),
         ))
@@ -216,14 +231,7 @@ impl Change for Unversioned {
         ))
     }
 
-    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        let firewall = |applied, inverse, store| FirewallEdit {
-            argv: Vec::new(),
-            rule_edit: None,
-            applied,
-            inverse,
-            store,
-        };
+    async fn revert(&self, receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
         match &self.undo {
             Undo::File {
                 path,
@@ -231,20 +239,16 @@ impl Change for Unversioned {
                 before,
                 after,
             } => {
-                let before = Saved::stored(before.clone(), backup.clone());
-                if before.is(context.system.config(path)?.as_deref()) {
-                    return Ok(());
-                }
-                let after = Saved::stored(after.clone(), None);
-                file::replace(
-                    path,
-                    &after,
-                    before.load(saved, context)?.as_deref(),
-                    context,
-                )
+                let edit = file::FileEdit {
+                    path: path.clone(),
+                    before: Saved::stored(before.clone(), backup.clone()),
+                    after: Saved::stored(after.clone(), None),
+                    validation: None,
+                };
+                edit.revert(receipt_dir, context).await
             }
             Undo::Sysctl { key, before } => context.system.set_sysctl(key, before),
-            Undo::Module(load) => load.revert(saved, context).await,
+            Undo::Module(load) => load.revert(receipt_dir, context).await,
             Undo::Run {
                 argv,
                 needed,
@@ -257,39 +261,49 @@ impl Change for Unversioned {
                     .or(unneeded.clone().map(Query::EndsWithNo));
                 let store = kept
                     .as_ref()
-                    .map(|files| files.store(saved, context))
+                    .map(|files| files.load(receipt_dir, context))
                     .transpose()?;
-                firewall(applied, Inverse::Run(argv.clone()), store)
-                    .revert(saved, context)
-                    .await
+                revert_firewall(
+                    applied,
+                    Inverse::Run(argv.clone()),
+                    store,
+                    receipt_dir,
+                    context,
+                )
+                .await
             }
             Undo::NftPut(rule) => {
                 let applied = Query::Nft {
                     rule: rule.clone(),
                     listed: false,
                 };
-                firewall(Some(applied), Inverse::NftInsert(rule.clone()), None)
-                    .revert(saved, context)
-                    .await
+                let inverse = Inverse::NftInsert(rule.clone());
+                revert_firewall(Some(applied), inverse, None, receipt_dir, context).await
             }
             Undo::NftTake(rule) => {
-                firewall(None, Inverse::NftDelete(rule.clone()), None)
-                    .revert(saved, context)
-                    .await
+                revert_firewall(
+                    None,
+                    Inverse::NftDelete(rule.clone()),
+                    None,
+                    receipt_dir,
+                    context,
+                )
+                .await
             }
             Undo::Running => engine::start(context).await,
-            Undo::Address(add) => add.revert(saved, context).await,
-            Undo::Promotion(demote) => demote.revert(saved, context).await,
-            Undo::State { place } => membership::restore(place, saved, context).await,
+            Undo::Address(add) => add.revert(receipt_dir, context).await,
+            Undo::Promotion(demote) => demote.revert(receipt_dir, context).await,
+            Undo::State { place } => state_copy::restore(place, receipt_dir, context).await,
             Undo::Availability { id, before } => {
                 Availability::activation(id, before)
-                    .revert(saved, context)
+                    .revert(receipt_dir, context)
                     .await
             }
             Undo::Service { id, before, after } => {
-                let before = specification(&saved.join(before), context)?;
-                ServiceEdit::new(id, &before, &specification(&saved.join(after), context)?)
-                    .revert(saved, context)
+                let before = read_spec(&receipt_dir.join(before), context)?;
+                let after = read_spec(&receipt_dir.join(after), context)?;
+                ServiceEdit::new(id, &before, &after)
+                    .revert(receipt_dir, context)
                     .await
             }
             Undo::Ingress => ingress::remove(context).await,

@@ -29,10 +29,12 @@ impl RaftKeys {
         let (plain, cipher) = self.open(record)?;
         let mut message = M::decode(plain.as_slice())?;
         change(&mut message);
+
         let mut nonce = [0; 24];
         getrandom::fill(&mut nonce).map_err(|error| io::Error::other(error.to_string()))?;
         let data = cipher.encrypt(&nonce.into(), message.encode_to_vec().as_slice());
         let data = data.map_err(|_| io::Error::other("a raft entry cannot be encrypted"))?;
+
         *record = Encrypted {
             algorithm: SECRETBOX,
             data,
@@ -42,6 +44,7 @@ impl RaftKeys {
         Ok(())
     }
 
+    /// Returns the plain text of a record, and the cipher that decrypted it.
     fn open(&self, record: &[u8]) -> io::Result<(Vec<u8>, XSalsa20Poly1305)> {
         let record = Encrypted::decode(record)?;
         if record.algorithm == FERNET {
@@ -50,10 +53,12 @@ impl RaftKeys {
                 "the raft log is encrypted in FIPS mode",
             ));
         }
+
         let nonce: [u8; 24] = record
             .nonce
             .try_into()
             .map_err(|_| damaged("a raft entry has no nonce"))?;
+
         for key in &self.0 {
             if let Ok(cipher) = XSalsa20Poly1305::new_from_slice(key)
                 && let Ok(plain) = cipher.decrypt(&nonce.into(), record.data.as_slice())

@@ -1,4 +1,4 @@
-//! The newest snapshot and the entries after it, as the engine loads them. Their checksums need no key.
+//! Reads and writes a raft log: the newest snapshot and the entries after it. Verifying their checksums needs no key.
 
 use super::messages::{
     Entry, HardState, MEMBER_CHANGE, Member, MemberChange, Record, Snapshot, SnapshotContent,
@@ -22,7 +22,7 @@ const WRONG_TYPE: &str = "a record has a wrong type";
 /// A raft log whose checksums are right and that has no gap.
 #[derive(Default)]
 pub(crate) struct Log {
-    /// The manager that wrote it.
+    /// The manager that wrote the log.
     pub(crate) owner: Member,
     /// The files that were read, each with its verified length. The engine only appends, so those bytes do not change.
     pub(crate) files: BTreeMap<PathBuf, u64>,
@@ -34,14 +34,13 @@ pub(crate) struct Log {
 impl Log {
     /// Reads and verifies the log below a swarm state.
     pub(crate) fn read(state: &Path) -> io::Result<Self> {
-        let in_file = |path: &Path, error: io::Error| {
-            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-        };
         let mut log = Self::default();
         if let Some((path, _)) = numbered_files(state, SNAPSHOTS, ".snap")?.last() {
             log.read_snapshot(state, path)
-                .map_err(|error| in_file(path, error))?;
+                .map_err(|error| with_path(path, error))?;
         }
+
+        // Start with the segment in which the snapshot ends.
         let segments = numbered_files(state, SEGMENTS, ".wal")?;
         let first = segments
             .iter()
@@ -50,9 +49,12 @@ impl Log {
         let mut crc = 0;
         for (path, _) in &segments[first..] {
             log.read_segment(state, path, &mut crc)
-                .map_err(|error| in_file(path, error))?;
+                .map_err(|error| with_path(path, error))?;
         }
-        if log.owner.raft_id == 0 || log.end().index < log.commit().max(1) {
+
+        let has_owner = log.owner.raft_id != 0;
+        let reaches_commit = log.end().index >= log.commit().max(1);
+        if !has_owner || !reaches_commit {
             return Err(damaged("committed entries are missing from the raft log"));
         }
         Ok(log)
@@ -87,6 +89,7 @@ impl Log {
                 member.addr = addr.to_string();
             }
         };
+
         relocate(&mut self.owner);
         if let Some(snapshot) = &mut self.snapshot {
             keys.edit(&mut snapshot.data, |content: &mut SnapshotContent| {
@@ -99,7 +102,9 @@ impl Log {
             .filter(|entry| entry.kind == MEMBER_CHANGE)
         {
             keys.edit(&mut entry.data, |change: &mut MemberChange| {
-                change.member.iter_mut().for_each(relocate)
+                if let Some(member) = &mut change.member {
+                    relocate(member);
+                }
             })?;
         }
         Ok(())
@@ -109,24 +114,34 @@ impl Log {
     pub(crate) fn write(&self, state: &Path) -> io::Result<()> {
         fs::remove_dir_all(state.join("raft"))?;
         fs::create_dir_all(state.join(SEGMENTS))?;
+        self.write_snapshot(state)?;
+        self.write_segment(state)
+    }
+
+    fn write_snapshot(&self, state: &Path) -> io::Result<()> {
+        let Some(snapshot) = &self.snapshot else {
+            return Ok(());
+        };
+        let data = snapshot.encode_to_vec();
+        let file = SnapshotFile {
+            crc: crc32c::crc32c(&data),
+            data,
+        };
+
         let RaftLog { term, index } = self.start();
-        if let Some(snapshot) = &self.snapshot {
-            let data = snapshot.encode_to_vec();
-            let file = SnapshotFile {
-                crc: crc32c::crc32c(&data),
-                data,
-            };
-            fs::create_dir_all(state.join(SNAPSHOTS))?;
-            fs::write(
-                state.join(format!("{SNAPSHOTS}/{term:016x}-{index:016x}.snap")),
-                file.encode_to_vec(),
-            )?;
-        }
-        let mut out = BufWriter::new(File::create(
-            state.join(format!("{SEGMENTS}/{0:016x}-{0:016x}.wal", 0)),
-        )?);
+        let path = state.join(format!("{SNAPSHOTS}/{term:016x}-{index:016x}.snap"));
+        fs::create_dir_all(state.join(SNAPSHOTS))?;
+        fs::write(path, file.encode_to_vec())
+    }
+
+    /// Writes all entries into a single segment.
+    fn write_segment(&self, state: &Path) -> io::Result<()> {
+        let RaftLog { term, index } = self.start();
+        let path = state.join(format!("{SEGMENTS}/{0:016x}-{0:016x}.wal", 0));
+        let mut out = BufWriter::new(File::create(path)?);
         let mut crc = 0;
         let mut append = |kind, data| segment::write(&mut out, kind, data, &mut crc);
+
         append(segment::CHECKSUM, Vec::new())?;
         append(segment::MEMBER, self.owner.encode_to_vec())?;
         append(
@@ -151,7 +166,7 @@ impl Log {
         }
     }
 
-    fn load(&self, path: &Path) -> io::Result<Vec<u8>> {
+    fn read_within_limit(&self, path: &Path) -> io::Result<Vec<u8>> {
         if self.files.values().sum::<u64>() + path.metadata()?.len() > MAX_BYTES {
             return Err(io::Error::other(format!(
                 "the raft log is larger than {} GiB",
@@ -162,21 +177,23 @@ impl Log {
     }
 
     fn read_snapshot(&mut self, state: &Path, path: &Path) -> io::Result<()> {
-        let bytes = self.load(&state.join(path))?;
+        let bytes = self.read_within_limit(&state.join(path))?;
         let file = SnapshotFile::decode(bytes.as_slice())?;
         if file.data.is_empty() || file.crc != crc32c::crc32c(&file.data) {
             return Err(damaged("the snapshot has a wrong checksum"));
         }
+
         self.snapshot = Some(Snapshot::decode(file.data.as_slice())?);
         self.files.insert(path.to_owned(), bytes.len() as u64);
         Ok(())
     }
 
     fn read_segment(&mut self, state: &Path, path: &Path, crc: &mut u32) -> io::Result<()> {
-        let (records, length) = segment::read(&self.load(&state.join(path))?, crc)?;
+        let (records, length) = segment::read(&self.read_within_limit(&state.join(path))?, crc)?;
         if records.is_empty() {
             return Err(damaged("the file is empty"));
         }
+
         for Record { kind, data, .. } in records {
             match kind {
                 segment::MEMBER => self.owner = Member::decode(data.as_slice())?,
@@ -195,11 +212,14 @@ impl Log {
         if entry.data.is_empty() {
             return Err(damaged(WRONG_TYPE));
         }
+
         // A new leader overwrites the entries that its predecessor could not commit.
-        self.entries.truncate(
-            self.entries
-                .partition_point(|earlier| earlier.index < entry.index),
-        );
+        let kept = self
+            .entries
+            .partition_point(|earlier| earlier.index < entry.index);
+        self.entries.truncate(kept);
+
+        // The snapshot already includes this entry.
         if entry.index <= self.start().index {
             return Ok(());
         }
@@ -212,6 +232,10 @@ impl Log {
         self.entries.push(entry);
         Ok(())
     }
+}
+
+fn with_path(path: &Path, error: io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
 /// The checksum does not cover the type of a record. Fields that are left over show that the type is damaged.
@@ -230,12 +254,12 @@ fn numbered_files(state: &Path, folder: &str, suffix: &str) -> io::Result<Vec<(P
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,
     };
+
     let mut files = Vec::new();
     for entry in entries {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        if let Some((_, index)) = name
-            .strip_suffix(suffix)
-            .and_then(|stem| stem.split_once('-'))
+        if let Some(stem) = name.strip_suffix(suffix)
+            && let Some((_, index)) = stem.split_once('-')
             && let Ok(index) = u64::from_str_radix(index, 16)
         {
             files.push((Path::new(folder).join(name), index));

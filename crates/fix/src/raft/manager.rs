@@ -1,4 +1,4 @@
-//! All that a restore needs from the state of a manager, read and checked in one go.
+//! Reads and verifies everything that a restore needs from the state of a manager.
 
 use super::{Log, RaftKeys, Store, damaged, node_key};
 use std::path::Path;
@@ -8,33 +8,35 @@ use swarm_facts::swarm::Certificate;
 /// A manager that can be restored.
 pub(crate) struct SavedManager {
     pub(crate) cluster_id: String,
-    /// Its log, with all entries committed.
+    /// The log, with all entries marked as committed.
     pub(crate) log: Log,
     pub(crate) keys: RaftKeys,
-    /// What the log holds; none in FIPS mode, whose cipher is not supported.
+    /// The decrypted content of the log. `None` in FIPS mode, whose cipher is not supported.
     pub(crate) store: Option<Store>,
 }
 
 impl SavedManager {
     /// `key_file` is the content of swarm-node.key without autolock.
     pub(crate) fn read(state: &Path, key_file: &[u8]) -> io::Result<Self> {
-        certificate(state, "swarm-root-ca.crt")?;
-        let cluster_id = certificate(state, "swarm-node.crt")?.organisation;
+        // The root certificate is read only to verify it.
+        read_certificate(state, "swarm-root-ca.crt")?;
+        let cluster_id = read_certificate(state, "swarm-node.crt")?.organisation;
         let keys = node_key::raft_keys(key_file)?;
+
         let mut log = Log::read(state)?;
         log.commit_all();
         let store = match Store::replay(&log, &keys) {
             Err(error) if error.kind() == io::ErrorKind::Unsupported => None,
             store => Some(store?),
         };
-        if store
-            .as_ref()
-            .is_some_and(|store| !store.managers.contains_key(&log.owner.raft_id))
+        if let Some(store) = &store
+            && !store.managers.contains_key(&log.owner.raft_id)
         {
             return Err(damaged(
                 "the raft log does not list its own node as a manager",
             ));
         }
+
         Ok(Self {
             cluster_id,
             log,
@@ -44,7 +46,7 @@ impl SavedManager {
     }
 }
 
-fn certificate(state: &Path, name: &str) -> io::Result<Certificate> {
+fn read_certificate(state: &Path, name: &str) -> io::Result<Certificate> {
     let pem = fs::read(state.join("certificates").join(name))
         .map_err(|error| damaged(format!("{name}: {error}")))?;
     swarm_facts::parse::certificate_of_pem(&pem).map_err(|why| damaged(format!("{name}: {why}")))

@@ -188,7 +188,7 @@ pub(super) struct Objects {
     pub(super) configs: Vec<Object>,
 }
 
-/// What services, networks, secrets and configs have in common.
+/// The fields that services, networks, secrets and configs have in common.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Object {
     #[prost(string, tag = 1)]
@@ -213,7 +213,6 @@ pub(super) struct Version {
     pub(super) index: u64,
 }
 
-/// The specification of an object.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Spec {
     #[prost(message, required, tag = 1)]
@@ -227,7 +226,6 @@ pub(super) struct Annotations {
     pub(super) name: String,
 }
 
-/// A node.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Node {
     #[prost(string, tag = 1)]

@@ -1,4 +1,4 @@
-//! The raft state of a manager as it lies on disk: verifying it, reading what it holds, and preparing a copy for a restore.
+//! Verifies and reads the raft state of a manager on disk, and prepares a copy of it for a restore.
 
 mod cipher;
 mod log;
@@ -20,7 +20,7 @@ pub(super) use tasks::is_always_restarted;
 use std::io;
 use std::path::Path;
 
-/// The error for data that is not what its format says.
+/// The error for malformed data.
 pub(super) fn damaged(what: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.into())
 }
@@ -28,12 +28,11 @@ pub(super) fn damaged(what: impl Into<String>) -> io::Error {
 /// How often `docker swarm ca --rotate` has run, according to the state of a manager without autolock.
 pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
     let keys = node_key::raft_keys(&node_key::read(state)?)?;
-    Ok(Store::replay(&Log::read(state)?, &keys)?
-        .root_ca
-        .last_forced_rotation)
+    let store = Store::replay(&Log::read(state)?, &keys)?;
+    Ok(store.root_ca.last_forced_rotation)
 }
 
-/// What tasks keep on the other managers, according to the state of a manager without autolock.
+/// The data that tasks keep on the other managers, according to the state of a manager without autolock.
 pub(super) fn data_on_other_managers(
     state: &Path,
 ) -> io::Result<Vec<swarm_checks::forecast::StrandedData>> {

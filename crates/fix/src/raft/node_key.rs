@@ -21,7 +21,7 @@ pub(crate) const PATH: &str = "certificates/swarm-node.key";
 const RAFT_KEY: &str = "raft-dek";
 const NEXT_RAFT_KEY: &str = "raft-dek-pending";
 
-/// The file of a swarm state.
+/// Reads the key file of a swarm state.
 pub(crate) fn read(state: &Path) -> io::Result<Vec<u8>> {
     let file = swarm_os::input::NODE_KEY.bytes(&state.join(PATH));
     file.map_err(|error| damaged(format!("{PATH}: {error}")))
@@ -32,8 +32,8 @@ pub(crate) fn is_locked(file: &[u8]) -> bool {
     String::from_utf8_lossy(file).contains("ENCRYPTED")
 }
 
-/// The file as it is without autolock; `None` for a wrong unlock key, and for the ciphers of FIPS mode.
-pub(crate) fn unlocked(file: &[u8], unlock_key: &str) -> Option<String> {
+/// Decrypts a key file into the form that it has without autolock. `None` for a wrong unlock key, and in FIPS mode.
+pub(crate) fn decrypt(file: &[u8], unlock_key: &str) -> Option<String> {
     let secret = BASE64_STANDARD_NO_PAD
         .decode(unlock_key.trim().strip_prefix("SWMKEY-1-")?)
         .ok()?;
@@ -42,56 +42,53 @@ pub(crate) fn unlocked(file: &[u8], unlock_key: &str) -> Option<String> {
         .ok()?
         .decrypt(&secret)
         .ok()?;
-    let mut open = Pem::new("PRIVATE KEY", key.as_bytes());
+
+    let mut decrypted = Pem::new("PRIVATE KEY", key.as_bytes());
     for (name, value) in locked.headers().iter() {
-        match name {
-            // Version 0 makes the engine take the unlock key of the swarm as a newer one.
-            "kek-version" => open.headers_mut().add(name, "0").ok()?,
-            RAFT_KEY | NEXT_RAFT_KEY => open
-                .headers_mut()
-                .add(name, &unlocked_header(value, &secret)?)
-                .ok()?,
-            _ => open.headers_mut().add(name, value).ok()?,
-        }
+        let value = match name {
+            // With version 0, the engine treats the swarm's unlock key as newer.
+            "kek-version" => "0".to_owned(),
+            RAFT_KEY | NEXT_RAFT_KEY => decrypt_header(value, &secret)?,
+            _ => value.to_owned(),
+        };
+        decrypted.headers_mut().add(name, &value).ok()?;
     }
+
     Some(pem::encode_config(
-        &open,
+        &decrypted,
         EncodeConfig::new().set_line_ending(LineEnding::LF),
     ))
 }
 
 /// Whether a file with autolock uses the cipher of FIPS mode.
 pub(crate) fn is_fips(file: &[u8]) -> bool {
-    header(file, RAFT_KEY).is_some_and(|key| key.algorithm == FERNET)
+    parse_header(file, RAFT_KEY).is_some_and(|key| key.algorithm == FERNET)
 }
 
 /// The keys of the raft log in a file without autolock.
 pub(super) fn raft_keys(file: &[u8]) -> io::Result<RaftKeys> {
-    let current = header(file, RAFT_KEY)
+    let current = parse_header(file, RAFT_KEY)
         .ok_or_else(|| damaged(format!("{PATH} has no key for the raft log")))?;
     let mut keys = vec![current.data];
-    keys.extend(header(file, NEXT_RAFT_KEY).map(|next| next.data));
+    keys.extend(parse_header(file, NEXT_RAFT_KEY).map(|next| next.data));
     Ok(RaftKeys(keys))
 }
 
-fn header(file: &[u8], name: &str) -> Option<Encrypted> {
+fn parse_header(file: &[u8], name: &str) -> Option<Encrypted> {
     let record = BASE64_STANDARD
         .decode(pem::parse(file).ok()?.headers().get(name)?)
         .ok()?;
     Encrypted::decode(record.as_slice()).ok()
 }
 
-fn unlocked_header(header: &str, secret: &[u8]) -> Option<String> {
-    let data = RaftKeys(vec![secret.to_vec()])
-        .decrypt(&BASE64_STANDARD.decode(header).ok()?)
-        .ok()?;
-    Some(
-        BASE64_STANDARD.encode(
-            Encrypted {
-                data,
-                ..Encrypted::default()
-            }
-            .encode_to_vec(),
-        ),
-    )
+fn decrypt_header(header: &str, secret: &[u8]) -> Option<String> {
+    let encrypted = BASE64_STANDARD.decode(header).ok()?;
+    let data = RaftKeys(vec![secret.to_vec()]).decrypt(&encrypted).ok()?;
+
+    // The default algorithm stands for no encryption.
+    let plain = Encrypted {
+        data,
+        ..Encrypted::default()
+    };
+    Some(BASE64_STANDARD.encode(plain.encode_to_vec()))
 }

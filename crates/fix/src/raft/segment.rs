@@ -10,18 +10,21 @@ use swarm_facts::raft_frame::{FRAME, Frame};
 
 /// The most bytes that come before the data of a record.
 const RECORD_HEAD: usize = 16;
-/// What a disk writes completely or not at all.
+/// A disk writes this many bytes completely or not at all.
 const SECTOR: usize = 512;
 
 /// The verified records of a file, and the number of bytes that they take. `crc` is carried from one file to the next.
 pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usize)> {
-    let (mut records, mut offset) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut offset = 0;
+
     // The engine allocates the file in advance, so it ends in zeros.
-    let written = without_trailing_zeros(bytes);
+    let written = length_without_trailing_zeros(bytes);
     while offset < written {
         let broken = |how: &str| damaged(format!("the record at byte {offset} {how}"));
-        let body = framed(&bytes[offset..]).ok_or_else(|| broken("has a wrong length"))?;
+        let body = strip_frame(&bytes[offset..]).ok_or_else(|| broken("has a wrong length"))?;
         let end = offset + FRAME + body.len();
+
         // A crash in the middle of a write leaves the last sectors empty. Such a record was never acknowledged.
         let is_torn = written.next_multiple_of(SECTOR) < end;
         let record = match Record::decode(body) {
@@ -29,7 +32,8 @@ pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usiz
             Err(_) if is_torn && written <= offset + FRAME + RECORD_HEAD => break,
             Err(_) => return Err(broken("cannot be decoded")),
         };
-        // The first file continues the checksum of files that the engine has deleted.
+
+        // The first file continues the checksum of files that the engine has deleted, so its first value cannot be verified.
         let starts_chain = record.kind == CHECKSUM && *crc == 0;
         if !starts_chain && record.crc != crc32c_append(*crc, &record.data) {
             if is_torn {
@@ -37,6 +41,7 @@ pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usiz
             }
             return Err(broken("has a wrong checksum"));
         }
+
         *crc = record.crc;
         records.push(record);
         offset = end.next_multiple_of(FRAME);
@@ -58,13 +63,14 @@ pub(super) fn write(
         data,
     }
     .encode_to_vec();
+
     out.write_all(&Frame::for_length(body.len()).0)?;
     body.resize(body.len().next_multiple_of(FRAME), 0);
     out.write_all(&body)
 }
 
 /// The record at the start of these bytes, without its frame and padding.
-fn framed(bytes: &[u8]) -> Option<&[u8]> {
+fn strip_frame(bytes: &[u8]) -> Option<&[u8]> {
     let (head, rest) = bytes.split_first_chunk::<FRAME>()?;
     let frame = Frame(*head);
     let length = usize::try_from(frame.length()).ok()?;
@@ -74,7 +80,7 @@ fn framed(bytes: &[u8]) -> Option<&[u8]> {
     fits.then(|| &rest[..length])
 }
 
-fn without_trailing_zeros(mut bytes: &[u8]) -> usize {
+fn length_without_trailing_zeros(mut bytes: &[u8]) -> usize {
     while let Some(shorter) = bytes.strip_suffix(&[0; 4096]) {
         bytes = shorter;
     }

@@ -1,4 +1,4 @@
-//! What a swarm consists of after the committed entries of its raft log.
+//! Replays the committed entries of a raft log, to find the objects of the swarm.
 
 use super::messages::{
     Action, MEMBER_CHANGE, Member, MemberChange, Node, Object, Objects, REMOVE_MEMBER,
@@ -56,10 +56,10 @@ impl Store {
     pub(crate) fn replay(log: &Log, keys: &RaftKeys) -> io::Result<Self> {
         let mut store = Self::default();
         if let Some(snapshot) = &log.snapshot {
-            store.load(SnapshotContent::decode(
-                keys.decrypt(&snapshot.data)?.as_slice(),
-            )?)?;
+            let plain = keys.decrypt(&snapshot.data)?;
+            store.load_snapshot(SnapshotContent::decode(plain.as_slice())?)?;
         }
+
         for entry in log
             .entries
             .iter()
@@ -69,16 +69,15 @@ impl Store {
             if entry.kind == MEMBER_CHANGE {
                 store.change_member(MemberChange::decode(plain.as_slice())?);
             } else {
-                Request::decode(plain.as_slice())?
-                    .actions
-                    .into_iter()
-                    .for_each(|action| store.apply(action));
+                for action in Request::decode(plain.as_slice())?.actions {
+                    store.apply(action);
+                }
             }
         }
         Ok(store)
     }
 
-    /// Such as `2 services, 1 network, 3 nodes`.
+    /// Counts the objects, as in `2 services, 1 network, 3 nodes`.
     pub(crate) fn summary(&self) -> String {
         let mut counts = Vec::new();
         for (kind, objects) in &self.objects {
@@ -88,14 +87,11 @@ impl Store {
         counts.join(", ")
     }
 
-    fn load(&mut self, snapshot: SnapshotContent) -> io::Result<()> {
-        self.managers.extend(
-            snapshot
-                .membership
-                .members
-                .into_iter()
-                .map(|member| (member.raft_id, member)),
-        );
+    fn load_snapshot(&mut self, snapshot: SnapshotContent) -> io::Result<()> {
+        for member in snapshot.membership.members {
+            self.managers.insert(member.raft_id, member);
+        }
+
         let mut saved = Objects::decode(snapshot.objects.as_slice())?;
         for (kind, objects) in [
             (ObjectKind::Service, saved.services),
@@ -103,13 +99,16 @@ impl Store {
             (ObjectKind::Secret, saved.secrets),
             (ObjectKind::Config, saved.configs),
         ] {
-            objects
-                .into_iter()
-                .for_each(|object| self.put(kind, object));
+            for object in objects {
+                self.put(kind, object);
+            }
         }
-        saved.nodes.into_iter().for_each(|node| self.put_node(node));
-        self.tasks
-            .extend(saved.tasks.into_iter().map(|task| (task.id.clone(), task)));
+        for node in saved.nodes {
+            self.put_node(node);
+        }
+        for task in saved.tasks {
+            self.tasks.insert(task.id.clone(), task);
+        }
         self.root_ca = saved.clusters.pop().unwrap_or_default().root_ca;
         Ok(())
     }
@@ -136,10 +135,13 @@ impl Store {
                 None => {}
             }
         }
-        match action.task {
-            Some(task) if removes => drop(self.tasks.remove(&task.id)),
-            Some(task) => drop(self.tasks.insert(task.id.clone(), task)),
-            None => {}
+
+        if let Some(task) = action.task {
+            if removes {
+                self.tasks.remove(&task.id);
+            } else {
+                self.tasks.insert(task.id.clone(), task);
+            }
         }
         match action.node {
             Some(node) if removes => self.remove(ObjectKind::Node, &node.id),
@@ -152,9 +154,9 @@ impl Store {
     }
 
     fn put(&mut self, kind: ObjectKind, object: Object) {
-        if kind != ObjectKind::Network
-            || !PREDEFINED_NETWORKS.contains(&object.spec.annotations.name.as_str())
-        {
+        let name = object.spec.annotations.name.as_str();
+        let is_predefined = kind == ObjectKind::Network && PREDEFINED_NETWORKS.contains(&name);
+        if !is_predefined {
             self.objects
                 .entry(kind)
                 .or_default()

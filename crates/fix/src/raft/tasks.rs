@@ -1,4 +1,4 @@
-//! Tasks as swarm stores them: in the raft log, and in the database of a worker. These answer where no leader can be asked.
+//! Tasks as swarm stores them in the raft log and in a worker's database. We read these if no leader can be asked.
 
 use super::Store;
 use super::messages::Annotations;
@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use swarm_checks::forecast::StrandedData;
 use swarm_model::tasks::local_data::LocalData;
 
+// Values of swarmkit's enums for the state of a task, the restart condition and the type of a mount.
 const RUNNING: u64 = 512;
 const RESTART_NEVER: u64 = 0;
 const BIND: u64 = 0;
@@ -86,10 +87,12 @@ struct Driver {
 }
 
 impl Mount {
-    /// What the task writes to the disks of its node through this mount, if anything.
+    /// Describes the data that a task writes to its node's disks through this mount, if any.
     fn local_data(&self) -> Option<String> {
+        if self.is_read_only {
+            return None;
+        }
         let kind = match self.kind {
-            _ if self.is_read_only => return None,
             VOLUME if self.source.is_empty() => {
                 return Some(LocalData::Path(&self.target).to_string());
             }
@@ -97,15 +100,12 @@ impl Mount {
             BIND => "bind",
             _ => return None,
         };
-        let Driver {
-            name: driver,
-            options,
-        } = self.volume.driver.clone();
+
         let mount = swarm_facts::service::Mount {
             kind: kind.into(),
             source: self.source.clone(),
-            driver,
-            options,
+            driver: self.volume.driver.name.clone(),
+            options: self.volume.driver.options.clone(),
             ..Default::default()
         };
         Some(LocalData::behind(&mount)?.to_string())
@@ -115,31 +115,25 @@ impl Mount {
 impl Store {
     /// The data of replicated tasks on each manager but the one with this node ID.
     pub(super) fn data_on_managers_except(&self, own_id: &str) -> Vec<StrandedData> {
-        let mut stranded = Vec::new();
-        for task in self
-            .tasks
+        self.tasks
             .values()
             .filter(|task| task.status.state == RUNNING && task.slot > 0 && task.node_id != own_id)
-        {
-            let manager = self
-                .managers
-                .values()
-                .find(|member| member.node_id == task.node_id);
-            let source = task
-                .spec
-                .container
-                .mounts
-                .iter()
-                .find_map(Mount::local_data);
-            if let Some((manager, source)) = manager.zip(source) {
-                stranded.push(StrandedData {
-                    service: task.service.name.clone(),
-                    source,
-                    manager: manager.addr.clone(),
-                });
-            }
-        }
-        stranded
+            .filter_map(|task| self.data_on_manager(task))
+            .collect()
+    }
+
+    /// `None` if the task runs on a worker, or has no local data.
+    fn data_on_manager(&self, task: &Task) -> Option<StrandedData> {
+        let manager = self
+            .managers
+            .values()
+            .find(|member| member.node_id == task.node_id)?;
+        let mounts = &task.spec.container.mounts;
+        Some(StrandedData {
+            service: task.service.name.clone(),
+            source: mounts.iter().find_map(Mount::local_data)?,
+            manager: manager.addr.clone(),
+        })
     }
 }
 
@@ -148,9 +142,9 @@ impl Store {
 /// A record begins with the ID of its task, and the specification of a task never changes. So any copy of
 /// the record will do, and the pages of the database need not be read.
 pub(crate) fn is_always_restarted(task_id: &str, database: &[u8]) -> bool {
-    let start = task_id.to_owned().encode_to_vec();
-    let spec = memchr::memmem::find_iter(database, &start)
-        .find_map(|at| spec_after_id(&database[at + start.len()..]));
+    let encoded_id = task_id.to_owned().encode_to_vec();
+    let spec = memchr::memmem::find_iter(database, &encoded_id)
+        .find_map(|offset| spec_after_id(&database[offset + encoded_id.len()..]));
     spec.is_some_and(|spec| {
         spec.restart
             .is_none_or(|policy| policy.condition != RESTART_NEVER && policy.max_attempts == 0)
@@ -164,5 +158,6 @@ fn spec_after_id(record: &[u8]) -> Option<TaskSpec> {
 
     let mut rest = record.strip_prefix(&[META_KEY])?;
     let length = prost::decode_length_delimiter(&mut rest).ok()?;
-    TaskSpec::decode_length_delimited(rest.get(length..)?.strip_prefix(&[SPEC_KEY])?).ok()
+    let spec = rest.get(length..)?.strip_prefix(&[SPEC_KEY])?;
+    TaskSpec::decode_length_delimited(spec).ok()
 }

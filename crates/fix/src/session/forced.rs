@@ -1,28 +1,23 @@
-//! `--force-new-cluster`: the user asks for the last resort. The guards of its operation still decide.
+//! `--force-new-cluster`: the user asks for the last resort explicitly. The operation's own guards still apply.
 
 use super::Swarm;
 use crate::error::{FixError, Result};
 use std::net::IpAddr;
 use swarm_catalogue::{Kind, shows};
+use swarm_diagnosis::judge::Cause;
 use swarm_facts::Host;
-use swarm_facts::engine::Info;
 use swarm_model::remedies::new_cluster::on_request;
-use swarm_model::{CheckContext, Confidence, Step};
+use swarm_model::{CheckContext, Confidence, Finding, Step};
 
-/// The check whose remedy it is.
+/// The check whose remedy is a new cluster.
 pub(crate) const LOST_QUORUM: &str = "swarm/lost-quorum";
 
 impl Swarm {
     /// Makes a new cluster on this node the remedy of the lost quorum.
     ///
     /// # Errors
-    /// If the swarm has a leader, or this node is no manager.
-    pub(super) fn ask_for_new_cluster(&mut self) -> Result<()> {
-        let refused = |why: &str| {
-            FixError::Refused(format!(
-                "{why}, so --force-new-cluster is refused. Nothing was changed"
-            ))
-        };
+    /// If the swarm has a leader, or this node is not a manager.
+    pub(crate) fn ask_for_new_cluster(&mut self) -> Result<()> {
         if self.snapshot.nodes.peek().is_some() {
             return Err(refused("the swarm has a leader"));
         }
@@ -32,35 +27,47 @@ impl Swarm {
             .and_then(on_request)
             .ok_or_else(|| refused("this node is not a manager"))?;
 
-        let mut all = self.diagnosis.all_findings();
-        let mut finding = all.find(|finding| finding.check == LOST_QUORUM).cloned().ok_or_else(|| {
-            refused("the doctor has not seen yet that the leader is lost, and an election can take two minutes")
-        })?;
-        drop(all);
+        let Some(mut finding) = self
+            .diagnosis
+            .all_findings()
+            .find(|finding| finding.check == LOST_QUORUM)
+            .cloned()
+        else {
+            return Err(refused(
+                "the doctor has not seen yet that the leader is lost, and an election can take two minutes",
+            ));
+        };
 
-        // A host that answers at the manager port lowers the check's confidence. The operation finds out who that is.
-        let says_so = |info: &Info| shows(Kind::Leaderless, &info.swarm.error);
-        if host.and_then(|host| host.info.peek()).is_some_and(says_so) {
+        // A host that answers at the manager port lowers the check's confidence. The operation finds out who that is, so the
+        // engine's own error is enough here.
+        if let Some(host) = host
+            && let Some(info) = host.info.peek()
+            && shows(Kind::Leaderless, &info.swarm.error)
+        {
             finding.confidence = Confidence::High;
         }
 
-        // The check's own step names the managers that it has seen to be gone.
-        let mut steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
-        if !steps.any(|step| matches!(step, Step::ForceNewCluster { node, .. } if self.here().is_some_and(|here| node.is(here)))) {
+        // The check's own step is better, because it names the managers that are gone.
+        if !self.offers_new_cluster_here(&finding) {
             finding.remedy = Some(remedy);
         }
 
-        // Another finding, such as a stopped engine elsewhere, may be shown as its cause.
+        // The lost quorum may be listed under another root cause, such as a stopped engine. It takes the place of that cause.
         let mut causes = self.diagnosis.findings.iter_mut();
-        let is_its = |cause: &&mut swarm_diagnosis::judge::Cause| {
-            std::iter::once(&cause.finding)
-                .chain(&cause.consequences)
-                .any(|other| other.check == LOST_QUORUM)
-        };
-        if let Some(cause) = causes.find(is_its) {
+        if let Some(cause) = causes.find(|cause| involves_lost_quorum(cause)) {
             cause.finding = finding;
         }
         Ok(())
+    }
+
+    fn offers_new_cluster_here(&self, finding: &Finding) -> bool {
+        let (Some(remedy), Some(here)) = (&finding.remedy, self.here()) else {
+            return false;
+        };
+        remedy
+            .steps
+            .iter()
+            .any(|step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here)))
     }
 
     /// A manager without a leader knows the others only by their addresses. This adds the names of those that were examined.
@@ -83,7 +90,7 @@ impl Swarm {
     }
 
     /// The addresses of the examined hosts whose own engine says that it is not in this swarm.
-    pub(super) fn departed(&self) -> Vec<IpAddr> {
+    pub(crate) fn departed(&self) -> Vec<IpAddr> {
         let swarm = self.own_host().and_then(Host::swarm_id);
         let roster = CheckContext::new(&self.snapshot).roster();
         let present = roster.nodes().iter().filter_map(|node| node.present);
@@ -91,4 +98,18 @@ impl Swarm {
             .filter(|addr| roster.outsider_at(*addr, swarm).is_some())
             .collect()
     }
+}
+
+fn involves_lost_quorum(cause: &Cause) -> bool {
+    cause.finding.check == LOST_QUORUM
+        || cause
+            .consequences
+            .iter()
+            .any(|finding| finding.check == LOST_QUORUM)
+}
+
+fn refused(why: &str) -> FixError {
+    FixError::Refused(format!(
+        "{why}, so --force-new-cluster is refused. Nothing was changed"
+    ))
 }

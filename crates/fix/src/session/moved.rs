@@ -1,32 +1,47 @@
-//! Moves the only manager to another address, and lets its workers follow. A later run resumes that.
+//! Moves the only manager to another address, and lets its workers join again. A later run resumes an unfinished move.
 
-use super::{Expected, Session, Swarm};
+use super::{Job, Session, Swarm};
+use crate::api::{items, text};
 use crate::backup::{agree, relocate};
 use crate::comparison::Comparison;
-use crate::consent::confirmed;
+use crate::consent::ask_yes_or_no;
+use crate::context::FixContext;
 use crate::decision::{Assessment, Terms};
-use crate::error::Result;
-use crate::job::Job;
+use crate::ended::Ended;
+use crate::error::{Expected, Result};
 use crate::journal::{self, Outcome};
-use crate::ops::{items, text};
+use crate::show;
 use crate::work::Work;
-use crate::{Ended, FixContext, Level, show};
+use serde_json::Value;
+use std::path::Path;
 use swarm_checks::forecast::{Impact, LossKind};
+use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::why::State;
 use swarm_examine::fleet::Reach;
 use swarm_facts::Timestamp;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::remedy::Relocation;
+use swarm_options::Level;
 use swarm_terminal::MessageKind;
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 
-/// The check whose remedy a move is, and which `--confirm` names for the rest of it.
+/// The check whose remedy is a move. `--confirm` also names it to resume a move.
 const STALE_ADDRESS: &str = "swarm/stale-advertise-addr";
 
+/// The result of letting the workers join again.
+#[derive(Default)]
+struct Rejoined {
+    /// One comparison for each worker that has joined.
+    comparisons: Vec<Comparison>,
+    /// One line for each worker that has not.
+    left: Vec<String>,
+    has_failed: bool,
+}
+
 impl Session<'_> {
-    /// Forecasts the move, and makes it once that is decided.
-    pub(super) async fn move_swarm(
+    /// Shows the move with its forecast, gets the consent, and moves the manager.
+    pub(crate) async fn move_swarm(
         &mut self,
         relocation: &Relocation,
         check: &str,
@@ -38,57 +53,44 @@ impl Session<'_> {
             ..Work::default()
         };
         let mut jobs = vec![Job::new((context.here.clone(), Reach::Here), work)];
-        let facts = self.prepare_safely(&mut jobs, swarm, context).await?;
+        let facts = self
+            .prepare_with_safeguards(&mut jobs, swarm, context)
+            .await?;
         let assessment = Assessment::of_jobs(&jobs, &facts);
 
-        let addr = relocation.new;
         let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
         let backup = self
             .fixing
             .receipts
             .state_dir
             .join(format!("before-move-{time}.tar.zst"));
-        self.console
-            .say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
-        show::forecast(self.console, assessment.forecast());
-        self.console.lines(&[
-            format!("back it up to {}", backup.display()),
-            "stop dockerd, and all tasks on this node with it".to_owned(),
-            format!("restore the backup at {addr}. Each worker then has to leave and join again"),
-        ]);
+        self.show_move(relocation, &backup, &assessment);
         self.show_safeguards(&jobs);
         if self.fixing.dry_run {
             self.console.say(MessageKind::Plain, "Nothing was changed.");
             return Ok(Comparison::default());
         }
 
-        if assessment
-            .forecast()
-            .losses
-            .iter()
-            .any(|loss| loss.kind == LossKind::Locked)
-        {
+        let losses = &assessment.forecast().losses;
+        if losses.iter().any(|loss| loss.kind == LossKind::Locked) {
             return Err(ExpectedError::refused(
                 "the swarm was not moved: with autolock, only the unlock key opens its backup"
                     .into(),
             ));
         }
+
         let terms = Terms::new(self.permission, Level::Destructive, check, context);
-        let clearance = agree(
-            assessment,
-            &terms,
-            "--yes with --confirm confirms it",
-            context,
-            self.console,
-        )
-        .await?;
+        let hint = "--yes with --confirm confirms it";
+        let clearance = agree(assessment, &terms, hint, context, self.console).await?;
+
+        // The swarm may have changed while the user was asked.
         let facts = self.survey(context).await?;
         let clearance = clearance.renew(Assessment::of_jobs(&jobs, &facts))?;
-        let comparison = Comparison::new(&jobs, facts, clearance.accepted());
+        let comparison = Comparison::of_jobs(&jobs, facts, clearance.accepted());
 
         for mut job in jobs {
             if job.work.is_safeguard {
-                self.apply_for_good(
+                self.apply_and_close(
                     &mut job,
                     check,
                     "Pin services to their data",
@@ -115,8 +117,20 @@ impl Session<'_> {
         Ok(comparison)
     }
 
-    /// The check of a move that has left workers behind, if this run may go on with it.
-    pub(super) async fn unfinished_move(
+    fn show_move(&self, relocation: &Relocation, backup: &Path, assessment: &Assessment) {
+        let addr = relocation.new;
+        self.console
+            .say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
+        show::forecast(self.console, assessment.forecast());
+        self.console.lines(&[
+            format!("back it up to {}", backup.display()),
+            "stop dockerd, and all tasks on this node with it".to_owned(),
+            format!("restore the backup at {addr}. Each worker then has to leave and join again"),
+        ]);
+    }
+
+    /// Reports an earlier move that has left workers behind. If this run is to resume it, returns the ID of its check.
+    pub(crate) async fn unfinished_move(
         &self,
         swarm: &Swarm,
         context: &FixContext<'_>,
@@ -151,23 +165,15 @@ impl Session<'_> {
         swarm: &Swarm,
         context: &FixContext<'_>,
     ) -> Result<Vec<Node>> {
-        let records = journal::records(self.worker(context)?.receipts, context.system)?;
-        let kept = records
-            .into_iter()
-            .filter_map(|(_, record)| record.ok())
-            .filter(|record| record.outcome != Some(Outcome::RolledBack));
-        let moves = kept.filter(|record| record.steps.iter().any(|step| step.operation.is_move()));
-        let Some(moved_at) = moves.map(|record| record.begun.at).max() else {
+        let Some(moved_at) = self.time_of_last_move(context)? else {
             return Ok(Vec::new());
         };
 
         let entries = context.get("/nodes").await.unwrap_or_default();
-        let older = items(&entries).filter(|entry| {
-            text(&entry["CreatedAt"])
-                .parse()
-                .is_ok_and(|created: Timestamp| created < moved_at)
-        });
-        let older: Vec<&str> = older.map(|entry| text(&entry["ID"])).collect();
+        let older: Vec<&str> = items(&entries)
+            .filter(|entry| was_created_before(entry, moved_at))
+            .map(|entry| text(&entry["ID"]))
+            .collect();
 
         let absent = swarm
             .snapshot
@@ -181,8 +187,19 @@ impl Session<'_> {
             .collect())
     }
 
+    fn time_of_last_move(&self, context: &FixContext<'_>) -> Result<Option<Timestamp>> {
+        let records = journal::records(self.worker(context)?.receipts, context.system)?;
+        Ok(records
+            .into_iter()
+            .filter_map(|(_, record)| record.ok())
+            .filter(|record| record.outcome != Some(Outcome::RolledBack))
+            .filter(|record| record.steps.iter().any(|step| step.operation.is_move()))
+            .map(|record| record.begun.at)
+            .max())
+    }
+
     /// Lets the workers join again over ssh, and gives the verdict on the move.
-    pub(super) async fn finish_move(
+    pub(crate) async fn finish_move(
         &mut self,
         check: &str,
         comparison: Comparison,
@@ -192,71 +209,84 @@ impl Session<'_> {
         swarm.snapshot = self.survey(context).await?;
         let workers = self.workers_left_behind(&swarm, context).await?;
 
-        let question = "Log in to the workers over ssh, and let them join the manager";
-        let is_agreed = if self.permission.yes || workers.is_empty() {
-            self.run.fleet.all_nodes
-        } else {
-            confirmed(
-                self.console,
-                &self.interrupts,
-                question,
-                &context.here,
-                None,
-            )
-            .await?
-        };
-        if is_agreed && !self.run.fleet.all_nodes {
-            self.reach_out(&mut swarm).await;
+        let may_log_in = self.may_log_in(&workers, context).await?;
+        if may_log_in && !self.run.fleet.all_nodes {
+            self.extend_to_all_nodes(&mut swarm).await;
         }
 
-        let mut comparisons = vec![comparison];
-        let mut lines = Vec::new();
-        let mut has_failed = false;
+        let mut rejoined = Rejoined::default();
         for worker in &workers {
-            let name = &worker.name;
             context.ensure_not_interrupted().await?;
-            if is_agreed && !has_failed && swarm.find(&name.into()).is_some() {
-                match Box::pin(self.rejoin(worker, check, &swarm, context)).await {
-                    Ok(comparison) => {
-                        comparisons.push(comparison);
-                        continue;
-                    }
-                    Err(why) => self.console.say(
-                        MessageKind::Bad,
-                        &format!("Failed on {name}: {why}. No further node is changed."),
-                    ),
-                }
-                has_failed = true;
+            let is_reachable = swarm.find(&(&worker.name).into()).is_some();
+            if may_log_in && is_reachable && !rejoined.has_failed {
+                let result = Box::pin(self.rejoin(worker, check, &swarm, context)).await;
+                self.note_rejoin(worker, result, &mut rejoined);
+            } else {
+                rejoined.left.push(describe_left_worker(worker));
             }
-            lines.push(format!(
-                "Left: {name} has to join again. Once ssh reaches it, the same command goes on with that; with --yes it needs --all-nodes."
-            ));
         }
 
-        let diagnosis = if lines.is_empty() {
-            self.after_start(context).await?
-        } else {
-            self.examine().await?
+        self.judge_move(comparison, rejoined, &swarm, context).await
+    }
+
+    async fn may_log_in(&self, workers: &[Node], context: &FixContext<'_>) -> Result<bool> {
+        if self.permission.yes || workers.is_empty() {
+            return Ok(self.run.fleet.all_nodes);
         }
-        .diagnosis;
-        let nodes = Vec::from_iter(
-            swarm
-                .places
-                .iter()
-                .map(|place| Job::new(place.clone(), Work::default())),
-        );
-        let mut vanished = None;
-        for comparison in &mut comparisons {
+
+        let question = "Log in to the workers over ssh, and let them join the manager";
+        ask_yes_or_no(
+            self.console,
+            &self.interrupts,
+            question,
+            &context.here,
+            None,
+        )
+        .await
+    }
+
+    fn note_rejoin(&self, worker: &Node, result: Result<Comparison>, rejoined: &mut Rejoined) {
+        match result {
+            Ok(comparison) => rejoined.comparisons.push(comparison),
+            Err(why) => {
+                let name = &worker.name;
+                self.console.say(
+                    MessageKind::Bad,
+                    &format!("Failed on {name}: {why}. No further node is changed."),
+                );
+                rejoined.has_failed = true;
+                rejoined.left.push(describe_left_worker(worker));
+            }
+        }
+    }
+
+    async fn judge_move(
+        &self,
+        mut of_manager: Comparison,
+        mut rejoined: Rejoined,
+        swarm: &Swarm,
+        context: &FixContext<'_>,
+    ) -> Expected<Ended> {
+        let diagnosis = if rejoined.left.is_empty() {
+            self.examine_after_start(context).await?.diagnosis
+        } else {
+            self.examine().await?.diagnosis
+        };
+
+        // These jobs are empty. They only say which nodes to ask for their containers.
+        let nodes: Vec<Job> = swarm
+            .places
+            .iter()
+            .map(|place| Job::new(place.clone(), Work::default()))
+            .collect();
+        let mut vanished = self.find_vanished(&mut of_manager, &nodes, context).await?;
+        for comparison in &mut rejoined.comparisons {
             vanished = vanished.or(self.find_vanished(comparison, &nodes, context).await?);
         }
-        let all_works = diagnosis.is_settled()
-            && diagnosis
-                .vitals
-                .iter()
-                .all(|vital| vital.state() != State::Broken);
 
-        let exit = (has_failed || vanished.is_some()).then_some(ExitCode::Refused);
-        lines.insert(0, verdict(vanished, lines.is_empty(), all_works));
+        let exit = (rejoined.has_failed || vanished.is_some()).then_some(ExitCode::Refused);
+        let mut lines = vec![verdict(vanished, &rejoined, &diagnosis)];
+        lines.extend(rejoined.left);
         Ok(Ended {
             exit,
             diagnosis: Some(diagnosis),
@@ -266,11 +296,35 @@ impl Session<'_> {
     }
 }
 
-fn verdict(vanished: Option<String>, have_all_joined: bool, all_works: bool) -> String {
-    match vanished {
-        Some(what) => format!("Failed: the swarm has moved, but {what}."),
-        None if !have_all_joined => "The swarm has moved.".into(),
-        None if all_works => "Fixed: the swarm has moved, and each worker has joined it again.".into(),
-        None => "Not confirmed: the swarm has moved with its workers, but the report above does not show that all works.".into(),
+fn was_created_before(node: &Value, time: Timestamp) -> bool {
+    text(&node["CreatedAt"])
+        .parse()
+        .is_ok_and(|created: Timestamp| created < time)
+}
+
+fn describe_left_worker(worker: &Node) -> String {
+    let name = &worker.name;
+    format!(
+        "Left: {name} has to join again. Once ssh reaches it, the same command goes on with that; with --yes it needs --all-nodes."
+    )
+}
+
+fn verdict(vanished: Option<String>, rejoined: &Rejoined, diagnosis: &Diagnosis) -> String {
+    if let Some(what) = vanished {
+        return format!("Failed: the swarm has moved, but {what}.");
+    }
+    if !rejoined.left.is_empty() {
+        return "The swarm has moved.".into();
+    }
+
+    let all_works = diagnosis.is_settled()
+        && diagnosis
+            .vitals
+            .iter()
+            .all(|vital| vital.state() != State::Broken);
+    if all_works {
+        "Fixed: the swarm has moved, and each worker has joined it again.".into()
+    } else {
+        "Not confirmed: the swarm has moved with its workers, but the report above does not show that all works.".into()
     }
 }

@@ -1,13 +1,13 @@
 //! Examines the swarm before and after a fix, and waits until its effects show.
 
-use super::{Expected, SETTLE_TIMEOUT, Session, Stage, Swarm, Tally};
-use crate::FixContext;
+use super::{Job, SETTLE_TIMEOUT, Session, Stage, Swarm, Tally};
 use crate::comparison::Comparison;
-use crate::error::{FixError, Result};
+use crate::context::FixContext;
+use crate::error::{Expected, FixError, Result};
 use crate::goal::{Goal, STARTING_GRACE, Verification};
-use crate::job::Job;
 use crate::problem::Problem;
 use crate::unsettled::vanished;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_diagnosis::policy::Policy;
 use swarm_examine::fleet::Reach;
@@ -22,7 +22,7 @@ const WARM_UP_TIME: Duration = Duration::from_secs(30);
 const RETURN_TIMEOUT: Duration = Duration::from_secs(45);
 /// The pause between two examinations.
 const POLL_INTERVAL: Duration = Duration::from_millis(700);
-/// The same once a fix has taken longer than usual.
+/// The pause once a fix has taken longer than usual.
 const SLOW_POLL_INTERVAL: Duration = Duration::from_secs(4);
 
 impl Session<'_> {
@@ -33,24 +33,27 @@ impl Session<'_> {
     }
 
     async fn examine_by(&self, policy: &Policy) -> Expected<Swarm> {
-        if !self.run.fleet.all_nodes {
-            let (snapshot, diagnosis) = match self.stage {
-                Stage::Live => {
-                    swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?
-                }
-                Stage::Recorded(replay) => replay.examine(policy),
-            };
-            let here = snapshot
-                .hosts
-                .first()
-                .map(|host| host.name.clone())
-                .unwrap_or_default();
-            return Ok(Swarm {
-                snapshot,
-                diagnosis,
-                places: vec![(here, Reach::Here)],
-            });
+        if self.run.fleet.all_nodes {
+            self.examine_all_nodes(policy).await
+        } else {
+            self.examine_this_node(policy).await
         }
+    }
+
+    async fn examine_this_node(&self, policy: &Policy) -> Expected<Swarm> {
+        let (snapshot, diagnosis) = match self.stage {
+            Stage::Live => swarm_examine::examine(&self.run, policy, ExtraFacts::default()).await?,
+            Stage::Recorded(replay) => replay.examine(policy),
+        };
+        let here = snapshot.hosts.first().map(|host| host.name.clone());
+        Ok(Swarm {
+            snapshot,
+            diagnosis,
+            places: vec![(here.unwrap_or_default(), Reach::Here)],
+        })
+    }
+
+    async fn examine_all_nodes(&self, policy: &Policy) -> Expected<Swarm> {
         let run = Run {
             source: swarm_examine::requesting(&self.run.source, policy),
             ..self.run.clone()
@@ -65,10 +68,10 @@ impl Session<'_> {
         })
     }
 
-    /// The swarm once it has started, or at the time limit.
-    pub(super) async fn after_start(&self, context: &FixContext<'_>) -> Expected<Swarm> {
+    /// Examines the swarm until it has finished starting, or the time is up.
+    pub(crate) async fn examine_after_start(&self, context: &FixContext<'_>) -> Expected<Swarm> {
         let deadline = context.system.uptime() + STARTING_GRACE;
-        // The sites get no request while it waits.
+        // Only the final examination sends requests to the sites.
         let quiet = self.policy.clone().with_sites(false);
         loop {
             let swarm = self
@@ -82,9 +85,7 @@ impl Session<'_> {
                     Ok(swarm)
                 };
             }
-            self.interrupts
-                .unless_caught(context.system.sleep(POLL_INTERVAL))
-                .await?;
+            context.pause(POLL_INTERVAL).await?;
         }
     }
 
@@ -100,20 +101,23 @@ impl Session<'_> {
         let policy = &policy
             .clone()
             .with_sites(policy.sites && goal.needs_requests());
-        let (deadline, mut pause) = (context.system.uptime() + limit, POLL_INTERVAL);
+        let deadline = context.system.uptime() + limit;
+        let mut pause = POLL_INTERVAL;
+
         loop {
             let after = self
                 .interrupts
                 .unless_caught(Box::pin(self.examine_by(policy)))
                 .await?;
             let after = after.map_err(|error| FixError::Failed(error.to_string()))?;
-            let ((verification, grace), now) = (
-                goal.judge(&after.diagnosis, &after.snapshot),
-                context.system.uptime(),
-            );
+
+            let (verification, grace) = goal.judge(&after.diagnosis, &after.snapshot);
+            let now = context.system.uptime();
             if grace.is_none_or(|grace| now >= deadline + grace) {
                 return Ok(verification);
             }
+
+            // When the usual time has passed, say once why we are waiting, and poll less often.
             if let Verification::Unknown(why) = verification
                 && pause == POLL_INTERVAL
                 && now >= deadline
@@ -122,13 +126,11 @@ impl Session<'_> {
                     .say(MessageKind::Plain, &format!("Still waiting: {why}."));
                 pause = SLOW_POLL_INTERVAL;
             }
-            self.interrupts
-                .unless_caught(context.system.sleep(pause))
-                .await?;
+            context.pause(pause).await?;
         }
     }
 
-    /// What is gone since these jobs, and does not come back in time.
+    /// Describes something that these jobs have stopped and that does not come back in time.
     pub(crate) async fn find_vanished(
         &self,
         comparison: &mut Comparison,
@@ -142,23 +144,19 @@ impl Session<'_> {
                 return Ok(vanished);
             }
 
+            // A container that came back and then finished its work has not vanished.
             for job in jobs {
                 if let Some(since) = comparison.measured_at(&job.node) {
-                    comparison.finished.extend(
-                        job.finished_containers(since, context)
-                            .await
-                            .unwrap_or_default(),
-                    );
+                    let finished = job.finished_containers(since, context).await;
+                    comparison.finished.extend(finished.unwrap_or_default());
                 }
             }
-            self.interrupts
-                .unless_caught(context.system.sleep(SLOW_POLL_INTERVAL))
-                .await?;
+            context.pause(SLOW_POLL_INTERVAL).await?;
         }
     }
 
-    /// The swarm once it has no new problem and new tasks had the time to fail like the old ones, or after some time.
-    pub(super) async fn settled(
+    /// Examines the swarm until new problems have had time to pass, and the problems of restarted tasks have had time to return.
+    pub(crate) async fn examine_when_settled(
         &self,
         before: &Swarm,
         tally: &Tally,
@@ -166,32 +164,34 @@ impl Session<'_> {
     ) -> Expected<Swarm> {
         let deadline = context.system.uptime() + SETTLE_TIMEOUT;
         loop {
-            let swarm = self.after_start(context).await?;
-            let mut causes = swarm
-                .diagnosis
-                .findings
-                .iter()
-                .map(|cause| Problem::of(&cause.finding));
-            let is_familiar = causes.all(|problem| {
-                before
-                    .diagnosis
-                    .findings
-                    .iter()
-                    .any(|old| Problem::of(&old.finding) == problem)
-            });
+            let swarm = self.examine_after_start(context).await?;
             let now = context.system.uptime();
-            let may_return = tally
-                .engine_cycled
-                .is_some_and(|since| now < since + WARM_UP_TIME)
-                && vanished(&tally.earlier, &swarm.diagnosis)
-                    .iter()
-                    .any(|old| matches!(old.subject, Subject::Service(_)));
-            if !may_return && (is_familiar || now >= deadline) {
+
+            let awaits_new_problem = now < deadline && has_new_cause(&swarm, before);
+            if !awaits_new_problem && !may_problem_return(tally, &swarm, now) {
                 return Ok(swarm);
             }
-            self.interrupts
-                .unless_caught(context.system.sleep(POLL_INTERVAL))
-                .await?;
+            context.pause(POLL_INTERVAL).await?;
         }
     }
+}
+
+fn has_new_cause(after: &Swarm, before: &Swarm) -> bool {
+    !root_problems(after).is_subset(&root_problems(before))
+}
+
+fn root_problems(swarm: &Swarm) -> BTreeSet<Problem> {
+    let causes = swarm.diagnosis.findings.iter();
+    causes.map(|cause| Problem::of(&cause.finding)).collect()
+}
+
+/// After a restart of dockerd, a service's problem may be gone only because its new tasks have not failed yet.
+fn may_problem_return(tally: &Tally, swarm: &Swarm, now: Duration) -> bool {
+    let are_tasks_young = tally
+        .engine_cycled
+        .is_some_and(|since| now < since + WARM_UP_TIME);
+    are_tasks_young
+        && vanished(&tally.earlier, &swarm.diagnosis)
+            .iter()
+            .any(|old| matches!(old.subject, Subject::Service(_)))
 }

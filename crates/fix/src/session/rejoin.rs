@@ -1,17 +1,17 @@
 //! Lets one worker leave and join again, and hands its labels and pins over to its new entry.
 
-use super::{Session, Swarm};
+use super::{Job, Session, Swarm};
+use crate::api::{items, text};
 use crate::comparison::Comparison;
 use crate::consent::ask_at_terminal;
+use crate::context::FixContext;
 use crate::decision::{Assessment, Clearance, Terms};
 use crate::error::{FixError, Result};
-use crate::job::Job;
 use crate::journal::Outcome;
 use crate::lasting::Expiry;
-use crate::ops::{items, text};
 use crate::sequence::{Heading, Shown};
+use crate::show;
 use crate::work::{HostSteps, Rejoin, Work};
-use crate::{FixContext, Level, show};
 use serde_json::Value;
 use std::time::Duration;
 use swarm_checks::forecast::Impact;
@@ -19,6 +19,7 @@ use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::Node;
 use swarm_model::tasks::local_data::successor;
 use swarm_model::{CheckContext, Step};
+use swarm_options::Level;
 use swarm_terminal::MessageKind;
 
 /// How long a worker that has joined may take to become Ready.
@@ -35,37 +36,20 @@ impl Session<'_> {
         let title = format!("Let {} join again", old.name);
         let mut comparison = Comparison::default();
 
-        // An earlier run may have ended between the two halves.
+        // An earlier run may have been interrupted after the join, before it removed the old entry.
         let has_joined = successor(old, &CheckContext::new(&swarm.snapshot)).is_some();
-        if let Some(place) = swarm.find(&(&old.name).into()).filter(|_| !has_joined) {
+        if !has_joined && let Some(place) = swarm.find(&(&old.name).into()) {
             self.console.say(
                 MessageKind::Plain,
                 &format!("... {} leaves and joins again", old.name),
             );
-            let job = Job::new(place.clone(), leave_and_join(old, context).await?);
+            let job = Job::new(place.clone(), rejoin_work(old, context).await?);
             comparison = self.carry_out(job, check, &title, swarm, context).await?;
         }
         wait_for_new_entry(old, context).await?;
 
-        // The forecast of the removal adds the labels and the constraints.
-        let removal = Step::RemoveNode {
-            node: (&context.here).into(),
-            id: old.id.to_string(),
-            manager: false,
-        };
-        let host = HostSteps {
-            check: check.to_owned(),
-            object: None,
-            may_disrupt: true,
-            steps: vec![removal],
-        };
-        let job = Job::new(
-            (context.here.clone(), Reach::Here),
-            Work {
-                host: Some(host),
-                ..Work::default()
-            },
-        );
+        // The safeguards of the removal move the labels and the constraints to the new entry.
+        let job = removal_job(old, check, context);
         self.carry_out(job, check, &title, swarm, context).await?;
         Ok(comparison)
     }
@@ -80,36 +64,31 @@ impl Session<'_> {
         context: &FixContext<'_>,
     ) -> Result<Comparison> {
         let mut jobs = vec![job];
-        let facts = self.prepare_safely(&mut jobs, swarm, context).await?;
+        let facts = self
+            .prepare_with_safeguards(&mut jobs, swarm, context)
+            .await?;
         let assessment = Assessment::of_jobs(&jobs, &facts);
         show::forecast(self.console, assessment.forecast());
         self.show_safeguards(&jobs);
 
-        let ask = async |name: Option<&str>| match name {
-            Some(_) => {
-                ask_at_terminal(
-                    "Go on with the move",
-                    name,
-                    "--yes with --confirm confirms it",
-                    context,
-                    self.console,
-                )
-                .await
-            }
-            None => Ok(()),
-        };
-        let clearance = assessment
-            .decide(
-                &Terms::new(self.permission, Level::Disruptive, check, context),
-                ask,
-            )
-            .await?;
+        let ask = async |name: Option<&str>| self.confirm_loss(name, context).await;
+        let terms = Terms::new(self.permission, Level::Disruptive, check, context);
+        let clearance = assessment.decide(&terms, ask).await?;
 
         for job in &mut jobs {
-            self.apply_for_good(job, check, title, &clearance, context)
+            self.apply_and_close(job, check, title, &clearance, context)
                 .await?;
         }
-        Ok(Comparison::new(&jobs, facts, clearance.accepted()))
+        Ok(Comparison::of_jobs(&jobs, facts, clearance.accepted()))
+    }
+
+    /// `name` is the object at risk. Without one, there is nothing to confirm.
+    async fn confirm_loss(&self, name: Option<&str>, context: &FixContext<'_>) -> Result<()> {
+        if name.is_none() {
+            return Ok(());
+        }
+        let hint = "--yes with --confirm confirms it";
+        ask_at_terminal("Go on with the move", name, hint, context, self.console).await
     }
 
     pub(super) fn show_safeguards(&self, jobs: &[Job]) {
@@ -129,8 +108,8 @@ impl Session<'_> {
         }
     }
 
-    /// Applies a job and closes its receipt. The state before a move leads nowhere, so no verdict puts it back.
-    pub(super) async fn apply_for_good(
+    /// Applies a job and closes its receipt without verifying it. The state before a move does not work, so it is never restored.
+    pub(super) async fn apply_and_close(
         &self,
         job: &mut Job,
         check: &str,
@@ -149,6 +128,7 @@ impl Session<'_> {
             is_shared: true,
             shown,
         };
+
         job.apply(heading, clearance, self, context).await?;
         job.close(Ok(Outcome::DoneHere), self, context)
             .await
@@ -156,7 +136,26 @@ impl Session<'_> {
     }
 }
 
-async fn leave_and_join(old: &Node, context: &FixContext<'_>) -> Result<Work> {
+fn removal_job(old: &Node, check: &str, context: &FixContext<'_>) -> Job {
+    let removal = Step::RemoveNode {
+        node: (&context.here).into(),
+        id: old.id.to_string(),
+        manager: false,
+    };
+    let host = HostSteps {
+        check: check.to_owned(),
+        object: None,
+        may_disrupt: true,
+        steps: vec![removal],
+    };
+    let work = Work {
+        host: Some(host),
+        ..Work::default()
+    };
+    Job::new((context.here.clone(), Reach::Here), work)
+}
+
+async fn rejoin_work(old: &Node, context: &FixContext<'_>) -> Result<Work> {
     let nodes = context.get("/nodes").await?;
     let rejoin = Rejoin {
         id: old.id.to_string(),
@@ -176,25 +175,23 @@ async fn leave_and_join(old: &Node, context: &FixContext<'_>) -> Result<Work> {
 
 /// Waits until the worker is Ready, and its old entry is down.
 async fn wait_for_new_entry(old: &Node, context: &FixContext<'_>) -> Result<()> {
-    let is_live_namesake = |node: &&Value| {
-        node["Description"]["Hostname"] == old.name.as_str() && node["Status"]["State"] != "down"
-    };
-
     let deadline = context.system.uptime() + READY_TIMEOUT;
     while context.system.uptime() < deadline {
         let nodes = context.get("/nodes").await?;
-        let entry = swarm_facts::only(items(&nodes).filter(is_live_namesake));
-        if entry
-            .is_some_and(|new| new["ID"] != old.id.as_str() && new["Status"]["State"] == "ready")
-        {
+        if has_only_new_entry(&nodes, old) {
             return Ok(());
         }
-        context
-            .interrupts
-            .unless_caught(context.system.sleep(Duration::from_secs(1)))
-            .await?;
+        context.pause(Duration::from_secs(1)).await?;
     }
     Err(FixError::Failed(
         "it has joined, but the manager does not list it as Ready".into(),
     ))
+}
+
+fn has_only_new_entry(nodes: &Value, old: &Node) -> bool {
+    let live_entries = items(nodes)
+        .filter(|node| node["Description"]["Hostname"] == old.name.as_str())
+        .filter(|node| node["Status"]["State"] != "down");
+    swarm_facts::only(live_entries)
+        .is_some_and(|new| new["ID"] != old.id.as_str() && new["Status"]["State"] == "ready")
 }

@@ -1,12 +1,12 @@
 //! Forecasts the jobs of a fix, and adds the steps that prevent its losses.
 
-use super::{Session, Swarm};
-use crate::FixContext;
+use super::{Job, Session, Swarm};
+use crate::comparison::Comparison;
+use crate::context::FixContext;
 use crate::decision::Assessment;
 use crate::error::{FixError, Result};
-use crate::job::Job;
 use crate::work::Work;
-use swarm_checks::forecast::Prevention;
+use swarm_checks::forecast::{Forecast, Loss, Prevention};
 use swarm_facts::Snapshot;
 
 /// A step that prevents one loss may cause another, such as a label that opens a node to a database.
@@ -18,8 +18,18 @@ impl Assessment {
     }
 }
 
+impl Comparison {
+    pub(crate) fn of_jobs(jobs: &[Job], before: Snapshot, accepted: &Forecast) -> Self {
+        let mut comparison = Self::new(before, accepted);
+        for job in jobs {
+            comparison.add_plan(&job.node, &job.preview, &job.work.pins);
+        }
+        comparison
+    }
+}
+
 impl Session<'_> {
-    /// Measures all that a forecast needs, on each node of this run.
+    /// Collects the facts that a forecast needs from each node of this run.
     pub(crate) async fn survey(&self, context: &FixContext<'_>) -> Result<Snapshot> {
         if !self.run.fleet.all_nodes {
             return Ok(self
@@ -42,6 +52,7 @@ impl Session<'_> {
             .flat_map(|snapshot| std::mem::take(&mut snapshot.hosts))
             .collect();
 
+        // Take the lists of the swarm from the first snapshot that has the nodes, and preferably the tasks too.
         let of_manager = snapshots.into_iter().min_by_key(|snapshot| {
             (
                 snapshot.nodes.peek().is_none(),
@@ -54,8 +65,8 @@ impl Session<'_> {
         })
     }
 
-    /// Plans the jobs, and adds to them until the forecast knows no further prevention. Returns the facts that it rests on.
-    pub(crate) async fn prepare_safely(
+    /// Plans the jobs, and adds safeguards until the forecast suggests no more. Returns the facts behind that forecast.
+    pub(crate) async fn prepare_with_safeguards(
         &self,
         jobs: &mut Vec<Job>,
         swarm: &Swarm,
@@ -67,18 +78,7 @@ impl Session<'_> {
         for _ in 0..MAX_ROUNDS {
             let mut has_added = false;
             for loss in &Assessment::of_jobs(jobs, &facts).forecast().losses {
-                has_added |= match &loss.prevention {
-                    Some(Prevention::Unlock) => self.add_unlock_key(&loss.object, jobs).await?,
-                    Some(Prevention::Pin(pin)) => add_once(
-                        work_for(Some(&pin.service), jobs, swarm).map(|work| &mut work.pins),
-                        pin,
-                    ),
-                    Some(Prevention::Repair(repair)) => add_once(
-                        work_for(None, jobs, swarm).map(|work| &mut work.repairs),
-                        repair,
-                    ),
-                    None => false,
-                };
+                has_added |= self.add_safeguard(loss, jobs, swarm).await?;
             }
             if !has_added {
                 break;
@@ -86,6 +86,22 @@ impl Session<'_> {
             self.prepare_all(jobs, context).await?;
         }
         Ok(facts)
+    }
+
+    /// Adds the step that prevents a loss, and returns whether the jobs have changed.
+    async fn add_safeguard(&self, loss: &Loss, jobs: &mut Vec<Job>, swarm: &Swarm) -> Result<bool> {
+        match &loss.prevention {
+            Some(Prevention::Unlock) => self.add_unlock_key(&loss.object, jobs).await,
+            Some(Prevention::Pin(pin)) => {
+                let work = work_for_pin(&pin.service, jobs, swarm);
+                Ok(work.is_some_and(|work| add_once(&mut work.pins, pin)))
+            }
+            Some(Prevention::Repair(repair)) => {
+                let work = safeguard_work(jobs, swarm);
+                Ok(work.is_some_and(|work| add_once(&mut work.repairs, repair)))
+            }
+            None => Ok(false),
+        }
     }
 
     async fn prepare_all(&self, jobs: &mut [Job], context: &FixContext<'_>) -> Result<()> {
@@ -107,38 +123,34 @@ impl Session<'_> {
     }
 }
 
-/// The work that updates this service anyway, or else that of a manager before all other jobs.
-fn work_for<'j>(
-    service: Option<&str>,
-    jobs: &'j mut Vec<Job>,
-    swarm: &Swarm,
-) -> Option<&'j mut Work> {
-    let updating = jobs.iter().position(|job| {
-        job.preview
-            .updated_services()
-            .any(|name| Some(name) == service)
-    });
-    if updating.is_none() && !jobs.first()?.work.is_safeguard {
-        let manager = swarm.manager()?.clone();
-        jobs.insert(
-            0,
-            Job::new(
-                manager,
-                Work {
-                    is_safeguard: true,
-                    ..Work::default()
-                },
-            ),
-        );
+/// A pin goes into the job that updates its service anyway, if there is one.
+fn work_for_pin<'j>(service: &str, jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Option<&'j mut Work> {
+    let updating = jobs
+        .iter()
+        .position(|job| job.preview.updated_services().any(|name| name == service));
+    match updating {
+        Some(index) => Some(&mut jobs[index].work),
+        None => safeguard_work(jobs, swarm),
     }
-    Some(&mut jobs[updating.unwrap_or(0)].work)
+}
+
+/// The work that a manager does before all other jobs, which is added on first use. `None` if no manager can be reached.
+fn safeguard_work<'j>(jobs: &'j mut Vec<Job>, swarm: &Swarm) -> Option<&'j mut Work> {
+    if !jobs.first()?.work.is_safeguard {
+        let work = Work {
+            is_safeguard: true,
+            ..Work::default()
+        };
+        jobs.insert(0, Job::new(swarm.manager()?.clone(), work));
+    }
+    Some(&mut jobs[0].work)
 }
 
 /// Returns whether the list has grown.
-fn add_once<T: Clone + PartialEq>(list: Option<&mut Vec<T>>, item: &T) -> bool {
-    let Some(list) = list.filter(|list| !list.contains(item)) else {
+fn add_once<T: Clone + PartialEq>(list: &mut Vec<T>, item: &T) -> bool {
+    if list.contains(item) {
         return false;
-    };
+    }
     list.push(item.clone());
     true
 }

@@ -1,13 +1,13 @@
-//! One examination, with the nodes on which a fix can be made. There may be only this one.
+//! The result of one examination, together with the nodes that a fix can reach.
 
+use crate::plan::Plan;
 use crate::problem::Problem;
-use crate::{Level, Plan};
 use swarm_diagnosis::judge::{Diagnosis, MapNode, Role};
 use swarm_examine::fleet::Reach;
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeName, Snapshot};
-use swarm_model::Severity;
-use swarm_model::{Finding, Step, Subject, Target};
+use swarm_model::{Finding, Severity, Subject, Target};
+use swarm_options::Level;
 
 const UNEXPLAINED_ERRORS: &str = "engine/unexplained-errors";
 
@@ -21,7 +21,7 @@ pub(crate) struct Swarm {
 }
 
 impl Swarm {
-    /// This host, unless it is no node.
+    /// The name of this host. `None` if it is not a node of the swarm.
     pub(crate) fn here(&self) -> Option<&NodeName> {
         self.places
             .iter()
@@ -35,43 +35,43 @@ impl Swarm {
             .any(|(_, reach)| matches!(reach, Reach::Ssh(_)))
     }
 
-    /// The node for a step. This one is the first choice among managers.
+    /// The node on which a step for this target is applied. Among several managers, this host is preferred.
     pub(crate) fn find(&self, target: &Target) -> Option<&Place> {
-        let is_manager = |name: &NodeName| {
-            self.diagnosis
-                .map
-                .spots
-                .iter()
-                .any(|map_node| map_node.label == name.as_str() && is_ready_manager(map_node))
-        };
-        let fitting = self.places.iter().filter(|(name, _)| {
-            target.is(name) || *target == Target::AnyManager && is_manager(name)
-        });
-        // A hostname that two hosts have names neither.
-        let is_unique = |(name, _): &&Place| {
-            self.places
-                .iter()
-                .filter(|(other, _)| other == name)
-                .count()
-                == 1
-        };
-        fitting
-            .filter(is_unique)
+        self.places
+            .iter()
+            .filter(|(name, _)| self.matches_target(name, target) && self.is_unique(name))
             .min_by_key(|(name, reach)| (!matches!(reach, Reach::Here), name))
     }
 
-    /// The steps of a remedy that one of the nodes can apply without a question, as far as they are within a level.
+    fn matches_target(&self, name: &NodeName, target: &Target) -> bool {
+        if target.is(name) {
+            return true;
+        }
+
+        let mut nodes = self.diagnosis.map.spots.iter();
+        *target == Target::AnyManager
+            && nodes.any(|node| node.label == name.as_str() && is_ready_manager(node))
+    }
+
+    /// A hostname that two hosts share identifies neither of them.
+    fn is_unique(&self, name: &NodeName) -> bool {
+        let namesakes = self.places.iter().filter(|(other, _)| other == name);
+        namesakes.count() == 1
+    }
+
+    /// The plan of the first reachable node that has automatic steps in the remedy, limited to `level`.
     pub(crate) fn plan(&self, finding: &Finding, level: Level) -> Plan {
-        let targets = finding
-            .remedy
-            .iter()
-            .flat_map(|remedy| &remedy.steps)
-            .map(Step::target);
-        let mut plans = targets
-            .filter_map(|target| self.find(target))
-            .map(|(node, _)| Plan::of(finding, node).within(level));
-        let own = plans.find(|plan| !plan.here.is_empty() || plan.too_weak.is_some());
-        own.unwrap_or_else(|| Plan::of(finding, &NodeName::default()))
+        for step in finding.remedy.iter().flat_map(|remedy| &remedy.steps) {
+            if let Some((node, _)) = self.find(step.target()) {
+                let plan = Plan::of(finding, node).within(level);
+                if !plan.here.is_empty() || plan.too_weak.is_some() {
+                    return plan;
+                }
+            }
+        }
+
+        // No node has the empty name, so this plan leaves all steps to the user.
+        Plan::of(finding, &NodeName::default())
     }
 
     /// A node that can change services, even if it takes no tasks itself.
@@ -81,13 +81,14 @@ impl Swarm {
             .or_else(|| self.find(&examined))
     }
 
-    /// Drops the note on log lines that no check explains, if they had an explanation until a fix cured their cause.
-    pub(crate) fn forget_cured_errors(&mut self, before: &Diagnosis) {
-        let is_explained_before = |finding: &Finding| {
-            finding.severity == Severity::Info && Problem::of(finding).find(before).is_none()
-        };
+    /// Once a fix has removed a finding, the log lines that it explained look unexplained. This drops the new note about them.
+    pub(crate) fn drop_new_unexplained_errors(&mut self, before: &Diagnosis) {
         self.diagnosis.findings.retain(|cause| {
-            cause.finding.check != UNEXPLAINED_ERRORS || !is_explained_before(&cause.finding)
+            let finding = &cause.finding;
+            let is_new_note = finding.check == UNEXPLAINED_ERRORS
+                && finding.severity == Severity::Info
+                && Problem::of(finding).find(before).is_none();
+            !is_new_note
         });
     }
 

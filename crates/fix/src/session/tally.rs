@@ -1,8 +1,8 @@
-//! What a run of `--fix` has done so far, and the lines with which it ends.
+//! Keeps track of the fixes of one run, and words their verdicts.
 
-use crate::Plan;
 use crate::goal::{Goal, Verification};
-use crate::lasting::{Expiry, limit};
+use crate::lasting::{Expiry, describe_duration};
+use crate::plan::Plan;
 use crate::problem::Problem;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use swarm_model::Finding;
 pub(crate) struct Tally {
     pub(crate) tried: BTreeSet<Problem>,
     pub(crate) applied: Vec<Applied>,
-    /// Why each of the fixes failed that were rolled back.
+    /// The fixes that were rolled back, each with the reason.
     pub(crate) failures: Vec<(Problem, String)>,
     /// The problems whose fix was refused.
     pub(crate) refused: BTreeSet<Problem>,
     /// The root causes from before the first fix, without those that a fix resolved.
     pub(crate) earlier: Vec<Finding>,
-    /// What interrupted fixes have left to do.
+    /// The expiries of interrupted fixes whose stack file was not edited.
     pub(crate) cut_off: Vec<Expiry>,
     /// When the wait for the tasks ended, if a fix stopped or started dockerd.
     pub(crate) engine_cycled: Option<Duration>,
@@ -64,43 +64,31 @@ impl Tally {
         let last = &swarm.diagnosis;
         for fix in self.applied.iter_mut().filter(|fix| !fix.plan.is_shared()) {
             if fix.verification != Verification::Fixed || fix.goal.problem.find(last).is_some() {
-                fix.verification = fix.goal.judge(last, &swarm.snapshot).0;
+                (fix.verification, _) = fix.goal.judge(last, &swarm.snapshot);
             }
         }
     }
 
+    /// The number of failed fixes, whether they were rolled back or are still in place.
     pub(crate) fn failed(&self) -> usize {
-        self.failures.len()
-            + self
-                .applied
-                .iter()
-                .filter(|fix| {
-                    matches!(
-                        fix.verification,
-                        Verification::Failed(_) | Verification::Harmed(_)
-                    )
-                })
-                .count()
+        let still_in_place = self.applied.iter().filter(|fix| fix.has_failed());
+        self.failures.len() + still_in_place.count()
     }
 
     /// The verdict on each fix, with how to undo it.
     pub(crate) fn verdicts(&self, last: &Diagnosis) -> Vec<String> {
-        let applied = self
-            .applied
-            .iter()
-            .flat_map(|fix| [fix.verdict(last)].into_iter().chain(fix.remarks.clone()));
-        applied
-            .chain(
-                self.failures
-                    .iter()
-                    .map(|(_, why)| format!("Failed: {why}.")),
-            )
-            .chain(
-                self.refused
-                    .iter()
-                    .map(|problem| format!("Refused: {problem}; see above.")),
-            )
-            .collect()
+        let mut lines = Vec::new();
+        for fix in &self.applied {
+            lines.push(fix.verdict(last));
+            lines.extend_from_slice(&fix.remarks);
+        }
+        for (_, why) in &self.failures {
+            lines.push(format!("Failed: {why}."));
+        }
+        for problem in &self.refused {
+            lines.push(format!("Refused: {problem}; see above."));
+        }
+        lines
     }
 
     pub(crate) fn has_verdict_on(&self, problem: &Problem) -> bool {
@@ -110,7 +98,7 @@ impl Tally {
     }
 
     /// The last line, which counts each problem once. `unfinished` of the applied fixes have steps left for the user.
-    pub(crate) fn count(&self, left: usize, unfinished: usize) -> String {
+    pub(crate) fn totals_line(&self, left: usize, unfinished: usize) -> String {
         let fixed: Vec<_> = self
             .applied
             .iter()
@@ -138,38 +126,33 @@ impl Tally {
         if left > 0 || is_all_done {
             line += &format!(", {left} left for you");
         }
-        line + if unfinished > 0 {
-            ". The steps above are still to do."
+        if unfinished > 0 {
+            line + ". The steps above are still to do."
         } else {
-            "."
+            line + "."
         }
     }
 }
 
 impl Applied {
+    fn has_failed(&self) -> bool {
+        matches!(
+            self.verification,
+            Verification::Failed(_) | Verification::Harmed(_)
+        )
+    }
+
     fn verdict(&self, last: &Diagnosis) -> String {
         let problem = &self.goal.problem;
         match &self.verification {
             Verification::Fixed => {
-                let until = limit(&self.expiries)
+                let until = describe_duration(&self.expiries)
                     .map(|limit| format!(" {limit}"))
                     .unwrap_or_default();
-                let check = last
-                    .verdicts
-                    .iter()
-                    .find(|verdict| verdict.check == problem.check);
-                let healthy = check
-                    .map(|verdict| verdict.healthy.to_string())
-                    .filter(|state| !state.is_empty());
-                // What a check says of health is true of the whole swarm only if it finds nothing else.
-                let healthy = healthy.filter(|_| {
-                    last.all_findings()
-                        .all(|finding| finding.check != problem.check)
-                });
                 let state = self
                     .goal
                     .proof(last)
-                    .or(healthy)
+                    .or_else(|| healthy_text(&problem.check, last))
                     .unwrap_or_else(|| format!("{problem} is gone"));
                 format!("Fixed{until}: {state}.")
             }
@@ -180,4 +163,20 @@ impl Applied {
             }
         }
     }
+}
+
+/// A check's text for a healthy swarm. It speaks of the whole swarm, so it is true only if the check finds nothing else.
+fn healthy_text(check: &str, diagnosis: &Diagnosis) -> Option<String> {
+    if diagnosis
+        .all_findings()
+        .any(|finding| finding.check == check)
+    {
+        return None;
+    }
+
+    let verdict = diagnosis
+        .verdicts
+        .iter()
+        .find(|verdict| verdict.check == check)?;
+    (!verdict.healthy.is_empty()).then(|| verdict.healthy.to_string())
 }

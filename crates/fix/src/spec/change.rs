@@ -1,19 +1,19 @@
-//! One change in the JSON of a specification, in the form in which the engine stores it.
+//! Applies a [`ServiceChange`] to the JSON of a specification, in the form in which the engine stores it.
 
+use crate::api::text;
 use crate::error::{FixError, Result};
-use crate::ops::text;
 use serde_json::{Value, json};
 use swarm_model::ServiceChange;
 use swarm_model::remedy::shell_line;
 
-/// A list of the specification, which is left out where it is empty.
-fn list(value: &Value) -> Vec<Value> {
+/// Copies a list of the specification. The engine leaves empty lists out, so a missing one counts as empty.
+fn to_list(value: &Value) -> Vec<Value> {
     value.as_array().cloned().unwrap_or_default()
 }
 
 /// Adds an item to a list of the specification, unless it is there.
-fn add(to: &mut Value, item: Value) {
-    let mut items = list(to);
+fn add_item(to: &mut Value, item: Value) {
+    let mut items = to_list(to);
     if !items.contains(&item) {
         items.push(item);
     }
@@ -21,50 +21,62 @@ fn add(to: &mut Value, item: Value) {
 }
 
 /// Removes items from a list of the specification. The engine leaves an empty list out.
-fn remove(from: &mut Value, key: &str, is_meant: impl Fn(&str) -> bool, what: &str) -> Result<()> {
-    let (meant, kept): (Vec<_>, Vec<_>) = list(&from[key])
-        .into_iter()
-        .partition(|item| is_meant(text(item)));
-    let object = if meant.is_empty() {
-        None
+fn remove_items(
+    from: &mut Value,
+    key: &str,
+    is_meant: impl Fn(&str) -> bool,
+    what: &str,
+) -> Result<()> {
+    let mut items = to_list(&from[key]);
+    let count_before = items.len();
+    items.retain(|item| !is_meant(text(item)));
+    if items.len() == count_before {
+        return Err(FixError::Refused(format!(
+            "the service does not have {what}"
+        )));
+    }
+
+    if items.is_empty() {
+        remove_key(from, key);
     } else {
-        from.as_object_mut()
-    };
-    let object =
-        object.ok_or_else(|| FixError::Refused(format!("the service does not have {what}")))?;
-    if kept.is_empty() {
-        object.remove(key);
-    } else {
-        object.insert(key.into(), kept.into());
+        from[key] = items.into();
     }
     Ok(())
 }
 
-fn words(line: &str) -> Result<Value> {
+fn remove_key(object: &mut Value, key: &str) {
+    if let Some(entries) = object.as_object_mut() {
+        entries.remove(key);
+    }
+}
+
+fn split_command(line: &str) -> Result<Value> {
     shlex::split(line)
         .map(Value::from)
         .ok_or_else(|| FixError::Refused("the new command has an open quote".into()))
 }
 
-pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
+pub(super) fn apply_change(change: &ServiceChange, spec: &mut Value) -> Result<()> {
     let task = &mut spec["TaskTemplate"];
     match change {
         ServiceChange::Hostname(name) => task["ContainerSpec"]["Hostname"] = name.as_str().into(),
         ServiceChange::Force => {
             task["ForceUpdate"] = (task["ForceUpdate"].as_u64().unwrap_or(0) + 1).into()
         }
-        ServiceChange::Constraint(new) => add(&mut task["Placement"]["Constraints"], json!(new)),
+        ServiceChange::Constraint(new) => {
+            add_item(&mut task["Placement"]["Constraints"], json!(new))
+        }
         ServiceChange::ConstraintGone(old) => {
-            remove(
+            remove_items(
                 &mut task["Placement"],
                 "Constraints",
-                |it| it == old,
+                |constraint| constraint == old,
                 &format!("the constraint {old}"),
             )?;
         }
-        ServiceChange::Network(id) => add(&mut task["Networks"], json!({"Target": id})),
+        ServiceChange::Network(id) => add_item(&mut task["Networks"], json!({"Target": id})),
         ServiceChange::HostEntry(name, addr) => {
-            add(
+            add_item(
                 &mut task["ContainerSpec"]["Hosts"],
                 json!(format!("{addr} {name}")),
             );
@@ -78,71 +90,42 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::MemoryLimit(mib) => {
             task["Resources"]["Limits"]["MemoryBytes"] = (mib << 20).into()
         }
-        ServiceChange::CpuLimit(0) => drop(
-            task["Resources"]["Limits"]
-                .as_object_mut()
-                .and_then(|all| all.remove("NanoCPUs")),
-        ),
+        ServiceChange::CpuLimit(0) => remove_key(&mut task["Resources"]["Limits"], "NanoCPUs"),
         ServiceChange::CpuLimit(cpus) => {
             task["Resources"]["Limits"]["NanoCPUs"] = (u64::from(*cpus) * 1_000_000_000).into()
         }
         ServiceChange::ProcessLimit(count) => task["Resources"]["Limits"]["Pids"] = (*count).into(),
         ServiceChange::FileLimit(count) => {
-            let others = list(&task["ContainerSpec"]["Ulimits"])
-                .into_iter()
-                .filter(|limit| limit["Name"] != "nofile");
-            task["ContainerSpec"]["Ulimits"] = others
-                .chain([json!({"Name": "nofile", "Soft": count, "Hard": count})])
-                .collect();
+            let mut limits = to_list(&task["ContainerSpec"]["Ulimits"]);
+            limits.retain(|limit| limit["Name"] != "nofile");
+            limits.push(json!({"Name": "nofile", "Soft": count, "Hard": count}));
+            task["ContainerSpec"]["Ulimits"] = limits.into();
         }
         ServiceChange::HealthStartPeriod(minutes) => {
             task["ContainerSpec"]["Healthcheck"]["StartPeriod"] =
                 (u64::from(*minutes) * 60_000_000_000).into()
         }
         ServiceChange::Image(image) => task["ContainerSpec"]["Image"] = image.as_str().into(),
-        ServiceChange::Arguments(line) => task["ContainerSpec"]["Args"] = words(line)?,
-        ServiceChange::Entrypoint(line) => task["ContainerSpec"]["Command"] = words(line)?,
+        ServiceChange::Arguments(line) => task["ContainerSpec"]["Args"] = split_command(line)?,
+        ServiceChange::Entrypoint(line) => task["ContainerSpec"]["Command"] = split_command(line)?,
         ServiceChange::Replicas(count) => spec["Mode"]["Replicated"]["Replicas"] = (*count).into(),
         ServiceChange::RestartAny => task["RestartPolicy"]["Condition"] = "any".into(),
         ServiceChange::AttemptsUnlimited => task["RestartPolicy"]["MaxAttempts"] = 0.into(),
         ServiceChange::HealthCommand(line) => {
-            let test = &mut task["ContainerSpec"]["Healthcheck"]["Test"];
-            // The image may have no shell.
-            *test = match shlex::split(line)
-                .filter(|words| test[0] == "CMD" && shell_line(words) == *line)
-            {
-                Some(words) => std::iter::once("CMD".to_owned()).chain(words).collect(),
-                None => json!(["CMD-SHELL", line]),
-            };
+            set_health_command(&mut task["ContainerSpec"]["Healthcheck"]["Test"], line);
         }
-        ServiceChange::Unprinted { change, .. } => make(change, spec)?,
+        ServiceChange::Unprinted { change, .. } => apply_change(change, spec)?,
         ServiceChange::StopFirst => spec["UpdateConfig"]["Order"] = "stop-first".into(),
         ServiceChange::Label(name, value) => spec["Labels"][name] = value.as_str().into(),
-        ServiceChange::LabelGone(name) => drop(
-            spec["Labels"]
-                .as_object_mut()
-                .and_then(|all| all.remove(name)),
-        ),
+        ServiceChange::LabelGone(name) => remove_key(&mut spec["Labels"], name),
         ServiceChange::Environment { name, value } => {
-            let pair = json!(format!("{name}={value}"));
-            let mut list = list(&task["ContainerSpec"]["Env"]);
-            // Of several entries with one name the last would win, so all of them go.
-            let is_old = |entry: &Value| text(entry).split('=').next() == Some(name);
-            let at = list.iter().position(is_old).unwrap_or(list.len());
-            list.retain(|entry| !is_old(entry));
-            list.insert(at, pair);
-            task["ContainerSpec"]["Env"] = list.into();
+            set_variable(&mut task["ContainerSpec"]["Env"], name, value)
         }
         ServiceChange::HostEntryGone { name, addr } => {
-            // As in a hosts file: the address, followed by its names.
-            let is_meant = |line: &str| {
-                let mut words = line.split_whitespace();
-                words.next() == Some(addr) && words.any(|word| word == name)
-            };
-            remove(
+            remove_items(
                 &mut task["ContainerSpec"],
                 "Hosts",
-                is_meant,
+                |line| is_host_entry(line, name, addr),
                 &format!("the host entry {name}:{addr}"),
             )?;
         }
@@ -151,29 +134,60 @@ pub(super) fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
             from,
             to,
             ..
-        } => {
-            let mut ports = list(&spec["EndpointSpec"]["Ports"]);
-            let mut matching = ports
-                .iter_mut()
-                .filter(|port| port["PublishedPort"] == *published && port["TargetPort"] == *from);
-            match (matching.next(), matching.next()) {
-                (Some(port), None) => port["TargetPort"] = (*to).into(),
-                _ => {
-                    let why = format!(
-                        "the published port {published} does not have exactly one target port {from}"
-                    );
-                    return Err(FixError::Refused(why));
-                }
-            }
-            spec["EndpointSpec"]["Ports"] = ports.into();
-        }
+        } => change_target_port(spec, *published, *from, *to)?,
     }
+    Ok(())
+}
+
+/// Keeps the form `CMD` if the new command needs no shell, because the image may have none.
+fn set_health_command(test: &mut Value, line: &str) {
+    if test[0] == "CMD"
+        && let Some(mut words) = shlex::split(line)
+        && shell_line(&words) == line
+    {
+        words.insert(0, "CMD".to_owned());
+        *test = words.into();
+    } else {
+        *test = json!(["CMD-SHELL", line]);
+    }
+}
+
+/// Of several entries with one name the last would win, so all of them are replaced by one.
+fn set_variable(env: &mut Value, name: &str, value: &str) {
+    let is_old = |entry: &Value| text(entry).split('=').next() == Some(name);
+
+    let mut entries = to_list(env);
+    let index = entries.iter().position(is_old).unwrap_or(entries.len());
+    entries.retain(|entry| !is_old(entry));
+    entries.insert(index, format!("{name}={value}").into());
+    *env = entries.into();
+}
+
+/// An entry is written as in a hosts file: the address, followed by its names.
+fn is_host_entry(line: &str, name: &str, addr: &str) -> bool {
+    let mut words = line.split_whitespace();
+    words.next() == Some(addr) && words.any(|word| word == name)
+}
+
+fn change_target_port(spec: &mut Value, published: u16, from: u16, to: u16) -> Result<()> {
+    let mut ports = to_list(&spec["EndpointSpec"]["Ports"]);
+    let mut matching = ports
+        .iter_mut()
+        .filter(|port| port["PublishedPort"] == published && port["TargetPort"] == from);
+    let (Some(port), None) = (matching.next(), matching.next()) else {
+        return Err(FixError::Refused(format!(
+            "the published port {published} does not have exactly one target port {from}"
+        )));
+    };
+
+    port["TargetPort"] = to.into();
+    spec["EndpointSpec"]["Ports"] = ports.into();
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::make;
+    use super::apply_change;
     use serde_json::json;
     use swarm_model::ServiceChange;
 
@@ -207,7 +221,7 @@ mod tests {
                 beside: Vec::new(),
             },
         ] {
-            make(&change, &mut spec).unwrap();
+            apply_change(&change, &mut spec).unwrap();
         }
         let after = json!({
             "Name": "nifi",
@@ -239,7 +253,7 @@ mod tests {
             },
             ServiceChange::ConstraintGone("node.role==worker".into()),
         ] {
-            assert!(make(&change, &mut spec.clone()).is_err());
+            assert!(apply_change(&change, &mut spec.clone()).is_err());
         }
     }
 }

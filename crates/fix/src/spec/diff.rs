@@ -1,8 +1,7 @@
-//! What an update changes in a service, in the terms of a stack file.
+//! Compares two specifications of a service, and names the changed settings as a stack file does.
 
-use super::ServiceSpec;
-use crate::lasting::Owner;
-use crate::ops::{items, text};
+use super::{Owner, ServiceSpec};
+use crate::api::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,11 +11,11 @@ use swarm_redaction::{is_secret, redact_output};
 /// The changes to one service.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ServiceDiff {
-    /// Its full name.
+    /// The full name of the service.
     pub service: String,
-    /// The images that it runs before and after.
+    /// The image before and after, without its digest.
     pub images: [String; 2],
-    /// Who deploys it.
+    /// The tool that deploys the service.
     pub owner: Owner,
     /// Whether swarm replaces its tasks.
     pub restarts: bool,
@@ -27,30 +26,31 @@ pub struct ServiceDiff {
 /// One setting before and after. `Null` means that it is not set.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Setting {
-    /// Its keys below the service, such as `environment` and `PORT`.
+    /// The path of keys below the service, such as `environment` and `PORT`.
     pub key: Vec<String>,
-    /// The value before.
     pub old: Value,
-    /// The value after.
     pub new: Value,
-    /// How far the keys and values are those of a stack file.
     pub form: Form,
 }
 
 /// Whether a setting can be written into a stack file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Form {
-    /// It can.
+    /// The keys and values are those of a stack file.
     StackFile,
-    /// Its values are masked.
+    /// The values are masked, so they cannot be written.
     Secret,
-    /// It is known only as the engine stores it.
+    /// The setting is known only in the engine's form.
     Engine,
 }
 
+/// The values of a specification, by their form and their path of keys.
+type FlatSpec = BTreeMap<(Form, Vec<String>), Value>;
+
+/// Converts a value from the engine's form to that of a stack file.
 type Convert = fn(&Value) -> Value;
 
-/// Places in a specification, with their keys in a stack file.
+/// JSON pointers into a specification, each with its key in a stack file.
 const PLACES: &[(&str, &str, Convert)] = &[
     ("/TaskTemplate/ContainerSpec/Image", "image", Value::clone),
     (
@@ -65,10 +65,22 @@ const PLACES: &[(&str, &str, Convert)] = &[
         Value::clone,
     ),
     ("/TaskTemplate/ContainerSpec/Args", "command", Value::clone),
-    ("/TaskTemplate/ContainerSpec/Env", "environment", variables),
+    (
+        "/TaskTemplate/ContainerSpec/Env",
+        "environment",
+        convert_variables,
+    ),
     ("/TaskTemplate/ContainerSpec/Labels", "labels", Value::clone),
-    ("/TaskTemplate/ContainerSpec/Hosts", "extra_hosts", hosts),
-    ("/TaskTemplate/ContainerSpec/Ulimits", "ulimits", ulimits),
+    (
+        "/TaskTemplate/ContainerSpec/Hosts",
+        "extra_hosts",
+        convert_hosts,
+    ),
+    (
+        "/TaskTemplate/ContainerSpec/Ulimits",
+        "ulimits",
+        convert_ulimits,
+    ),
     (
         "/TaskTemplate/ContainerSpec/Healthcheck/Test",
         "healthcheck.test",
@@ -77,17 +89,17 @@ const PLACES: &[(&str, &str, Convert)] = &[
     (
         "/TaskTemplate/ContainerSpec/Healthcheck/StartPeriod",
         "healthcheck.start_period",
-        seconds,
+        format_seconds,
     ),
     (
         "/TaskTemplate/Resources/Limits/MemoryBytes",
         "deploy.resources.limits.memory",
-        bytes,
+        format_bytes,
     ),
     (
         "/TaskTemplate/Resources/Limits/NanoCPUs",
         "deploy.resources.limits.cpus",
-        cpus,
+        format_cpus,
     ),
     (
         "/TaskTemplate/Resources/Limits/Pids",
@@ -97,12 +109,12 @@ const PLACES: &[(&str, &str, Convert)] = &[
     (
         "/TaskTemplate/Resources/Reservations/MemoryBytes",
         "deploy.resources.reservations.memory",
-        bytes,
+        format_bytes,
     ),
     (
         "/TaskTemplate/Resources/Reservations/NanoCPUs",
         "deploy.resources.reservations.cpus",
-        cpus,
+        format_cpus,
     ),
     (
         "/TaskTemplate/RestartPolicy/Condition",
@@ -127,60 +139,70 @@ const PLACES: &[(&str, &str, Convert)] = &[
         Value::clone,
     ),
     ("/EndpointSpec/Mode", "deploy.endpoint_mode", Value::clone),
-    ("/EndpointSpec/Ports", "ports", ports),
+    ("/EndpointSpec/Ports", "ports", convert_ports),
 ];
 
-/// What docker sets by itself.
+/// The values that Docker sets by itself, which a diff leaves out.
 const DERIVED: [&str; 3] = [
     "/TaskTemplate/ForceUpdate",
     "/TaskTemplate/Placement/Platforms",
     "/Labels/com.docker.stack.image",
 ];
 
+/// Leading keys that add nothing to the name of a setting.
+const OBVIOUS_KEYS: [&str; 7] = [
+    "TaskTemplate",
+    "ContainerSpec",
+    "deploy",
+    "environment",
+    "limits",
+    "placement",
+    "resources",
+];
+
 impl ServiceDiff {
     /// Compares two specifications. `networks` is the engine's list of networks.
     pub fn new(before: &ServiceSpec, after: &ServiceSpec, owner: Owner, networks: &Value) -> Self {
-        let images = [before, after].map(|spec| {
-            spec.image()
-                .split('@')
-                .next()
-                .unwrap_or_default()
-                .to_owned()
-        });
-        let (old, new) = (
-            flattened(before.0.clone(), networks),
-            flattened(after.0.clone(), networks),
-        );
-        let keys: BTreeSet<_> = old
+        let images = [before, after].map(image_without_digest);
+        let old = flatten(before.0.clone(), networks);
+        let new = flatten(after.0.clone(), networks);
+        let changed: BTreeSet<_> = old
             .keys()
             .chain(new.keys())
-            .filter(|key| old.get(key) != new.get(key))
+            .filter(|place| old.get(place) != new.get(place))
             .collect();
-        let setting = |place: &(Form, Vec<String>)| {
+
+        let mut settings = Vec::new();
+        for place in changed {
             let (form, key) = place.clone();
-            let [old, new] = match &key[..] {
-                // The digest matters only if the tag has moved.
-                [only] if only == "image" && images[0] != images[1] => {
-                    images.clone().map(Value::from)
-                }
-                _ => [&old, &new].map(|all| all.get(place).cloned().unwrap_or_default()),
+            // The digest of an image is worth showing only if the tag stays the same.
+            let [old, new] = if key == ["image"] && images[0] != images[1] {
+                images.clone().map(Value::from)
+            } else {
+                [&old, &new].map(|spec| spec.get(place).cloned().unwrap_or_default())
             };
-            Setting {
+            let setting = Setting {
                 key,
                 old,
                 new,
                 form,
-            }
-            .without_secrets()
-        };
+            };
+            settings.push(setting.without_secrets());
+        }
+
         Self {
             service: before.name().to_owned(),
             restarts: after.replaces_tasks_of(before),
-            settings: keys.into_iter().map(setting).collect(),
+            settings,
             images,
             owner,
         }
     }
+}
+
+fn image_without_digest(spec: &ServiceSpec) -> String {
+    let name = spec.image().split('@').next();
+    name.unwrap_or_default().to_owned()
 }
 
 impl Setting {
@@ -194,56 +216,45 @@ impl Setting {
             .into_iter()
             .filter(|value| !value.is_null())
         {
-            let whole = shown(value);
+            let whole = format_value(value);
             let masked = if is_named_secret {
                 "***".into()
             } else {
                 redact_output(&whole)
             };
             if masked != whole {
-                (*value, self.form) = (masked.into(), self.form.max(Form::Secret));
+                *value = masked.into();
+                self.form = self.form.max(Form::Secret);
             }
         }
         self
     }
 }
 
-/// Such as `memory: 32M → 256M`.
+/// Formats a setting as in `memory: 32M → 256M`.
 impl fmt::Display for Setting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_obvious = |key: &&str| {
-            [
-                "TaskTemplate",
-                "ContainerSpec",
-                "deploy",
-                "environment",
-                "limits",
-                "placement",
-                "resources",
-            ]
-            .contains(key)
-        };
         let keys: Vec<&str> = self
             .key
             .iter()
             .map(String::as_str)
-            .skip_while(is_obvious)
+            .skip_while(|key| OBVIOUS_KEYS.contains(key))
             .collect();
         write!(
             f,
             "{}: {} → {}",
             keys.join(" "),
-            shown(&self.old),
-            shown(&self.new)
+            format_value(&self.old),
+            format_value(&self.new)
         )
     }
 }
 
-fn shown(value: &Value) -> String {
+fn format_value(value: &Value) -> String {
     match value {
         Value::Null => "(none)".to_owned(),
         Value::String(text) => text.clone(),
-        Value::Array(list) => list.iter().map(shown).collect::<Vec<_>>().join(" "),
+        Value::Array(list) => list.iter().map(format_value).collect::<Vec<_>>().join(" "),
         port if port["published"].is_number() => {
             format!(
                 "{}:{}/{}",
@@ -256,104 +267,124 @@ fn shown(value: &Value) -> String {
     }
 }
 
-fn flattened(mut spec: Value, networks: &Value) -> BTreeMap<(Form, Vec<String>), Value> {
-    let mut take = |pointer: &str| {
-        spec.pointer_mut(pointer)
-            .map(Value::take)
-            .filter(|value| !value.is_null())
-    };
-    DERIVED.iter().for_each(|pointer| drop(take(pointer)));
-    let mut open: Vec<(Form, Vec<String>, Value)> = Vec::new();
-    for (pointer, key, convert) in PLACES {
-        open.extend(take(pointer).map(|value| {
-            (
-                Form::StackFile,
-                key.split('.').map(str::to_owned).collect(),
-                convert(&value),
-            )
-        }));
+fn flatten(mut spec: Value, networks: &Value) -> FlatSpec {
+    for pointer in DERIVED {
+        take(&mut spec, pointer);
     }
-    if let Some(attached) = take("/TaskTemplate/Networks") {
-        let name = |own: &Value| {
-            items(networks)
-                .find(|network| network["Id"] == own["Target"])
-                .map_or(&own["Target"], |network| &network["Name"])
-                .clone()
-        };
-        let aliases: BTreeSet<&str> = items(&attached)
-            .flat_map(|own| items(&own["Aliases"]))
-            .map(text)
-            .collect();
-        open.push((
-            Form::Engine,
-            vec!["aliases".to_owned()],
-            aliases.into_iter().collect(),
-        ));
-        open.push((
-            Form::StackFile,
-            vec!["networks".to_owned()],
-            items(&attached).map(name).collect(),
-        ));
-    }
-    open.push((Form::Engine, Vec::new(), spec));
 
-    let mut all = BTreeMap::new();
-    while let Some((form, key, value)) = open.pop() {
-        match value {
-            Value::Object(entries) => open.extend(
-                entries
-                    .into_iter()
-                    .map(|(name, value)| (form, [&key[..], &[name]].concat(), value)),
-            ),
-            Value::Array(list) if list.is_empty() => {}
-            Value::Null => {}
-            leaf => drop(all.insert((form, key), leaf)),
+    let mut flat = FlatSpec::new();
+    for (pointer, key, convert) in PLACES {
+        if let Some(value) = take(&mut spec, pointer) {
+            let key: Vec<&str> = key.split('.').collect();
+            add_leaves(&mut flat, Form::StackFile, &key, convert(&value));
         }
     }
-    all
+
+    if let Some(attached) = take(&mut spec, "/TaskTemplate/Networks") {
+        let aliases: BTreeSet<&str> = items(&attached)
+            .flat_map(|attachment| items(&attachment["Aliases"]))
+            .map(text)
+            .collect();
+        add_leaves(
+            &mut flat,
+            Form::Engine,
+            &["aliases"],
+            aliases.into_iter().collect(),
+        );
+
+        let names =
+            items(&attached).map(|attachment| network_name(&attachment["Target"], networks));
+        add_leaves(&mut flat, Form::StackFile, &["networks"], names.collect());
+    }
+
+    // The remaining values have no known key in a stack file.
+    add_leaves(&mut flat, Form::Engine, &[], spec);
+    flat
 }
 
-fn variables(list: &Value) -> Value {
+/// Takes a value out of a specification, and leaves null in its place.
+fn take(spec: &mut Value, pointer: &str) -> Option<Value> {
+    spec.pointer_mut(pointer)
+        .map(Value::take)
+        .filter(|value| !value.is_null())
+}
+
+/// Adds the scalars and the non-empty lists in `value`, each under its own path of keys.
+fn add_leaves(flat: &mut FlatSpec, form: Form, key: &[&str], value: Value) {
+    match value {
+        Value::Object(entries) => {
+            for (name, inner) in entries {
+                add_leaves(flat, form, &[key, &[&name]].concat(), inner);
+            }
+        }
+        Value::Array(list) if list.is_empty() => {}
+        Value::Null => {}
+        leaf => {
+            let key = key.iter().map(ToString::to_string).collect();
+            flat.entry((form, key)).or_insert(leaf);
+        }
+    }
+}
+
+/// Falls back to the ID if the engine does not list the network.
+fn network_name(id: &Value, networks: &Value) -> Value {
+    match items(networks).find(|network| network["Id"] == *id) {
+        Some(network) => network["Name"].clone(),
+        None => id.clone(),
+    }
+}
+
+fn convert_variables(list: &Value) -> Value {
     items(list)
         .filter_map(|entry| text(entry).split_once('='))
         .collect()
 }
 
-fn hosts(list: &Value) -> Value {
+fn convert_hosts(list: &Value) -> Value {
     items(list)
         .filter_map(|line| text(line).split_once(' '))
         .map(|(addr, name)| format!("{name}:{addr}"))
         .collect()
 }
 
-fn ulimits(list: &Value) -> Value {
-    let amount = |limit: &Value| {
-        if limit["Soft"] == limit["Hard"] {
-            limit["Soft"].clone()
-        } else {
-            json!({"soft": limit["Soft"], "hard": limit["Hard"]})
-        }
-    };
+fn convert_ulimits(list: &Value) -> Value {
     items(list)
-        .map(|limit| (text(&limit["Name"]), amount(limit)))
+        .map(|limit| (text(&limit["Name"]), ulimit_value(limit)))
         .collect()
 }
 
-fn ports(list: &Value) -> Value {
-    items(list).map(|port| json!({"target": port["TargetPort"], "published": port["PublishedPort"].as_u64().unwrap_or(0), "protocol": port["Protocol"], "mode": port["PublishMode"]})).collect()
+fn ulimit_value(limit: &Value) -> Value {
+    if limit["Soft"] == limit["Hard"] {
+        limit["Soft"].clone()
+    } else {
+        json!({"soft": limit["Soft"], "hard": limit["Hard"]})
+    }
 }
 
-fn seconds(nanoseconds: &Value) -> Value {
+fn convert_ports(list: &Value) -> Value {
+    items(list).map(convert_port).collect()
+}
+
+fn convert_port(port: &Value) -> Value {
+    json!({
+        "target": port["TargetPort"],
+        "published": port["PublishedPort"].as_u64().unwrap_or(0),
+        "protocol": port["Protocol"],
+        "mode": port["PublishMode"],
+    })
+}
+
+fn format_seconds(nanoseconds: &Value) -> Value {
     format!("{}s", nanoseconds.as_f64().unwrap_or(0.0) / 1e9).into()
 }
 
-fn cpus(billionths: &Value) -> Value {
+fn format_cpus(billionths: &Value) -> Value {
     (billionths.as_f64().unwrap_or(0.0) / 1e9)
         .to_string()
         .into()
 }
 
-fn bytes(count: &Value) -> Value {
+fn format_bytes(count: &Value) -> Value {
     match count.as_u64().unwrap_or(0) {
         count if count.is_multiple_of(1 << 20) => format!("{}M", count >> 20).into(),
         count => count.to_string().into(),

@@ -2,10 +2,13 @@
 
 mod change;
 pub mod diff;
+mod owner;
 
+pub use owner::Owner;
+
+use crate::api::{items, text};
 use crate::error::{FixError, Result};
-use crate::ops::{items, text};
-use serde_json::Value;
+use serde_json::{Map, Value};
 use swarm_model::ServiceChange;
 use swarm_redaction::{Secrets, is_secret, redact};
 
@@ -27,7 +30,7 @@ impl ServiceSpec {
         Self(service["Spec"].clone())
     }
 
-    /// The one that `docker service rollback` returns to.
+    /// The specification that `docker service rollback` returns to.
     pub(crate) fn previous(service: &Value) -> Option<Self> {
         service
             .get("PreviousSpec")
@@ -95,25 +98,29 @@ impl ServiceSpec {
 
     /// Whether swarm replaces all tasks of an earlier specification. A new placement moves only those that no longer fit.
     pub(crate) fn replaces_tasks_of(&self, earlier: &Self) -> bool {
-        let [new, old] = [self, earlier].map(|spec| {
-            let mut template = spec.0["TaskTemplate"]
-                .as_object()
-                .cloned()
-                .unwrap_or_default();
-            template.remove("Placement");
-            template
-        });
-        new != old || !self.has_endpoint_of(earlier)
+        self.template_without_placement() != earlier.template_without_placement()
+            || !self.has_endpoint_of(earlier)
+    }
+
+    fn template_without_placement(&self) -> Map<String, Value> {
+        let mut template = self.0["TaskTemplate"]
+            .as_object()
+            .cloned()
+            .unwrap_or_default();
+        template.remove("Placement");
+        template
     }
 
     pub(crate) fn apply(&mut self, change: &ServiceChange) -> Result<()> {
-        change::make(change, &mut self.0)
+        change::apply_change(change, &mut self.0)
     }
 
-    /// The engine leaves an empty list out.
+    /// Replaces the published ports. An empty list is left out, as the engine does.
     pub(crate) fn with_ports(mut self, ports: Vec<Value>) -> Self {
         match self.0["EndpointSpec"].as_object_mut() {
-            Some(endpoint) if ports.is_empty() => drop(endpoint.remove("Ports")),
+            Some(endpoint) if ports.is_empty() => {
+                endpoint.remove("Ports");
+            }
             _ => self.0["EndpointSpec"]["Ports"] = ports.into(),
         }
         self
@@ -125,15 +132,14 @@ impl ServiceSpec {
         new_name: &str,
         new_id: &str,
     ) -> Self {
-        let references = self
-            .0
-            .pointer_mut(CONFIGS)
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten();
-        for reference in references.filter(|reference| reference["ConfigName"] == old_name) {
-            reference["ConfigName"] = new_name.into();
-            reference["ConfigID"] = new_id.into();
+        let Some(Value::Array(references)) = self.0.pointer_mut(CONFIGS) else {
+            return self;
+        };
+        for reference in references {
+            if reference["ConfigName"] == old_name {
+                reference["ConfigName"] = new_name.into();
+                reference["ConfigID"] = new_id.into();
+            }
         }
         self
     }

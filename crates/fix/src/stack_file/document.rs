@@ -1,7 +1,8 @@
-//! Changes one value in the text of a YAML document. The result is parsed again, and counts only if nothing else has changed.
+//! Changes one value in the text of a YAML document. The result is parsed again, and accepted only if nothing else has changed.
 
 use super::Obstacle;
 use super::syntax::{Node, NodeKind, parse};
+use crate::api::items;
 use serde_json::{Value, json};
 use std::ops::Range;
 
@@ -9,6 +10,9 @@ pub(super) struct Document {
     pub(super) text: String,
     root: Node,
 }
+
+/// A byte range of the text, and the text that replaces it.
+type Splice = (Range<usize>, String);
 
 impl Document {
     pub(super) fn parse(text: String) -> Result<Self, Obstacle> {
@@ -37,15 +41,9 @@ impl Document {
         if self.get(path).is_some_and(has_variable) {
             return Err(Obstacle::Variable);
         }
-        let (place, written) = self.splice(path, new)?;
-        let written = if self.text.contains("\r\n") {
-            written.replace('\n', "\r\n")
-        } else {
-            written
-        };
-        let edited =
-            Self::parse([&self.text[..place.start], &written, &self.text[place.end..]].concat())
-                .map_err(|_| Obstacle::Layout)?;
+
+        let text = self.apply_splice(self.find_splice(path, new)?);
+        let edited = Self::parse(text).map_err(|_| Obstacle::Layout)?;
         if edited.root.value != wanted {
             return Err(if self.text.contains('&') {
                 Obstacle::Anchor
@@ -53,38 +51,50 @@ impl Document {
                 Obstacle::Layout
             });
         }
+
         *self = edited;
         Ok(())
     }
 
-    /// The part of the text to replace, and its replacement.
-    fn splice(&self, path: &[String], new: &Value) -> Result<(Range<usize>, String), Obstacle> {
-        let (mut node, mut rest) = (&self.root, path);
+    fn apply_splice(&self, (range, mut replacement): Splice) -> String {
+        if self.text.contains("\r\n") {
+            replacement = replacement.replace('\n', "\r\n");
+        }
+        [
+            &self.text[..range.start],
+            &replacement,
+            &self.text[range.end..],
+        ]
+        .concat()
+    }
+
+    fn find_splice(&self, path: &[String], new: &Value) -> Result<Splice, Obstacle> {
+        // Follow the path as far as the document has it.
+        let mut node = &self.root;
+        let mut rest = path;
         while let [key, below @ ..] = rest
             && let Some(child) = node.child(key)
         {
             if below.is_empty() && new.is_null() {
                 return Ok(self.removal(node, node.position(key).unwrap_or_default()));
             }
-            (node, rest) = (child, below);
+            node = child;
+            rest = below;
         }
-        let nested = |keys: &[String]| {
-            keys.iter()
-                .rev()
-                .fold(new.clone(), |inner, key| json!({key: inner}))
-        };
+
         match (node.kind, rest) {
             (NodeKind::Alias, [_, ..]) => Err(Obstacle::Anchor),
-            (_, []) | (NodeKind::Scalar, _) => Ok(self.replacement(node, &nested(rest))),
+            (_, []) | (NodeKind::Scalar, _) => Ok(self.replacement(node, &nest_under(rest, new))),
             (NodeKind::List { .. }, _) => Ok(self.addition(node, json!([new]))),
-            (NodeKind::Map { .. }, _) => Ok(self.addition(node, nested(rest))),
+            (NodeKind::Map { .. }, _) => Ok(self.addition(node, nest_under(rest, new))),
         }
     }
 
-    fn replacement(&self, node: &Node, new: &Value) -> (Range<usize>, String) {
-        let (Range { start, end }, written) = (node.place.clone(), inline(new));
+    fn replacement(&self, node: &Node, new: &Value) -> Splice {
+        let Range { start, end } = node.place;
+        let written = format_inline(new);
         match node.kind {
-            // Brackets have to stand further right than their key, and a dash does not.
+            // A dash may be in the same column as its key, but a bracket may not. So the new value goes on the key's line, or is indented.
             NodeKind::List { in_brackets: false } | NodeKind::Map { in_brackets: false } => {
                 let line = self.line_start(start);
                 match self.text[..line].trim_end() {
@@ -92,7 +102,9 @@ impl Document {
                     _ => (line..end, format!("{}  {written}", self.indent(node))),
                 }
             }
+            // The value was left out, so there is no space after the colon yet.
             _ if start == end => (start..end, format!(" {written}")),
+            // A value in double quotes keeps them.
             NodeKind::Scalar if self.text[start..].starts_with('"') => {
                 (start..end, as_parsed(new).to_string())
             }
@@ -101,54 +113,56 @@ impl Document {
     }
 
     /// Adds the only entry of `new` to a list or mapping.
-    fn addition(&self, parent: &Node, new: Value) -> (Range<usize>, String) {
+    fn addition(&self, parent: &Node, new: Value) -> Splice {
         if !parent.is_in_brackets() {
-            let (at, indent) = (self.line_end(parent.place.end), self.indent(parent));
-            return (
-                at..at,
-                block(&new)
-                    .iter()
-                    .flat_map(|line| ["\n", &indent, line])
-                    .collect(),
-            );
+            let end = self.line_end(parent.place.end);
+            let indent = self.indent(parent);
+            let lines = format_block(&new)
+                .iter()
+                .flat_map(|line| ["\n", &indent, line])
+                .collect();
+            return (end..end, lines);
         }
-        let written = inline(&new);
-        let (at, comma) = parent
-            .children
-            .last()
-            .map_or((parent.place.start + 1, ""), |last| (last.place.end, ", "));
-        (at..at, format!("{comma}{}", &written[1..written.len() - 1]))
+
+        let with_brackets = format_inline(&new);
+        let entry = &with_brackets[1..with_brackets.len() - 1];
+        match parent.children.last() {
+            Some(last) => (last.place.end..last.place.end, format!(", {entry}")),
+            None => {
+                let inside = parent.place.start + 1;
+                (inside..inside, entry.to_owned())
+            }
+        }
     }
 
-    fn removal(&self, parent: &Node, index: usize) -> (Range<usize>, String) {
-        let places: Vec<_> = parent
+    fn removal(&self, parent: &Node, index: usize) -> Splice {
+        let ranges: Vec<_> = parent
             .entries()
             .iter()
             .map(|entry| entry[0].place.start..entry[entry.len() - 1].place.end)
             .collect();
-        let own = &places[index];
-        let place = match index {
-            _ if places.len() == 1 => {
-                return self.replacement(
-                    parent,
-                    &if parent.value.is_array() {
-                        json!([])
-                    } else {
-                        json!({})
-                    },
-                );
-            }
-            _ if !parent.is_in_brackets() => {
-                self.line_end(self.line_start(self.line_start(own.start).saturating_sub(1)))
-                    ..self.line_end(own.end)
-            }
-            0 => own.start..places[1].start,
-            _ => places[index - 1].end..own.end,
+        if ranges.len() == 1 {
+            let empty = if parent.value.is_array() {
+                json!([])
+            } else {
+                json!({})
+            };
+            return self.replacement(parent, &empty);
+        }
+
+        // The entry takes its line break or one of its commas with it.
+        let entry = &ranges[index];
+        let range = if !parent.is_in_brackets() {
+            self.previous_line_end(entry.start)..self.line_end(entry.end)
+        } else if index == 0 {
+            entry.start..ranges[1].start
+        } else {
+            ranges[index - 1].end..entry.end
         };
-        (place, String::new())
+        (range, String::new())
     }
 
-    /// The blanks before the keys or dashes of a block.
+    /// The indentation of the keys or dashes of a block.
     fn indent(&self, block: &Node) -> String {
         let first = block.children.first().unwrap_or(block).place.start;
         let before = &self.text[self.line_start(first)..first];
@@ -160,34 +174,56 @@ impl Document {
         " ".repeat(dash.unwrap_or(before.len()))
     }
 
-    fn line_start(&self, at: usize) -> usize {
-        self.text[..at].rfind('\n').map_or(0, |end| end + 1)
+    fn line_start(&self, offset: usize) -> usize {
+        self.text[..offset].rfind('\n').map_or(0, |end| end + 1)
     }
 
-    fn line_end(&self, at: usize) -> usize {
-        self.text[at..]
+    fn previous_line_end(&self, offset: usize) -> usize {
+        let line_break = self.line_start(offset).saturating_sub(1);
+        self.line_end(self.line_start(line_break))
+    }
+
+    fn line_end(&self, offset: usize) -> usize {
+        self.text[offset..]
             .find(['\r', '\n'])
-            .map_or(self.text.len(), |length| at + length)
+            .map_or(self.text.len(), |length| offset + length)
     }
 }
 
-/// What [`Document::set`] does, to the parsed document.
+/// Wraps a value in one mapping for each key, as in `{a: {b: value}}`.
+fn nest_under(keys: &[String], value: &Value) -> Value {
+    keys.iter()
+        .rev()
+        .fold(value.clone(), |inner, key| json!({key: inner}))
+}
+
+/// Makes the change of [`Document::set`] in a parsed value.
 pub(super) fn put(into: &mut Value, path: &[String], new: &Value) {
     let [key, below @ ..] = path else {
-        return into.clone_from(new);
+        into.clone_from(new);
+        return;
     };
+
     let is_removal = new.is_null() && below.is_empty();
     match into {
-        Value::Array(list) => match key
-            .parse::<usize>()
-            .ok()
-            .filter(|index| *index < list.len())
-        {
-            Some(index) if is_removal => drop(list.remove(index)),
-            Some(index) => put(&mut list[index], below, new),
-            None => list.extend((!new.is_null()).then(|| new.clone())),
-        },
-        Value::Object(entries) if is_removal => drop(entries.remove(key)),
+        Value::Array(list) => {
+            let index = key
+                .parse::<usize>()
+                .ok()
+                .filter(|index| *index < list.len());
+            match index {
+                Some(index) if is_removal => {
+                    list.remove(index);
+                }
+                Some(index) => put(&mut list[index], below, new),
+                None if new.is_null() => {}
+                None => list.push(new.clone()),
+            }
+        }
+        Value::Object(entries) if is_removal => {
+            entries.remove(key);
+        }
+        // The value to remove does not exist.
         _ if new.is_null() && into.get(key).is_none() => {}
         Value::Object(_) => put(&mut into[key], below, new),
         _ => {
@@ -197,7 +233,7 @@ pub(super) fn put(into: &mut Value, path: &[String], new: &Value) {
     }
 }
 
-/// The value as the parser reads it from a file, where a dollar sign is doubled.
+/// The value as our parser would read it from a stack file: scalars are strings, and a dollar sign is doubled.
 pub(super) fn as_parsed(value: &Value) -> Value {
     match value {
         Value::Null => Value::Null,
@@ -215,54 +251,56 @@ pub(super) fn has_variable(value: &Value) -> bool {
     value.to_string().replace("$$", "").contains('$')
 }
 
-/// A list or mapping with one entry on each line.
-pub(super) fn block(value: &Value) -> Vec<String> {
-    let mut lines = Vec::from_iter(
-        value
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|item| format!("- {}", inline(item))),
-    );
+/// Formats a list or mapping with one entry on each line.
+pub(super) fn format_block(value: &Value) -> Vec<String> {
+    let mut lines: Vec<String> = items(value)
+        .map(|item| format!("- {}", format_inline(item)))
+        .collect();
     for (key, inner) in value.as_object().into_iter().flatten() {
-        let (key, below) = (inline(&json!(key)), block(inner));
+        let key = format_inline(&json!(key));
+        let below = format_block(inner);
         if inner.is_object() && !below.is_empty() {
             lines.push(format!("{key}:"));
             lines.extend(below.iter().map(|line| format!("  {line}")));
         } else {
-            lines.push(format!("{key}: {}", inline(inner)));
+            lines.push(format!("{key}: {}", format_inline(inner)));
         }
     }
     lines
 }
 
-fn inline(value: &Value) -> String {
+fn format_inline(value: &Value) -> String {
     match value {
         Value::String(text) if needs_no_quotes(text) => text.clone(),
         Value::String(_) => as_parsed(value).to_string(),
         Value::Array(list) => format!(
             "[{}]",
-            list.iter().map(inline).collect::<Vec<_>>().join(", ")
+            list.iter()
+                .map(format_inline)
+                .collect::<Vec<_>>()
+                .join(", ")
         ),
         Value::Object(entries) => {
-            let pairs = entries
-                .iter()
-                .map(|(key, value)| format!("{}: {}", inline(&json!(key)), inline(value)));
+            let pairs = entries.iter().map(|(key, value)| {
+                format!("{}: {}", format_inline(&json!(key)), format_inline(value))
+            });
             format!("{{{}}}", pairs.collect::<Vec<_>>().join(", "))
         }
         other => other.to_string(),
     }
 }
 
-/// Whether each version of YAML reads it as a string, also between brackets.
+/// Whether every version of YAML reads this text as a string without quotes, also between brackets.
 fn needs_no_quotes(text: &str) -> bool {
     const KEYWORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
-    let is_no_number = text.starts_with(|char: char| char.is_ascii_alphabetic() || char == '/')
-        || text.ends_with(['M', 's'])
-        || text.matches('.').count() == 3 && text.len() > 3;
-    is_no_number
-        && text
-            .chars()
-            .all(|char| char.is_ascii_alphanumeric() || "_-./=".contains(char))
-        && !KEYWORDS.contains(&text.to_ascii_lowercase().as_str())
+
+    let starts_like_word = text.starts_with(|char: char| char.is_ascii_alphabetic() || char == '/');
+    let has_unit = text.ends_with(['M', 's']);
+    let looks_like_ipv4 = text.matches('.').count() == 3 && text.len() > 3;
+    let has_plain_characters = text
+        .chars()
+        .all(|char| char.is_ascii_alphanumeric() || "_-./=".contains(char));
+    let is_keyword = KEYWORDS.contains(&text.to_ascii_lowercase().as_str());
+
+    (starts_like_word || has_unit || looks_like_ipv4) && has_plain_characters && !is_keyword
 }

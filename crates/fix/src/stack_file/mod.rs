@@ -1,14 +1,18 @@
 //! Writes the changes of a service into its stack file, in the forms that the file already uses.
 
 mod document;
+mod networks;
 mod origin;
+mod ports;
 mod syntax;
 
 pub use origin::Origin;
 
-use crate::ops::{items, text};
+use crate::api::{items, text};
 use crate::spec::diff::{Form, ServiceDiff, Setting};
-use document::{Document, as_parsed, block, has_variable, put};
+use document::{Document, as_parsed, format_block, has_variable, put};
+use networks::set_networks;
+use ports::set_ports;
 use serde_json::{Value, json};
 use swarm_checks::stack::refusals;
 use swarm_facts::service::base_name;
@@ -44,7 +48,7 @@ pub(crate) fn validate(text: &str) -> Edited {
     syntax::parse(text).map(drop)
 }
 
-/// The text of the file of this stack with all the changes.
+/// Applies all changes in `diff` to the text of a stack file.
 ///
 /// # Errors
 /// If one of them cannot be made without changing anything else.
@@ -52,51 +56,56 @@ pub fn edited(file: &str, diff: &ServiceDiff, stack: &str) -> Edited<String> {
     let mut document = Document::parse(file.to_owned())?;
     let name = short_name(&diff.service, stack);
     let service = ["services", name].map(str::to_owned);
-    let is_same_image = |image: &Value| {
-        has_variable(image)
-            || diff
-                .images
-                .iter()
-                .any(|own| base_name(own) == base_name(text(image)))
-    };
-    if !document
-        .get(&below(&service, "image"))
-        .is_some_and(is_same_image)
-    {
+    let image = document.get(&child_path(&service, "image"));
+    if !image.is_some_and(|image| may_be_image_of(image, diff)) {
         return Err(Obstacle::NoService(name.to_owned()));
     }
+
     for setting in &diff.settings {
-        let path = [&service[..], &setting.key].concat();
-        let keys: Vec<&str> = setting.key.iter().map(String::as_str).collect();
-        match (setting.form, &keys[..]) {
-            (Form::Secret, _) => Err(Obstacle::Secret),
-            (Form::Engine, _) => Err(Obstacle::Layout),
-            (_, ["environment" | "labels", name] | ["deploy", "labels", name]) => {
-                let has_env_file = keys[0] == "environment"
-                    && document.get(&below(&service, "env_file")).is_some();
-                set_pair(
-                    &mut document,
-                    &path[..path.len() - 1],
-                    name,
-                    setting,
-                    has_env_file,
-                )
-            }
-            (_, ["ports"]) => set_targets(&mut document, &path, setting),
-            (_, ["networks"]) => set_networks(&mut document, &path, setting, stack),
-            (_, ["extra_hosts"] | [.., "constraints"]) => {
-                set_members(&mut document, &path, &setting.old, &setting.new)
-            }
-            // Sizes, times and images can be written in several ways, so they are not compared.
-            (_, ["hostname" | "user"] | ["deploy", "replicas" | "endpoint_mode"]) => {
-                ensure_same_value(document.get(&path), setting)?;
-                set_value(&mut document, &path, setting)
-            }
-            _ => set_value(&mut document, &path, setting),
-        }?;
+        write_setting(&mut document, &service, setting, stack)?;
     }
     ensure_still_valid(file, &document.text)?;
     Ok(document.text)
+}
+
+fn may_be_image_of(written: &Value, diff: &ServiceDiff) -> bool {
+    let name = base_name(text(written));
+    has_variable(written) || diff.images.iter().any(|image| base_name(image) == name)
+}
+
+fn write_setting(
+    document: &mut Document,
+    service: &[String],
+    setting: &Setting,
+    stack: &str,
+) -> Edited {
+    match setting.form {
+        Form::Secret => return Err(Obstacle::Secret),
+        Form::Engine => return Err(Obstacle::Layout),
+        Form::StackFile => {}
+    }
+
+    let path = [service, &setting.key].concat();
+    let keys: Vec<&str> = setting.key.iter().map(String::as_str).collect();
+    match &keys[..] {
+        ["environment" | "labels", name] | ["deploy", "labels", name] => {
+            let has_env_file = keys[0] == "environment"
+                && document.get(&child_path(service, "env_file")).is_some();
+            let parent = &path[..path.len() - 1];
+            set_pair(document, parent, name, setting, has_env_file)
+        }
+        ["ports"] => set_ports(document, &path, setting),
+        ["networks"] => set_networks(document, &path, setting, stack),
+        ["extra_hosts"] | [.., "constraints"] => {
+            set_members(document, &path, &setting.old, &setting.new)
+        }
+        ["hostname" | "user"] | ["deploy", "replicas" | "endpoint_mode"] => {
+            ensure_same_value(document.get(&path), setting)?;
+            set_value(document, &path, setting)
+        }
+        // Sizes, times and images can be written in several ways, so their old values are not compared.
+        _ => set_value(document, &path, setting),
+    }
 }
 
 /// Fails if docker, or a reader of JSON, would refuse something that it did not refuse before.
@@ -105,19 +114,21 @@ fn ensure_still_valid(before: &str, after: &str) -> Edited {
     if is_json(before) && !is_json(after) {
         return Err(Obstacle::Layout);
     }
+
     let known = refusals(before);
-    refusals(after)
-        .into_iter()
-        .find(|why| !known.contains(why))
-        .map_or(Ok(()), |why| Err(Obstacle::Refused(why)))
+    match refusals(after).into_iter().find(|why| !known.contains(why)) {
+        Some(why) => Err(Obstacle::Refused(why)),
+        None => Ok(()),
+    }
 }
 
-/// Fails if the file has a third value. Then the service was not deployed from this file, or not from it alone.
+/// Fails if the file has neither the old nor the new value. The service was then not deployed from this file alone.
 fn ensure_same_value(written: Option<&Value>, Setting { old, new, .. }: &Setting) -> Edited {
-    let is_other = |written: &Value| {
-        !has_variable(written) && [old, new].iter().all(|known| as_parsed(known) != *written)
-    };
-    if written.is_some_and(is_other) {
+    if let Some(written) = written
+        && !has_variable(written)
+        && *written != as_parsed(old)
+        && *written != as_parsed(new)
+    {
         Err(Obstacle::Differs)
     } else {
         Ok(())
@@ -134,50 +145,59 @@ fn pair_value(pairs: &Value, name: &str) -> Option<Value> {
 
 /// The YAML to merge into the file by hand.
 pub(crate) fn snippet(diff: &ServiceDiff, stack: &str) -> Vec<String> {
-    let (mut service, mut comments) = (json!({}), Vec::new());
-    for setting @ Setting { key, new, form, .. } in &diff.settings {
+    let mut service = json!({});
+    let mut comments = Vec::new();
+    for setting in &diff.settings {
+        let Setting { key, new, form, .. } = setting;
         if *form == Form::Engine {
             comments.push(format!("  # {setting}"));
         } else if new.is_null() {
             comments.push(format!("  # remove {}", key.join(".")));
         } else if key == &["networks"] {
-            let added = items(new)
-                .filter(|name| items(&setting.old).all(|old| old != *name))
-                .map(text);
-            comments.extend(
-                added
-                    .filter(|name| short_name(name, stack) == *name)
-                    .map(|name| format!("  # declare the network {name} with external: true")),
-            );
-            put(
-                &mut service,
-                key,
-                &items(new)
-                    .map(|name| short_name(text(name), stack))
-                    .collect(),
-            );
+            comments.extend(external_network_comments(setting, stack));
+            let names = items(new).map(|name| short_name(text(name), stack));
+            put(&mut service, key, &names.collect());
         } else {
             put(&mut service, key, new);
         }
     }
-    let settings = block(&service).into_iter().map(|line| format!("  {line}"));
-    std::iter::once(format!("{}:", short_name(&diff.service, stack)))
-        .chain(settings)
-        .chain(comments)
+
+    let mut lines = vec![format!("{}:", short_name(&diff.service, stack))];
+    lines.extend(
+        format_block(&service)
+            .iter()
+            .map(|line| format!("  {line}")),
+    );
+    lines.extend(comments);
+    lines
+}
+
+/// A reminder for each added network that does not belong to the stack.
+fn external_network_comments(setting: &Setting, stack: &str) -> Vec<String> {
+    difference(&setting.new, &setting.old)
+        .map(text)
+        .filter(|name| short_name(name, stack) == *name)
+        .map(|name| format!("  # declare the network {name} with external: true"))
         .collect()
 }
 
+/// The items of `list` that are not in `other`.
+fn difference<'a>(list: &'a Value, other: &'a Value) -> impl Iterator<Item = &'a Value> {
+    items(list).filter(move |item| items(other).all(|known| known != *item))
+}
+
+/// Strips the prefix that `docker stack deploy` adds to a name.
 fn short_name<'a>(name: &'a str, stack: &str) -> &'a str {
     name.strip_prefix(stack)
         .and_then(|rest| rest.strip_prefix('_'))
         .unwrap_or(name)
 }
 
-fn below(path: &[String], key: impl ToString) -> Vec<String> {
+fn child_path(path: &[String], key: impl ToString) -> Vec<String> {
     [path, &[key.to_string()]].concat()
 }
 
-/// In a list of words, only the words that differ are written.
+/// Sets a value. In a list of words, only the words that differ are rewritten.
 fn set_value(
     document: &mut Document,
     path: &[String],
@@ -193,16 +213,16 @@ fn set_value(
     if written.len() != old.len() {
         return Err(Obstacle::Differs);
     }
-    for (index, word) in new
-        .iter()
-        .enumerate()
-        .filter(|(index, word)| old.get(*index) != Some(word))
-    {
-        document.set(&below(path, index), word)?;
+
+    for (index, word) in new.iter().enumerate() {
+        if old.get(index) != Some(word) {
+            document.set(&child_path(path, index), word)?;
+        }
     }
-    (new.len()..old.len())
-        .rev()
-        .try_for_each(|index| document.set(&below(path, index), &Value::Null))
+    for index in (new.len()..old.len()).rev() {
+        document.set(&child_path(path, index), &Value::Null)?;
+    }
+    Ok(())
 }
 
 /// Sets `NAME: value` in a mapping, or `NAME=value` in a list. A name without a value takes it from the shell.
@@ -214,28 +234,31 @@ fn set_pair(
     has_env_file: bool,
 ) -> Edited {
     let pairs = document.get(path).cloned().unwrap_or_default();
-    let own: Vec<_> = items(&pairs)
+    let entries: Vec<_> = items(&pairs)
         .enumerate()
         .filter(|(_, pair)| text(pair).split('=').next() == Some(name))
         .collect();
-    let is_from_shell =
-        pairs.get(name).is_some_and(Value::is_null) || own.iter().any(|(_, pair)| **pair == name);
+
+    let is_from_shell = pairs.get(name).is_some_and(Value::is_null)
+        || entries.iter().any(|(_, pair)| **pair == name);
     let is_from_file =
-        has_env_file && !setting.old.is_null() && own.is_empty() && pairs.get(name).is_none();
+        has_env_file && !setting.old.is_null() && entries.is_empty() && pairs.get(name).is_none();
     if is_from_shell || is_from_file {
         return Err(Obstacle::Variable);
     }
     ensure_same_value(pair_value(&pairs, name).as_ref(), setting)?;
+
     let Some(list) = pairs.as_array() else {
-        return document.set(&below(path, name), &setting.new);
+        return document.set(&child_path(path, name), &setting.new);
     };
     let pair = Value::from(setting.new.as_str().map(|value| format!("{name}={value}")));
-    if own.is_empty() {
-        return document.set(&below(path, list.len()), &pair);
+    if entries.is_empty() {
+        return document.set(&child_path(path, list.len()), &pair);
     }
-    own.iter()
-        .rev()
-        .try_for_each(|(index, _)| document.set(&below(path, index), &pair))
+    for (index, _) in entries.iter().rev() {
+        document.set(&child_path(path, index), &pair)?;
+    }
+    Ok(())
 }
 
 /// Adds and removes items of a list whose order means nothing.
@@ -245,11 +268,8 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
         Value::Array(list) => list,
         _ => return Err(Obstacle::Layout),
     };
-    let is_in = |list: &Value, item: &Value| items(list).any(|other| other == item);
-    let removed: Vec<Value> = items(old)
-        .filter(|item| !is_in(new, item))
-        .map(as_parsed)
-        .collect();
+
+    let removed: Vec<Value> = difference(old, new).map(as_parsed).collect();
     if removed.iter().any(|item| !written.contains(item)) {
         return Err(if written.iter().any(has_variable) {
             Obstacle::Variable
@@ -257,131 +277,15 @@ fn set_members(document: &mut Document, path: &[String], old: &Value, new: &Valu
             Obstacle::Differs
         });
     }
-    let added = items(new).filter(|item| !is_in(old, item) && !written.contains(&as_parsed(item)));
-    // A new item takes the place of a removed one, and so keeps its comment.
-    let mut places = (0..written.len()).filter(|index| removed.contains(&written[*index]));
-    for (item, index) in added.zip(places.by_ref().chain(written.len()..)) {
-        document.set(&below(path, index), item)?;
-    }
-    places
-        .rev()
-        .try_for_each(|index| document.set(&below(path, index), &Value::Null))
-}
 
-/// Leads published ports to other target ports.
-fn set_targets(
-    document: &mut Document,
-    path: &[String],
-    Setting { old, new, .. }: &Setting,
-) -> Edited {
-    let published = |ports: &Value| {
-        Vec::from_iter(
-            items(ports).map(|port| ["published", "protocol", "mode"].map(|key| port[key].clone())),
-        )
-    };
-    if published(old) != published(new) {
-        return document.set(path, new);
+    // A new item takes the place of a removed one, and so keeps its comment. Further items are appended.
+    let added = difference(new, old).filter(|item| !written.contains(&as_parsed(item)));
+    let mut freed = (0..written.len()).filter(|index| removed.contains(&written[*index]));
+    for (item, index) in added.zip(freed.by_ref().chain(written.len()..)) {
+        document.set(&child_path(path, index), item)?;
     }
-    let written = document.get(path).cloned().unwrap_or_default();
-    for (old, new) in items(old).zip(items(new)).filter(|(old, new)| old != new) {
-        let short = |port: &Value| format!("{}:{}", port["published"], port["target"]);
-        let is_meant = |entry: &Value| match entry.as_str() {
-            Some(entry) => {
-                entry.split_once('/').unwrap_or((entry, "tcp"))
-                    == (short(old).as_str(), text(&old["protocol"]))
-            }
-            None => {
-                entry["published"] == as_parsed(&old["published"])
-                    && old["protocol"] == entry["protocol"].as_str().unwrap_or("tcp")
-            }
-        };
-        let index = items(&written)
-            .position(is_meant)
-            .ok_or(if has_variable(&written) {
-                Obstacle::Variable
-            } else {
-                Obstacle::Differs
-            })?;
-        match written[index].as_str() {
-            Some(entry) => document.set(
-                &below(path, index),
-                &entry.replace(&short(old), &short(new)).into(),
-            ),
-            None => document.set(&below(&below(path, index), "target"), &new["target"]),
-        }?;
+    for index in freed.rev() {
+        document.set(&child_path(path, index), &Value::Null)?;
     }
     Ok(())
-}
-
-fn set_networks(
-    document: &mut Document,
-    path: &[String],
-    setting: &Setting,
-    stack: &str,
-) -> Edited {
-    let mut keys = |names: &Value| {
-        items(names)
-            .map(|name| declared_network(document, text(name), stack))
-            .collect::<Edited<Value>>()
-    };
-    let (old, new) = (keys(&setting.old)?, keys(&setting.new)?);
-    let Some(written) = document
-        .get(path)
-        .filter(|written| written.is_object())
-        .cloned()
-    else {
-        return set_members(document, path, &old, &new);
-    };
-    for key in items(&new)
-        .map(text)
-        .filter(|key| written.get(key).is_none())
-    {
-        document.set(&below(path, key), &json!({}))?;
-    }
-    items(&old)
-        .filter(|key| items(&new).all(|kept| kept != *key))
-        .try_for_each(|key| document.set(&below(path, text(key)), &Value::Null))
-}
-
-/// The key by which the file knows a network. One that it lacks is declared as external.
-fn declared_network(document: &mut Document, name: &str, stack: &str) -> Edited<String> {
-    let path = ["networks".to_owned()];
-    let mut declared = document
-        .get(&path)
-        .and_then(Value::as_object)
-        .cloned()
-        .unwrap_or_default();
-    declared.entry("default").or_insert(Value::Null);
-    for (key, network) in &declared {
-        let implied = if network["external"] == "true" {
-            key.clone()
-        } else {
-            format!("{stack}_{key}")
-        };
-        if network["name"]
-            .as_str()
-            .or(network["external"]["name"].as_str())
-            .unwrap_or(&implied)
-            == name
-        {
-            return Ok(key.clone());
-        }
-    }
-    if declared.values().any(has_variable) {
-        return Err(Obstacle::Variable);
-    }
-    // The stack may have created a network of its own under that key.
-    let key = if declared.contains_key(name) {
-        format!("external-{name}")
-    } else {
-        name.to_owned()
-    };
-    // `name` needs version 3.5.
-    let network = if key == name {
-        json!({"external": true})
-    } else {
-        json!({"external": true, "name": name})
-    };
-    document.set(&below(&path, &key), &network)?;
-    Ok(key)
 }

@@ -1,8 +1,8 @@
-//! Which stack was deployed from a file. Neither the file nor the swarm records that.
+//! Guesses which stack was deployed from a file. Neither the file nor the swarm records that.
 
 use super::document::{as_parsed, has_variable};
 use super::{pair_value, short_name, syntax};
-use crate::ops::{items, text};
+use crate::api::{items, text};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,11 +11,14 @@ use swarm_facts::service::{Service, base_name};
 /// The stack of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// No other stack is as much like the file, or the file is named after this one.
+    /// Only this stack matches the file, or the file or its folder is named after it.
     Known(String),
-    /// A person has to say.
+    /// The user has to be asked.
     InDoubt,
 }
+
+/// The running services of a stack, by their names in the stack file.
+type Stack<'a> = BTreeMap<&'a str, &'a Service>;
 
 impl Origin {
     /// Compares a file with the running services.
@@ -23,32 +26,21 @@ impl Origin {
         let Ok(root) = syntax::parse(file) else {
             return Self::InDoubt;
         };
-        let mut stacks: BTreeMap<&str, BTreeMap<&str, &Service>> = BTreeMap::new();
-        for (stack, service) in services
+
+        let stacks = group_by_stack(services);
+        let matching: Vec<&str> = stacks
             .iter()
-            .filter_map(|service| Some((service.stack()?, service)))
-        {
-            stacks
-                .entry(stack)
-                .or_default()
-                .insert(short_name(&service.name, stack), service);
-        }
-        let written = || root.value["services"].as_object().into_iter().flatten();
-        let is_alike = |stack: &&str| {
-            written().all(|(name, own)| {
-                stacks[stack]
-                    .get(name.as_str())
-                    .is_some_and(|running| agrees(own, running))
-            })
-        };
-        let alike: Vec<&str> = stacks.keys().copied().filter(is_alike).collect();
+            .filter(|(_, stack)| matches_stack(&root.value, stack))
+            .map(|(name, _)| *name)
+            .collect();
         let names = [path.file_stem(), path.parent().and_then(Path::file_name)];
         let named = names
             .into_iter()
             .filter_map(|name| name?.to_str())
             .find(|name| stacks.contains_key(name));
-        match (named, &alike[..]) {
-            (Some(stack), _) if alike.is_empty() || alike.contains(&stack) => {
+
+        match (named, &matching[..]) {
+            (Some(stack), _) if matching.is_empty() || matching.contains(&stack) => {
                 Self::Known(stack.to_owned())
             }
             (None, [stack]) => Self::Known((*stack).to_owned()),
@@ -57,44 +49,79 @@ impl Origin {
     }
 }
 
+fn group_by_stack(services: &[Service]) -> BTreeMap<&str, Stack<'_>> {
+    let mut stacks: BTreeMap<&str, Stack<'_>> = BTreeMap::new();
+    for service in services {
+        if let Some(stack) = service.stack() {
+            let name = short_name(&service.name, stack);
+            stacks.entry(stack).or_default().insert(name, service);
+        }
+    }
+    stacks
+}
+
+/// Whether each service of the file runs in the stack as it is written.
+fn matches_stack(file: &Value, stack: &Stack<'_>) -> bool {
+    let mut services = file["services"].as_object().into_iter().flatten();
+    services.all(|(name, written)| {
+        stack
+            .get(name.as_str())
+            .is_some_and(|running| matches_service(written, running))
+    })
+}
+
 /// Whether a running service has the image, the variables and the published ports that the file spells out.
-fn agrees(written: &Value, running: &Service) -> bool {
+fn matches_service(written: &Value, running: &Service) -> bool {
     let image = &written["image"];
     let has_image = image.is_null()
         || has_variable(image)
         || base_name(text(image)) == base_name(&running.image);
 
-    let variables = &written["environment"];
-    let listed = items(variables).filter_map(|pair| text(pair).split('=').next());
-    let mut names = listed.chain(
-        variables
-            .as_object()
-            .into_iter()
-            .flatten()
-            .map(|(name, _)| name.as_str()),
-    );
-    let has_value = |name: &str| match pair_value(variables, name) {
-        Some(value) if value.is_string() && !has_variable(&value) => running
-            .env
-            .get(name)
-            .is_some_and(|own| own.contains("***") || as_parsed(&own.as_str().into()) == value),
-        _ => true,
+    has_image
+        && has_variables(running, &written["environment"])
+        && has_ports(running, &written["ports"])
+}
+
+/// `variables` is a mapping, or a list of `NAME=value`.
+fn has_variables(running: &Service, variables: &Value) -> bool {
+    let names: Vec<&str> = match variables.as_object() {
+        Some(mapping) => mapping.keys().map(String::as_str).collect(),
+        None => items(variables)
+            .filter_map(|pair| text(pair).split('=').next())
+            .collect(),
     };
 
-    let published = |port: &Value| {
-        port["published"]
-            .as_str()
-            .or_else(|| text(port).rsplit(':').nth(1))?
-            .parse::<u16>()
-            .ok()
+    names
+        .into_iter()
+        .all(|name| match pair_value(variables, name) {
+            Some(value) if value.is_string() && !has_variable(&value) => {
+                has_value(running, name, &value)
+            }
+            // A value that comes from the shell cannot be compared.
+            _ => true,
+        })
+}
+
+fn has_value(running: &Service, name: &str, written: &Value) -> bool {
+    let Some(actual) = running.env.get(name) else {
+        return false;
     };
-    let has_port = |number| {
-        running
-            .wanted_ports
-            .iter()
-            .any(|port| port.published == number)
+    let is_redacted = actual.contains("***");
+    is_redacted || as_parsed(&actual.as_str().into()) == *written
+}
+
+fn has_ports(running: &Service, written: &Value) -> bool {
+    let actual = &running.wanted_ports;
+    items(written)
+        .filter_map(published_port)
+        .all(|number| actual.iter().any(|port| port.published == number))
+}
+
+/// Reads the long syntax, or a short one such as `8080:80`.
+fn published_port(entry: &Value) -> Option<u16> {
+    let number = match entry["published"].as_str() {
+        Some(number) => number,
+        None => text(entry).rsplit(':').nth(1)?,
     };
-    has_image
-        && names.all(has_value)
-        && items(&written["ports"]).filter_map(published).all(has_port)
+    number.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! Copying the swarm state of an engine. It holds keys, so that the copies are readable for root alone.
+//! Copies the swarm state of an engine. The state holds keys, so only root can read the copies.
 
 use crate::error::{FixError, Result};
 use nix::sys::statvfs::statvfs;
@@ -7,34 +7,38 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// The file without which an engine starts in no swarm and leaves the other files alone.
+/// Without this file, an engine starts outside any swarm and leaves the other files alone.
 const MEMBERSHIP: &str = "docker-state.json";
 /// The folder of fsck at the top of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
-/// How often a file is copied. A running manager without a leader writes to its log at each election.
+/// How often the copy of a file is tried. A running manager without a leader writes to its log at each election.
 const TRIES: u32 = 5;
 
 /// Copies a directory with all its regular files `except` one, and compares what was written with what was read.
 pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
     let failed = |error: io::Error| FixError::io("copy", from)(error);
-    // A copy that was interrupted never gets its name.
+
+    // The copy gets its final name only once it is complete.
     let partial = to.with_extension("partial");
-    for rest in [partial.as_path(), to] {
-        if rest.exists() {
-            fs::remove_dir_all(rest).map_err(FixError::io("remove", rest))?;
+    for leftover in [partial.as_path(), to] {
+        if leftover.exists() {
+            fs::remove_dir_all(leftover).map_err(FixError::io("remove", leftover))?;
         }
     }
-    let mut files = files(from).map_err(failed)?;
+
+    let mut files = list_files(from).map_err(failed)?;
     files.retain(|path| except.is_none_or(|except| *path != from.join(except)));
     let parent = to.parent().unwrap_or(Path::new("/"));
     ensure_room_for(from, parent)?;
-    directory(&partial).map_err(failed)?;
+
+    create_private_directory(&partial).map_err(failed)?;
     for path in &files {
         let place = partial.join(path.strip_prefix(from).unwrap_or(path));
-        directory(place.parent().unwrap_or(to)).map_err(failed)?;
-        one(path, &place).map_err(failed)?;
+        create_private_directory(place.parent().unwrap_or(to)).map_err(failed)?;
+        copy_and_verify_file(path, &place).map_err(failed)?;
     }
-    sync(&partial)
+
+    sync_tree(&partial)
         .and_then(|()| fs::rename(&partial, to))
         .map_err(FixError::io("write", to))?;
     File::open(parent)
@@ -42,23 +46,28 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
         .map_err(FixError::io("write", parent))
 }
 
-/// Refuses unless a copy fits twice: as much again is left for the new state of the engine, should both be on one disk.
+/// Refuses unless a copy fits twice. If the engine uses the same disk, it needs as much again for its new state.
 pub(super) fn ensure_room_for(from: &Path, folder: &Path) -> Result<()> {
-    let files = files(from).map_err(FixError::io("read", from))?;
-    ensure_room(from, size(&files).saturating_mul(2), folder)
+    let files = list_files(from).map_err(FixError::io("read", from))?;
+    ensure_room(from, total_size(&files).saturating_mul(2), folder)
 }
 
 /// Replaces the contents of a swarm state with those of a copy. The directory itself stays, because it may be a mount point.
 /// After an interruption the engine starts in no swarm, and a second call finishes.
 pub(super) fn install(copy: &Path, place: &Path) -> Result<()> {
-    let new = files(copy).map_err(FixError::io("read", copy))?;
-    let old = directory(place)
-        .and_then(|()| files(place))
+    let new = list_files(copy).map_err(FixError::io("read", copy))?;
+    let old = create_private_directory(place)
+        .and_then(|()| list_files(place))
         .map_err(FixError::io("read", place))?;
-    ensure_room(copy, size(&new).saturating_sub(size(&old)), place)?;
+    ensure_room(
+        copy,
+        total_size(&new).saturating_sub(total_size(&old)),
+        place,
+    )?;
     replace_contents(copy, &new, place).map_err(FixError::io("replace", place))
 }
 
+/// The membership file is removed first and put in place last, so that the engine never starts from half a state.
 fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<()> {
     let membership = place.join(MEMBERSHIP);
     let pending = membership.with_extension("partial");
@@ -66,23 +75,20 @@ fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<
         fs::remove_file(&membership)?;
         File::open(place)?.sync_all()?;
     }
-    clear(place)?;
+    remove_contents(place)?;
+
     for path in files {
         let target = place.join(path.strip_prefix(copy).map_err(io::Error::other)?);
-        directory(target.parent().unwrap_or(place))?;
-        // A copy of an interrupted installation may have the pending file.
-        if target != pending {
-            one(
-                path,
-                if target == membership {
-                    &pending
-                } else {
-                    &target
-                },
-            )?;
+        create_private_directory(target.parent().unwrap_or(place))?;
+        // The copy may have a pending file from an interrupted installation, which is skipped.
+        if target == membership {
+            copy_and_verify_file(path, &pending)?;
+        } else if target != pending {
+            copy_and_verify_file(path, &target)?;
         }
     }
-    sync(place)?;
+
+    sync_tree(place)?;
     if pending.exists() {
         fs::rename(pending, membership)?;
     }
@@ -90,15 +96,15 @@ fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<
     File::open(place.join(".."))?.sync_all()
 }
 
-fn clear(directory: &Path) -> io::Result<()> {
+fn remove_contents(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if !entry.file_type()?.is_dir() {
             fs::remove_file(entry.path())?;
         } else if entry.file_name() != LOST_AND_FOUND {
-            clear(&entry.path())?;
+            remove_contents(&entry.path())?;
             match fs::remove_dir(entry.path()) {
-                // The raft log alone can have a disk of its own.
+                // The raft folder can be a mount point too.
                 Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {}
                 removed => removed?,
             }
@@ -107,7 +113,7 @@ fn clear(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn size(files: &[PathBuf]) -> u64 {
+fn total_size(files: &[PathBuf]) -> u64 {
     files
         .iter()
         .filter_map(|path| Some(path.metadata().ok()?.len()))
@@ -118,7 +124,8 @@ fn ensure_room(from: &Path, needed: u64, folder: &Path) -> Result<()> {
     let room = statvfs(folder).map_err(|error| FixError::io("read", folder)(error.into()))?;
     let free = room.blocks_available().saturating_mul(room.fragment_size());
     if free < needed {
-        let (from, folder) = (from.display(), folder.display());
+        let from = from.display();
+        let folder = folder.display();
         return Err(FixError::Refused(format!(
             "the copy of {from} needs {} MiB, but {folder} has only {} MiB free",
             needed.div_ceil(1 << 20),
@@ -128,18 +135,18 @@ fn ensure_room(from: &Path, needed: u64, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Makes all names below a directory permanent.
-fn sync(directory: &Path) -> io::Result<()> {
+/// Flushes a directory and its subdirectories to disk.
+fn sync_tree(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
-            sync(&entry.path())?;
+            sync_tree(&entry.path())?;
         }
     }
     File::open(directory)?.sync_all()
 }
 
-fn one(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_and_verify_file(from: &Path, to: &Path) -> io::Result<()> {
     for _ in 0..TRIES {
         let mut old = File::open(from)?;
         let mode = old.metadata()?.mode() & 0o700;
@@ -149,6 +156,7 @@ fn one(from: &Path, to: &Path) -> io::Result<()> {
             .mode(mode | 0o600)
             .open(to)?;
         io::copy(&mut old, &mut new)?;
+
         if fs::read(from)? == fs::read(to)? {
             return new.sync_all();
         }
@@ -160,21 +168,20 @@ fn one(from: &Path, to: &Path) -> io::Result<()> {
     )))
 }
 
-fn directory(path: &Path) -> io::Result<()> {
+fn create_private_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
-fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+/// Lists the regular files below a directory. The control socket is left out, because swarm creates it at every start.
+fn list_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let kind = entry.file_type()?;
-        match (kind.is_dir(), kind.is_file()) {
-            (true, _) if entry.file_name() == LOST_AND_FOUND => {}
-            (true, _) => found.append(&mut files(&entry.path())?),
-            (_, true) => found.push(entry.path()),
-            // The control socket of the swarm component is created at every start.
-            _ => {}
+        if kind.is_file() {
+            found.push(entry.path());
+        } else if kind.is_dir() && entry.file_name() != LOST_AND_FOUND {
+            found.append(&mut list_files(&entry.path())?);
         }
     }
     Ok(found)

@@ -1,4 +1,4 @@
-//! Replaces one file by another: as a whole, or not at all.
+//! Replaces a file atomically.
 //!
 //! An application's file and folder usually belong to the user of its container, who could swap either for a link at any time. So the
 //! folder is opened once, without following links, and all further calls go through its descriptor.
@@ -19,6 +19,8 @@ use std::path::{Path, PathBuf};
 
 /// The largest file that is changed, in bytes.
 const MAX_SIZE: u64 = 1 << 20;
+/// The kernel's limit for the value of an extended attribute, and for the list of their names.
+const MAX_XATTR_SIZE: usize = 64 << 10;
 
 /// Reads a file that may be changed. Returns `None` if there is no such file.
 pub(super) fn content(path: &Path) -> Result<Option<Vec<u8>>> {
@@ -48,8 +50,8 @@ pub(super) fn replace(path: &Path, before: Option<&[u8]>, after: Option<&[u8]>) 
         None => place.remove(path)?,
         Some(after) => {
             let replaced = place.write_and_move(&partial, after, old.as_ref());
-            // Only the result of the replacement counts.
-            drop(place.remove(&partial));
+            // A failed clean-up must not hide the result of the replacement.
+            let _ = place.remove(&partial);
             replaced?;
         }
     }
@@ -258,36 +260,45 @@ fn failed(action: &'static str, path: &Path) -> impl FnOnce(Errno) -> FixError {
 
 /// Gives the new file the owner, the mode and the extended attributes of the old one.
 fn copy_metadata(new: &File, old: &File) -> io::Result<()> {
-    let (is, was) = (new.metadata()?, old.metadata()?);
-    if (is.uid(), is.gid()) != (was.uid(), was.gid()) {
-        fchown(new, Some(was.uid()), Some(was.gid()))?;
+    let current = new.metadata()?;
+    let wanted = old.metadata()?;
+    if (current.uid(), current.gid()) != (wanted.uid(), wanted.gid()) {
+        fchown(new, Some(wanted.uid()), Some(wanted.gid()))?;
     }
     new.set_permissions(fs::Permissions::from_mode(
-        was.permissions().mode() & 0o7777,
+        wanted.permissions().mode() & 0o7777,
     ))?;
-    let mut names = vec![0; 64 << 10];
+    copy_extended_attributes(new, old)
+}
+
+fn copy_extended_attributes(new: &File, old: &File) -> io::Result<()> {
+    let mut names = vec![0; MAX_XATTR_SIZE];
     let length = match flistxattr(old, &mut names) {
         Ok(length) => length,
         // A file system without attributes has none to copy.
         Err(rustix::io::Errno::NOTSUP) => 0,
         Err(error) => return Err(error.into()),
     };
+
     for name in names[..length]
         .split(|byte| *byte == 0)
         .filter(|name| !name.is_empty())
     {
         let name = CString::new(name)?;
-        let mut value = vec![0; 64 << 10];
+        let mut value = vec![0; MAX_XATTR_SIZE];
         let length = fgetxattr(old, &name, &mut value)?;
-        let is = fgetxattr(new, &name, &mut vec![0; 64 << 10][..]);
-        if is != Ok(length) || !name.as_bytes().starts_with(b"security.") {
+
+        let existing_length = fgetxattr(new, &name, &mut vec![0; MAX_XATTR_SIZE][..]);
+        let has_security_label =
+            name.as_bytes().starts_with(b"security.") && existing_length == Ok(length);
+        if !has_security_label {
             fsetxattr(new, &name, &value[..length], XattrFlags::empty())?;
         }
     }
     Ok(())
 }
 
-/// Where the new content is written first.
+/// The temporary file to which the new content is written first.
 fn partial(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.swarm-doctor"))

@@ -1,19 +1,19 @@
-//! Running a program of the system: exact arguments, no shell, no input, a time limit.
+//! Runs a system program with a time limit, without a shell and without input.
 
 use crate::error::{CommandFailure, FixError, Result};
-use std::io::Read;
+use std::io::{self, Read};
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Where the system keeps its programs; the PATH of the caller is not used.
+/// Programs are looked up here, and never in the caller's PATH.
 const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
-/// How long the output of a program is read after its end; a service that it started may hold it open.
+/// How long to wait for more output after a program has exited. A service that it started may hold the pipe open.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Runs a program to its end; its standard output.
+/// Runs a program to its end, and returns its standard output.
 pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
     let Some((program, arguments)) = argv.split_first() else {
         return Err(FixError::Refused("no program is named".into()));
@@ -22,6 +22,31 @@ pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
         command: argv.join(" "),
         failure,
     };
+
+    let mut child =
+        spawn(program, arguments).map_err(|error| failed(CommandFailure::Start(error)))?;
+    let stdout = read_in_background(child.stdout.take());
+    let stderr = read_in_background(child.stderr.take());
+    let status = wait_or_kill(&mut child, limit).map_err(failed)?;
+
+    let output = drain(stdout);
+    let errors = drain(stderr);
+    if status.success() {
+        return Ok(output);
+    }
+
+    let message = match (errors.trim(), output.trim()) {
+        ("", "") => "it printed nothing",
+        ("", output) => output,
+        (errors, _) => errors,
+    };
+    Err(failed(CommandFailure::Exit {
+        status: status.code(),
+        output: message.to_owned(),
+    }))
+}
+
+fn spawn(program: &str, arguments: &[String]) -> io::Result<Child> {
     #[expect(
         clippy::disallowed_methods,
         reason = "only a fix starts programs: those that own what it changes"
@@ -37,61 +62,53 @@ pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    // A signal from the keyboard is for swarm-doctor, which ends after the current operation.
+    // Ctrl-C must reach only swarm-doctor, which lets the current operation finish.
     command.process_group(0);
-    let mut child = command
-        .spawn()
-        .map_err(|error| failed(CommandFailure::Start(error)))?;
-    let (out, err) = (reader(child.stdout.take()), reader(child.stderr.take()));
-    let began = Instant::now();
-    let status = loop {
-        match child.try_wait() {
-            Ok(Some(status)) => break status,
-            Ok(None) if began.elapsed() < limit => thread::sleep(Duration::from_millis(10)),
-            Ok(None) => {
-                drop(child.kill());
-                drop(child.wait());
-                return Err(failed(CommandFailure::TimedOut(limit.as_secs())));
-            }
-            Err(error) => return Err(failed(CommandFailure::Start(error))),
-        }
-    };
-    let text = |pieces: mpsc::Receiver<Vec<u8>>| {
-        let mut bytes = Vec::new();
-        while let Ok(piece) = pieces.recv_timeout(DRAIN_TIMEOUT) {
-            bytes.extend(piece);
-        }
-        String::from_utf8_lossy(&bytes).into_owned()
-    };
-    let (output, errors) = (text(out), text(err));
-    if status.success() {
-        return Ok(output);
-    }
-    let output = [errors.trim(), output.trim()]
-        .into_iter()
-        .find(|text| !text.is_empty());
-    let output = output.unwrap_or("it printed nothing").to_owned();
-    Err(failed(CommandFailure::Exit {
-        status: status.code(),
-        output,
-    }))
+    command.spawn()
 }
 
-/// What comes out of a pipe, piece by piece, from a separate thread.
-fn reader(pipe: Option<impl Read + Send + 'static>) -> mpsc::Receiver<Vec<u8>> {
-    let (sender, receiver) = mpsc::channel();
-    let read = move || {
-        let Some(mut pipe) = pipe else { return };
-        let mut piece = [0; 4096];
-        while let Ok(length @ 1..) = pipe.read(&mut piece) {
-            if sender.send(piece[..length].to_vec()).is_err() {
-                return;
-            }
+fn wait_or_kill(
+    child: &mut Child,
+    limit: Duration,
+) -> std::result::Result<ExitStatus, CommandFailure> {
+    let began = Instant::now();
+    loop {
+        if let Some(status) = child.try_wait().map_err(CommandFailure::Start)? {
+            return Ok(status);
         }
-    };
-    // Without the thread there is no output, and the exit status still counts.
-    drop(thread::Builder::new().spawn(read));
+        if began.elapsed() >= limit {
+            let _ = child.kill();
+            let _ = child.wait();
+            return Err(CommandFailure::TimedOut(limit.as_secs()));
+        }
+        thread::sleep(Duration::from_millis(10));
+    }
+}
+
+fn read_in_background(pipe: Option<impl Read + Send + 'static>) -> mpsc::Receiver<Vec<u8>> {
+    let (sender, receiver) = mpsc::channel();
+    if let Some(pipe) = pipe {
+        // If the thread cannot start, the output is lost, but the exit status still counts.
+        let _ = thread::Builder::new().spawn(move || forward_chunks(pipe, &sender));
+    }
     receiver
+}
+
+fn forward_chunks(mut pipe: impl Read, sender: &mpsc::Sender<Vec<u8>>) {
+    let mut chunk = [0; 4096];
+    while let Ok(length @ 1..) = pipe.read(&mut chunk) {
+        if sender.send(chunk[..length].to_vec()).is_err() {
+            return;
+        }
+    }
+}
+
+fn drain(chunks: mpsc::Receiver<Vec<u8>>) -> String {
+    let mut bytes = Vec::new();
+    while let Ok(chunk) = chunks.recv_timeout(DRAIN_TIMEOUT) {
+        bytes.extend(chunk);
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 #[cfg(test)]

@@ -1,9 +1,10 @@
-//! This host and its engine.
+//! The [`System`] that reads and changes this host and its engine.
 
 use super::{
-    Identity, NeighbourStatus, Pending, ServiceManager, System, copy, file, interfaces, program,
+    Identity, NeighbourStatus, Pending, ServiceManager, System, copy, file, foreign, interfaces,
+    program,
 };
-use crate::error::{FixError, Result};
+use crate::error::{Expected, FixError, Result};
 use crate::raft;
 use hyper::Method;
 use nix::sys::signal::{Signal, kill};
@@ -12,35 +13,22 @@ use serde_json::Value;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use swarm_checks::forecast::StrandedData;
-use swarm_collect::SocketOwner;
 use swarm_collect::{self, Engine, Options, Session};
-use swarm_facts::Snapshot;
 use swarm_facts::join::TlsHandshake;
 use swarm_facts::log::Log;
 use swarm_facts::swarm::RaftLog;
-use swarm_facts::{NodeName, Timestamp};
+use swarm_facts::{NodeName, Snapshot, Timestamp};
+use swarm_terminal::error::ExpectedError;
 use tokio::net::TcpStream;
 
-/// The time limit of one request: a manager gives the others 20 s.
+/// The time limit of one request. A manager itself waits 20 s for the other managers.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
-/// The least time that a request for a forecast gets. A late answer would make it unknown, and so a refusal.
+/// The least time that a request gets during a survey. A late answer would make the forecast unknown, and the fix would be refused.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(5);
-/// What a process on the host of the engine shares with it: the places that fixes write to. A mount can hide each of them.
-const SHARED: [&str; 9] = [
-    "/etc",
-    "/etc/docker",
-    "/etc/docker/daemon.json",
-    "/etc/firewalld",
-    "/etc/modules-load.d",
-    "/etc/sysctl.d",
-    "/etc/ufw",
-    "/var/lib",
-    "/var/lib/docker",
-];
 
 /// This host, and the engine that the command line names.
 pub struct RealSystem {
@@ -64,21 +52,35 @@ impl RealSystem {
         }
     }
 
-    /// The name of this host.
     pub(crate) fn hostname(&self) -> NodeName {
         let name = nix::unistd::gethostname().unwrap_or_default();
         NodeName(name.to_string_lossy().into_owned())
     }
 
+    /// Refuses if changes by this process would not reach the host of the engine.
+    pub(crate) fn ensure_is_engine_host(&self) -> Expected<()> {
+        match self.foreign() {
+            Some(why) => Err(not_on_engine_host(&why)),
+            None => Ok(()),
+        }
+    }
+
     async fn engine(&self) -> Result<Engine> {
-        let none = || FixError::Refused("no engine is named".into());
-        Engine::connect(self.options.as_ref().ok_or_else(none)?)
-            .await
-            .map_err(FixError::NoEngine)
+        let Some(options) = &self.options else {
+            return Err(FixError::Refused("no engine is named".into()));
+        };
+        Engine::connect(options).await.map_err(FixError::NoEngine)
     }
 }
 
-/// Makes the names in a directory permanent.
+pub(crate) fn not_on_engine_host(why: &str) -> ExpectedError {
+    ExpectedError::usage(format!(
+        "only the host of the engine is changed, and {why}; run swarm-doctor there, or use --dry-run or \
+         --emit-script FILE"
+    ))
+}
+
+/// Flushes the directory entry of a file to disk.
 fn sync_parent(path: &Path) -> Result<()> {
     let parent = path.parent().unwrap_or(Path::new("/"));
     File::open(parent)
@@ -146,11 +148,11 @@ impl System for RealSystem {
             .open(path);
         let mut file = file.map_err(FixError::io("write", path))?;
         let length = file.metadata().map_err(FixError::io("write", path))?.len();
+
         let written = file.write_all(content).and_then(|()| file.sync_data());
         written.map_err(|error| {
-            // What was written of it must not stay, or the next record would follow a torn one. Where that fails as well, the
-            // checksum shows it.
-            drop(file.set_len(length));
+            // Remove a partial write, or the next record would follow a torn one. If that fails too, the checksum shows it.
+            let _ = file.set_len(length);
             FixError::io("write", path)(error)
         })
     }
@@ -212,7 +214,7 @@ impl System for RealSystem {
         let users = fs::read_to_string(module.join("refcnt"))
             .ok()
             .and_then(|text| text.trim().parse().ok());
-        // A module that is part of the kernel has no count and stays.
+        // A built-in module has no count. It counts as used, so that it is never unloaded.
         Some(users.unwrap_or(1))
     }
 
@@ -256,6 +258,7 @@ impl System for RealSystem {
                 has_socket,
             });
         }
+
         let script = Path::new("/etc/init.d/docker");
         script
             .is_file()
@@ -266,16 +269,14 @@ impl System for RealSystem {
         let Some(ServiceManager::Systemd { unit, has_socket }) = self.service_manager() else {
             return;
         };
-        let units = has_socket
-            .then(|| "docker.socket".to_owned())
-            .into_iter()
-            .chain([unit]);
-        let argv: Vec<String> = ["systemctl".to_owned(), "reset-failed".to_owned()]
-            .into_iter()
-            .chain(units)
-            .collect();
-        // It fails for a unit that is not loaded, which has no failed starts.
-        drop(self.run(&argv, Duration::from_secs(10)));
+
+        let mut argv = vec!["systemctl".to_owned(), "reset-failed".to_owned()];
+        if has_socket {
+            argv.push("docker.socket".to_owned());
+        }
+        argv.push(unit);
+        // The command fails for a unit that is not loaded, but such a unit has no failed starts.
+        let _ = self.run(&argv, Duration::from_secs(10));
     }
 
     fn reload_engine(&self, pid: u32) -> Result<()> {
@@ -287,57 +288,20 @@ impl System for RealSystem {
 
     fn identity(&self) -> Pending<'_, Identity> {
         Box::pin(async {
-            let line = |path: &str| {
-                fs::read_to_string(path)
-                    .unwrap_or_default()
-                    .trim()
-                    .to_owned()
+            let engine = match self.api(Method::GET, "/info", &Value::Null).await {
+                Ok(info) => Identity::from_info(&info),
+                Err(_) => Identity::default(),
             };
-            let info = match &self.options {
-                Some(_) => self.api(Method::GET, "/info", &Value::Null).await.ok(),
-                None => None,
-            };
-            let id = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             Identity {
-                node_id: info.as_ref().map(|info| id(&info["Swarm"]["NodeID"])),
-                cluster_id: info
-                    .as_ref()
-                    .map(|info| id(&info["Swarm"]["Cluster"]["ID"])),
-                machine_id: line("/etc/machine-id"),
-                boot_id: line("/proc/sys/kernel/random/boot_id"),
+                machine_id: read_id("/etc/machine-id"),
+                boot_id: read_id("/proc/sys/kernel/random/boot_id"),
+                ..engine
             }
         })
     }
 
     fn foreign(&self) -> Option<String> {
-        let options = self.options.as_ref()?;
-        if options.root != Path::new("/") {
-            return Some(format!(
-                "the facts come from --root {}",
-                options.root.display()
-            ));
-        }
-        let Some(socket) = options.endpoint.local_socket() else {
-            return Some(format!("{} may lead to another host", options.endpoint));
-        };
-        let pid = match SocketOwner::of(socket) {
-            SocketOwner::OtherPidNamespace => {
-                return Some(format!(
-                    "{} is served from another PID namespace",
-                    socket.display()
-                ));
-            }
-            SocketOwner::Program(name) => {
-                return Some(format!(
-                    "{} is served by {name} and not by dockerd: it may be forwarded from another host",
-                    socket.display()
-                ));
-            }
-            SocketOwner::Engine(pid) => Some(pid),
-            // If nothing listens, there may be a dockerd that hangs or is stopped.
-            SocketOwner::ServiceManager | SocketOwner::Nobody => self.engine_pid(),
-        };
-        pid.and_then(other_host)
+        foreign::why_foreign(self.options.as_ref()?)
     }
 
     fn api<'a>(
@@ -350,14 +314,8 @@ impl System for RealSystem {
             let engine = self.engine().await?;
             let request = format!("{method} {path}");
             let answer = engine.change(method, path, body, REQUEST_TIMEOUT).await;
-            let answer = answer.map_err(|why| FixError::Api {
-                request: request.clone(),
-                why,
-            })?;
-            if answer.trim_ascii().is_empty() {
-                return Ok(Value::Null);
-            }
-            // A join answers with text, which is not used.
+            let answer = answer.map_err(|why| FixError::Api { request, why })?;
+            // Some answers are empty, and a join answers with plain text that we do not need.
             Ok(serde_json::from_slice(&answer).unwrap_or(Value::Null))
         })
     }
@@ -423,56 +381,19 @@ impl System for RealSystem {
     }
 }
 
-/// Why this process is not on the host of dockerd, where it is not: it has another network or other files.
-fn other_host(pid: u32) -> Option<String> {
-    let network = |of: &str| fs::read_link(format!("/proc/{of}/ns/net")).ok();
-    let theirs = network(&pid.to_string());
-    if theirs.is_some() && theirs != network("self") {
-        return Some(format!(
-            "dockerd (pid {pid}) runs in another network namespace"
-        ));
-    }
-    let root = PathBuf::from(format!("/proc/{pid}/root"));
-    let place = |path: &Path| {
-        fs::metadata(path)
-            .ok()
-            .map(|metadata| (metadata.dev(), metadata.ino()))
-    };
-    let process = swarm_collect::dockerd().filter(|process| process.pid == pid);
-    let configured = ["config-file", "data-root"].map(|name| process.as_ref()?.flag(name));
-
-    // An engine with its own mounts, such as the snap, hides some of the host's folders from itself.
-    let mounts = |of: &str| fs::read_link(format!("/proc/{of}/ns/mnt")).ok();
-    let has_own_config = configured[0].is_some()
-        && mounts("self") == mounts("1")
-        && mounts("1") != mounts(&pid.to_string());
-    let usual = if has_own_config { &[][..] } else { &SHARED };
-
-    for shared in usual.iter().copied().chain(
-        configured
-            .into_iter()
-            .flatten()
-            .filter(|path| path.starts_with('/')),
-    ) {
-        let theirs = place(&root.join(shared.trim_start_matches('/')));
-        if theirs.is_some() && theirs != place(Path::new(shared)) {
-            return Some(format!(
-                "{shared} here is not the {shared} of dockerd (pid {pid})"
-            ));
-        }
-    }
-    None
+/// Empty if the file cannot be read.
+fn read_id(path: &str) -> String {
+    let content = fs::read_to_string(path).unwrap_or_default();
+    content.trim().to_owned()
 }
 
-/// The file of a kernel parameter: no name leads out of `/proc/sys`.
+/// The file of a kernel parameter. A name that could lead out of `/proc/sys` is refused.
 fn sysctl_path(key: &str) -> Result<PathBuf> {
-    let plain = |part: &str| {
-        !part.is_empty()
-            && part
-                .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || b"_-".contains(&b))
-    };
-    if !key.split('.').all(plain) {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
+    let is_valid = key
+        .split('.')
+        .all(|part| !part.is_empty() && part.bytes().all(is_allowed));
+    if !is_valid {
         return Err(FixError::Refused(format!(
             "{key:?} is not a kernel parameter"
         )));

@@ -1,9 +1,9 @@
 //! A host that exists only as a recording. It answers from its bundle, refuses each change, and never touches this machine.
 
 use super::{Identity, NeighbourStatus, Pending, ServiceManager, System};
+use crate::api::{items, text};
 use crate::error::{FixError, Result};
-use crate::ops::{items, text};
-use crate::replay::Recording;
+use crate::recording::Recording;
 use hyper::Method;
 use serde_json::Value;
 use std::cell::Cell;
@@ -27,19 +27,20 @@ use swarm_facts::{GapReason, Host, Snapshot, Timestamp, engine};
 /// A recording that is being played.
 pub(crate) struct Replay {
     recording: Recording,
-    /// The facts before the repair, and after it.
-    snapshots: [Snapshot; 2],
-    /// Whether it answers the questions for consent by itself.
+    facts_before: Snapshot,
+    facts_after: Snapshot,
+    /// Whether consent is given without asking the user.
     pub(crate) agrees: bool,
     is_repaired: Cell<bool>,
-    /// Waiting takes no time.
+    /// The simulated uptime. Sleeping only advances it.
     slept: Cell<Duration>,
 }
 
 impl Replay {
     pub(crate) fn new(recording: Recording, agrees: bool) -> Self {
         Self {
-            snapshots: [&recording.before, &recording.after].map(Snapshot::from_bundle),
+            facts_before: Snapshot::from_bundle(&recording.before),
+            facts_after: Snapshot::from_bundle(&recording.after),
             recording,
             agrees,
             is_repaired: Cell::new(false),
@@ -48,7 +49,7 @@ impl Replay {
     }
 
     /// From now on, the facts are those that were recorded after the repair.
-    pub(crate) fn go_past_the_repair(&self) {
+    pub(crate) fn skip_to_after_repair(&self) {
         self.is_repaired.set(true);
     }
 
@@ -72,7 +73,11 @@ impl Replay {
     }
 
     fn snapshot(&self) -> &Snapshot {
-        &self.snapshots[usize::from(self.is_repaired.get())]
+        if self.is_repaired.get() {
+            &self.facts_after
+        } else {
+            &self.facts_before
+        }
     }
 
     fn host(&self) -> &Host {
@@ -116,31 +121,34 @@ impl Replay {
             return Err(not_recorded(&request));
         };
 
-        let is_it = |object: &&Value| {
-            let keys = [
-                &object["ID"],
-                &object["Id"],
-                &object["Name"],
-                &object["Spec"]["Name"],
-            ];
-            keys.into_iter().any(|own| text(own) == key)
-        };
-        let why = GapReason::Refused {
-            status: 404,
-            what: format!("{key} not found"),
-        };
         items(&self.get(list)?)
-            .find(is_it)
+            .find(|object| has_id_or_name(object, key))
             .cloned()
-            .ok_or(FixError::Api { request, why })
+            .ok_or_else(|| FixError::Api {
+                request,
+                why: GapReason::Refused {
+                    status: 404,
+                    what: format!("{key} not found"),
+                },
+            })
     }
+}
+
+fn has_id_or_name(object: &Value, key: &str) -> bool {
+    let fields = [
+        &object["ID"],
+        &object["Id"],
+        &object["Name"],
+        &object["Spec"]["Name"],
+    ];
+    fields.into_iter().any(|field| text(field) == key)
 }
 
 fn not_recorded(what: &str) -> FixError {
     FixError::Failed(format!("the recording has no answer to {what}"))
 }
 
-fn no_change<T>() -> Result<T> {
+fn refuse_change<T>() -> Result<T> {
     Err(FixError::Refused("a recording cannot be changed".into()))
 }
 
@@ -150,7 +158,7 @@ impl System for Replay {
     }
 
     fn replace(&self, _: &Path, _: Option<&[u8]>, _: Option<&[u8]>) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn read(&self, path: &Path) -> Result<Option<Vec<u8>>> {
@@ -163,40 +171,37 @@ impl System for Replay {
         u64::try_from(self.read(path).ok()??.len()).ok()
     }
 
+    /// A directory exists if the bundle has the content of a file below it.
     fn is_directory(&self, path: &Path) -> bool {
-        let mut entries = self.bundle().manifest.entries.iter();
-        entries.any(|entry| {
-            let has_content = self
-                .bundle()
-                .artifacts
-                .get(&entry.artifact)
-                .is_some_and(|bytes| bytes.trim_ascii() != b"null");
-            has_content
-                && Path::new(&entry.origin)
-                    .ancestors()
-                    .skip(1)
-                    .any(|folder| folder == path)
-        })
+        let bundle = self.bundle();
+        let is_below = |file: &Path| file.ancestors().skip(1).any(|folder| folder == path);
+        bundle
+            .manifest
+            .entries
+            .iter()
+            .filter(|entry| is_below(Path::new(&entry.origin)))
+            .filter_map(|entry| bundle.artifacts.get(&entry.artifact))
+            .any(|bytes| bytes.trim_ascii() != b"null")
     }
 
     fn remove_file(&self, _: &Path) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn create_directory(&self, _: &Path) -> Result<bool> {
-        no_change()
+        refuse_change()
     }
 
     fn create(&self, _: &Path, _: &[u8]) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn append(&self, _: &Path, _: &[u8]) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn truncate(&self, _: &Path, _: u64) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     /// Only the folder of receipts is listed, and the recorded repair was the first on its node.
@@ -205,16 +210,16 @@ impl System for Replay {
     }
 
     fn copy_tree(&self, _: &Path, _: &Path, _: Option<&str>) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
-    /// The recorded repair had that room.
+    /// The recorded repair succeeded, so there was enough room.
     fn ensure_room_for_copy(&self, _: &Path, _: &Path) -> Result<()> {
         Ok(())
     }
 
     fn install_tree(&self, _: &Path, _: &Path) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn sysctl(&self, key: &str) -> Result<String> {
@@ -227,7 +232,7 @@ impl System for Replay {
     }
 
     fn set_sysctl(&self, _: &str, _: &str) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn module_users(&self, name: &str) -> Option<u64> {
@@ -255,7 +260,7 @@ impl System for Replay {
             .filter(|interface| interface.name == name);
         named
             .flat_map(|interface| &interface.addresses)
-            .map(|own| own.addr)
+            .map(|address| address.addr)
             .collect()
     }
 
@@ -305,20 +310,12 @@ impl System for Replay {
     fn reset_start_limit(&self) {}
 
     fn reload_engine(&self, _: u32) -> Result<()> {
-        no_change()
+        refuse_change()
     }
 
     fn identity(&self) -> Pending<'_, Identity> {
-        let info = self.get("/info").ok();
-        Box::pin(ready(Identity {
-            node_id: info
-                .as_ref()
-                .map(|info| text(&info["Swarm"]["NodeID"]).to_owned()),
-            cluster_id: info
-                .as_ref()
-                .map(|info| text(&info["Swarm"]["Cluster"]["ID"]).to_owned()),
-            ..Identity::default()
-        }))
+        let identity = self.get("/info").map(|info| Identity::from_info(&info));
+        Box::pin(ready(identity.unwrap_or_default()))
     }
 
     fn foreign(&self) -> Option<String> {
@@ -334,7 +331,7 @@ impl System for Replay {
         Box::pin(ready(if method == Method::GET {
             self.get(path)
         } else {
-            no_change()
+            refuse_change()
         }))
     }
 
@@ -345,14 +342,12 @@ impl System for Replay {
 
     fn connect(&self, addr: SocketAddr, _: Duration) -> Pending<'_, io::Result<()>> {
         let mut probes = self.host().probes.items().iter();
-        let probe = probes.find(|probe| {
-            probe.peer.addr == addr.ip()
-                && probe.attempt
-                    == Attempt::Connect {
-                        protocol: Protocol::Tcp,
-                        port: addr.port(),
-                    }
-        });
+        let attempt = Attempt::Connect {
+            protocol: Protocol::Tcp,
+            port: addr.port(),
+        };
+        let probe = probes.find(|probe| probe.peer.addr == addr.ip() && probe.attempt == attempt);
+
         Box::pin(ready(match probe.map(|probe| &probe.outcome) {
             Some(Outcome::Open) => Ok(()),
             Some(
@@ -410,7 +405,7 @@ impl System for Replay {
         self.slept.get()
     }
 
-    /// The facts do not change while it waits, so each pause may as well be a long one.
+    /// The facts never change during a pause, so a long one ends a polling loop sooner with the same result.
     fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         const SHORTEST_PAUSE: Duration = Duration::from_secs(10);
         self.slept.set(self.slept.get() + time.max(SHORTEST_PAUSE));

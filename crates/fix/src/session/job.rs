@@ -1,14 +1,16 @@
-//! What one node does under one receipt, whether it is this node or one behind ssh.
+//! A job is the work of one node under one receipt. The node is either this host or reached over ssh.
 
-use crate::FixContext;
+use super::{Place, Session, Stage};
+use crate::context::FixContext;
 use crate::decision::Clearance;
 use crate::error::Result;
 use crate::journal::Outcome;
 use crate::ops::Planned;
 use crate::order::Order;
 use crate::preview::{Preview, Undo};
+use crate::restart;
+use crate::run;
 use crate::sequence::Heading;
-use crate::session::{Place, Session, Stage};
 use crate::work::Work;
 use swarm_examine::fleet::Reach;
 use swarm_facts::NodeName;
@@ -19,7 +21,7 @@ pub(crate) struct Job {
     pub(crate) node: NodeName,
     reach: Reach,
     pub(crate) work: Work,
-    /// What the user does first.
+    /// The manual steps before this job.
     pub(crate) steps_before: Vec<Step>,
     pub(crate) preview: Preview,
     /// The operations behind the preview. Another node plans them again, and compares their digest.
@@ -69,9 +71,9 @@ impl Job {
     ) -> Result<()> {
         if let Stage::Recorded(replay) = session.stage {
             for operation in &self.planned.operations {
-                crate::run::announce(operation, session.console);
+                run::announce(operation, session.console);
             }
-            replay.go_past_the_repair();
+            replay.skip_to_after_repair();
             return Ok(());
         }
 
@@ -98,7 +100,7 @@ impl Job {
         Ok(())
     }
 
-    /// Closes its receipt, or rolls it back. `None` if the receipt stays open, or there is none.
+    /// Closes the receipt, or rolls it back. `None` if the receipt stays open, or there is none.
     pub(crate) async fn close(
         &self,
         verified: Result<Outcome>,
@@ -130,14 +132,14 @@ impl Job {
         }
     }
 
-    /// The plain containers on its node that have run to their end since then.
+    /// The plain containers on the job's node that have finished their work after `since`.
     pub(crate) async fn finished_containers(
         &self,
         since: swarm_facts::Timestamp,
         context: &FixContext<'_>,
     ) -> Result<Vec<String>> {
         match &self.reach {
-            Reach::Here => crate::restart::finished_containers(since, context).await,
+            Reach::Here => restart::finished_containers(since, context).await,
             Reach::Ssh(login) => Order::FinishedContainers(since).send(login).await,
         }
     }

@@ -1,13 +1,14 @@
-//! What the operator has to know after a cluster was re-created or restored.
+//! Tells the operator how to bring the other nodes back after a cluster was re-created or restored.
 //!
 //! The entries of the former managers stay in the node list. A manager that returns then learns from the new leader that raft has
 //! removed it, deletes its log and joins again. Without its entry it is refused before it learns that, and two such managers elect
 //! a leader of their own (swarmkit `manager/manager.go`, `authorize`; `node/node.go`, `superviseManager`).
 
-use super::{COPY, Operation, engine, items, swarm_state, text};
-use crate::FixContext;
+use crate::api::{items, swarm_state, text};
+use crate::context::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
+use crate::ops::{COPY, Operation, engine};
 use crate::spec::ServiceSpec;
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -20,6 +21,13 @@ use swarm_terminal::{Console, MessageKind};
 
 /// The script beside the journal that puts the old swarm state back.
 const WAY_BACK: &str = "restore-old-state.sh";
+
+/// Whether the other nodes know the address of the new leader.
+#[derive(Clone, Copy)]
+enum LeaderAddress {
+    Known,
+    Moved,
+}
 
 /// A paragraph, and the commands that belong to it.
 struct Advice {
@@ -43,9 +51,9 @@ pub(crate) async fn show_aftermath(
     context: &FixContext<'_>,
     console: &Console,
 ) {
-    match aftermath(record, &receipts.join(&record.id), context).await {
-        Ok(all) => {
-            for advice in all {
+    match collect_advice(record, &receipts.join(&record.id), context).await {
+        Ok(paragraphs) => {
+            for advice in paragraphs {
                 console.say(MessageKind::Plain, &advice.text);
                 console.lines(&advice.commands);
             }
@@ -57,168 +65,208 @@ pub(crate) async fn show_aftermath(
     }
 }
 
-async fn aftermath(record: &Record, saved: &Path, context: &FixContext<'_>) -> Result<Vec<Advice>> {
+async fn collect_advice(
+    record: &Record,
+    receipt_dir: &Path,
+    context: &FixContext<'_>,
+) -> Result<Vec<Advice>> {
     let last = record
         .steps
         .last()
         .filter(|step| step.state != StepState::Reverted);
     match last.map(|step| &step.operation) {
-        Some(Operation::Revive(revive)) => other_nodes(revive.moved, context).await,
+        Some(operation) if operation.is_move() => {
+            advise_on_other_nodes(LeaderAddress::Moved, context).await
+        }
+        Some(Operation::Revive(_)) => advise_on_other_nodes(LeaderAddress::Known, context).await,
         Some(Operation::NewCluster(_)) => {
-            let mut all = other_nodes(false, context).await?;
-            let way_back = write_way_back(saved, context).await;
-            all.push(
-                way_back
-                    .unwrap_or_else(|error| format!("{WAY_BACK} was not written: {error}").into()),
-            );
-            Ok(all)
+            let mut paragraphs = advise_on_other_nodes(LeaderAddress::Known, context).await?;
+            match write_way_back(receipt_dir, context).await {
+                Ok(advice) => paragraphs.push(advice),
+                Err(error) => {
+                    paragraphs.push(format!("{WAY_BACK} was not written: {error}").into())
+                }
+            }
+            Ok(paragraphs)
         }
         _ => Ok(Vec::new()),
     }
 }
 
-/// `moved` is whether the manager has an address that the other nodes do not know.
-async fn other_nodes(moved: bool, context: &FixContext<'_>) -> Result<Vec<Advice>> {
-    let (info, nodes, here) = (
-        context.get("/info").await?,
-        context.get("/nodes").await?,
-        &context.here,
-    );
+async fn advise_on_other_nodes(
+    address: LeaderAddress,
+    context: &FixContext<'_>,
+) -> Result<Vec<Advice>> {
+    let here = &context.here;
+    let info = context.get("/info").await?;
+    let nodes = context.get("/nodes").await?;
     let services = count(items(&context.get("/services").await?).count(), "service");
-    let own = items(&nodes).find(|node| node["ID"] == info["Swarm"]["NodeID"]);
-    let raft = own
+    let this_node = items(&nodes).find(|node| node["ID"] == info["Swarm"]["NodeID"]);
+    let raft = this_node
         .map(|node| text(&node["ManagerStatus"]["Addr"]))
         .unwrap_or_default();
     let advertised = text(&info["Swarm"]["NodeAddr"]);
-    let mut all = vec![
+
+    let mut paragraphs = vec![
         format!("The new cluster is led by {here} at {advertised} and has {services}.").into(),
     ];
-    if !raft
+    let holds_raft_address = raft
         .parse::<SocketAddr>()
-        .is_ok_and(|addr| context.system.holds(addr.ip()))
-    {
-        all.push(Advice::from(format!(
+        .is_ok_and(|addr| context.system.holds(addr.ip()));
+    if !holds_raft_address {
+        paragraphs.push(Advice::from(format!(
             "The other nodes connect to this manager at {raft}. Unless that address leads to this host, add it before you \
              start another node: without it, workers have no overlay network and a second manager breaks the quorum."
         )));
     }
+
     let outside_raft = items(&nodes).filter(|node| !node["ManagerStatus"].is_object());
     let (managers, workers): (Vec<&Value>, Vec<&Value>) =
         outside_raft.partition(|node| node["Spec"]["Role"] == "manager");
-    if moved {
-        all.extend(after_move(&managers, &workers, raft, here));
-        for spec in items(&context.get("/services").await?).map(ServiceSpec::current) {
-            all.extend(
-                managers
-                    .iter()
-                    .chain(&workers)
-                    .filter_map(|node| rewrite_pin(&spec, node, here)),
-            );
+    match address {
+        LeaderAddress::Known => {
+            paragraphs.extend(advise_at_known_address(&managers, &workers, context))
         }
-    } else {
-        all.extend(
-            (!workers.is_empty()).then(|| "Workers reconnect by themselves.".to_owned().into()),
-        );
+        LeaderAddress::Moved => {
+            paragraphs.extend(advise_after_move(&managers, &workers, raft, here));
+            for spec in items(&context.get("/services").await?).map(ServiceSpec::current) {
+                for node in managers.iter().chain(&workers) {
+                    paragraphs.extend(advise_new_pin(&spec, node, here));
+                }
+            }
+        }
+    }
+    Ok(paragraphs)
+}
 
-        let has_left = |node: &&Value| {
-            text(&node["Status"]["Addr"])
-                .parse()
-                .is_ok_and(|addr| context.departed.contains(&addr))
-        };
-        let (departed, absent): (Vec<&Value>, Vec<&Value>) =
-            managers.into_iter().partition(has_left);
-        all.extend(departed.iter().map(|node| Advice {
+fn advise_at_known_address(
+    managers: &[&Value],
+    workers: &[&Value],
+    context: &FixContext<'_>,
+) -> Vec<Advice> {
+    let mut paragraphs = Vec::new();
+    if !workers.is_empty() {
+        paragraphs.push("Workers reconnect by themselves.".to_owned().into());
+    }
+
+    let (departed, absent): (Vec<&Value>, Vec<&Value>) = managers
+        .iter()
+        .copied()
+        .partition(|node| has_left(node, context));
+    for node in departed {
+        paragraphs.push(Advice {
             text: format!(
                 "{} has left the swarm, so remove its entry:",
                 hostname(node)
             ),
-            commands: vec![remove_entry(node, here)],
-        }));
-        all.extend(returning(&absent, here));
+            commands: vec![node_rm_command(node, &context.here)],
+        });
     }
-    Ok(all)
+    paragraphs.extend(advise_returning_managers(&absent, &context.here));
+    paragraphs
+}
+
+fn has_left(node: &Value, context: &FixContext<'_>) -> bool {
+    text(&node["Status"]["Addr"])
+        .parse()
+        .is_ok_and(|addr| context.departed.contains(&addr))
 }
 
 fn hostname(node: &Value) -> &str {
     text(&node["Description"]["Hostname"])
 }
 
-fn remove_entry(node: &Value, here: &NodeName) -> String {
+fn node_rm_command(node: &Value, here: &NodeName) -> String {
     format!(
         "on {here}: docker node rm --force {}",
         shell_quote(text(&node["ID"]))
     )
 }
 
-/// For former managers that know the address of the new leader.
-fn returning(managers: &[&Value], here: &NodeName) -> Vec<Advice> {
+/// Advice for former managers that know the address of the new leader.
+fn advise_returning_managers(managers: &[&Value], here: &NodeName) -> Vec<Advice> {
     if managers.is_empty() {
         return Vec::new();
     }
+
     let mut names: Vec<&str> = managers.iter().map(|node| hostname(node)).collect();
     names.sort();
     let names = join_names(&names);
-    let mut all = vec![Advice::from(format!(
+    let mut paragraphs = vec![Advice::from(format!(
         "You can switch {names} on at any time while {here} is running. A former manager rejoins by itself within a few \
          minutes, with its role and its labels. Do not run `docker swarm leave` there: the swarm would lose its quorum again."
     ))];
-    all.extend(managers.iter().map(|node| Advice {
+    paragraphs.extend(managers.iter().map(|node| Advice {
         text: format!(
             "Only if {} is destroyed, wiped or has left the swarm, remove its entry:",
             hostname(node)
         ),
-        commands: vec![remove_entry(node, here)],
+        commands: vec![node_rm_command(node, here)],
     }));
-    all
+    paragraphs
 }
 
-/// For nodes that cannot find the new leader, which is at `addr`.
-fn after_move(managers: &[&Value], workers: &[&Value], addr: &str, here: &NodeName) -> Vec<Advice> {
-    let mut all = Vec::new();
+/// Advice for nodes that cannot find the new leader, which is at `addr`.
+fn advise_after_move(
+    managers: &[&Value],
+    workers: &[&Value],
+    addr: &str,
+    here: &NodeName,
+) -> Vec<Advice> {
+    let mut paragraphs = Vec::new();
     if !managers.is_empty() {
         let warning = "The former managers cannot find this cluster. If most of them run at once, they start the old swarm \
                        beside it, so let each one leave before you switch on the next.";
-        all.push(warning.to_owned().into());
+        paragraphs.push(warning.to_owned().into());
     }
     for node in managers.iter().chain(workers) {
-        let (name, role) = (shell_quote(hostname(node)), text(&node["Spec"]["Role"]));
-        let force = if role == "manager" { " --force" } else { "" };
-        let availability = match text(&node["Spec"]["Availability"]) {
-            kept @ ("drain" | "pause") => format!(" --availability {kept}"),
-            _ => String::new(),
-        };
-        // The entry goes first. After that the node cannot be part of the quorum when it leaves.
-        let mut commands = vec![
-            remove_entry(node, here),
-            format!("on {name}: docker swarm leave{force}"),
-            format!("on {here}: docker swarm join-token -q {role}"),
-            format!("on {name}: docker swarm join{availability} --token TOKEN {addr}"),
-        ];
-        let labels = node["Spec"]["Labels"].as_object().into_iter().flatten();
-        let flags: Vec<String> = labels
-            .map(|(key, value)| {
-                format!(
-                    "--label-add {}",
-                    shell_quote(&format!("{key}={}", text(value)))
-                )
-            })
-            .collect();
-        if !flags.is_empty() {
-            commands.push(format!(
-                "on {here}: docker node update {} {name}",
-                flags.join(" ")
-            ));
-        }
-        let text = format!(
-            "The {role} {name} does not know the new address, so it has to leave and join again:"
-        );
-        all.push(Advice { text, commands });
+        paragraphs.push(advise_rejoin(node, addr, here));
     }
-    all
+    paragraphs
 }
 
-/// For a service whose constraint names the old ID of a node that joins again.
-fn rewrite_pin(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
+fn advise_rejoin(node: &Value, addr: &str, here: &NodeName) -> Advice {
+    let name = shell_quote(hostname(node));
+    let role = text(&node["Spec"]["Role"]);
+    let force = if role == "manager" { " --force" } else { "" };
+    let availability = match text(&node["Spec"]["Availability"]) {
+        kept @ ("drain" | "pause") => format!(" --availability {kept}"),
+        _ => String::new(),
+    };
+
+    // The entry is removed first, so that the node is not part of the quorum when it leaves.
+    let mut commands = vec![
+        node_rm_command(node, here),
+        format!("on {name}: docker swarm leave{force}"),
+        format!("on {here}: docker swarm join-token -q {role}"),
+        format!("on {name}: docker swarm join{availability} --token TOKEN {addr}"),
+    ];
+    let flags = label_flags(node);
+    if !flags.is_empty() {
+        commands.push(format!(
+            "on {here}: docker node update {} {name}",
+            flags.join(" ")
+        ));
+    }
+
+    let text = format!(
+        "The {role} {name} does not know the new address, so it has to leave and join again:"
+    );
+    Advice { text, commands }
+}
+
+/// The flags of `docker node update` that give a node its labels back.
+fn label_flags(node: &Value) -> Vec<String> {
+    let mut flags = Vec::new();
+    for (key, value) in node["Spec"]["Labels"].as_object().into_iter().flatten() {
+        let label = format!("{key}={}", text(value));
+        flags.push(format!("--label-add {}", shell_quote(&label)));
+    }
+    flags
+}
+
+/// A node gets a new ID when it joins again, so a constraint that names the old ID has to be replaced.
+fn advise_new_pin(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advice> {
     let id = text(&node["ID"]);
     let (old, start) = spec
         .constraints()
@@ -247,27 +295,24 @@ fn rewrite_pin(spec: &ServiceSpec, node: &Value, here: &NodeName) -> Option<Advi
 }
 
 /// Writes the script that replaces the swarm state with its copy, and says where it is.
-async fn write_way_back(saved: &Path, context: &FixContext<'_>) -> Result<Advice> {
+async fn write_way_back(receipt_dir: &Path, context: &FixContext<'_>) -> Result<Advice> {
     let quoted = |path: &Path| shell_quote(&path.to_string_lossy());
-    let (place, copy) = (
-        quoted(&swarm_state(&context.get("/info").await?)),
-        quoted(&saved.join(COPY)),
-    );
-    let command = |action| engine::argv(action, context).map(|argv| argv.join(" "));
-    let (stop, start) = (
-        command(engine::Action::Stop)?,
-        command(engine::Action::Start)?,
-    );
+    let place = quoted(&swarm_state(&context.get("/info").await?));
+    let copy = quoted(&receipt_dir.join(COPY));
+    let stop = engine::command_for(engine::Action::Stop, context)?.join(" ");
+    let start = engine::command_for(engine::Action::Start, context)?.join(" ");
+
     // The folder itself stays, because it may be a mount point.
     let script = format!(
         "#!/bin/sh\n# Puts back the swarm state from before --force-new-cluster. Do not run it once another manager has joined.\n\
          set -eu\ntest -d {copy}\n{stop}\ncp -a {place}/. {place}.new\nfind {place}/ -mindepth 1 -delete\n\
          cp -a {copy}/. {place}\n{start}\n"
     );
-    let path = saved.join(WAY_BACK);
+    let path = receipt_dir.join(WAY_BACK);
     if context.system.read(&path)?.is_none() {
         context.system.create(&path, script.as_bytes())?;
     }
+
     let text = "Until another manager joins, this script can put the old state back:".to_owned();
     Ok(Advice {
         text,
@@ -280,8 +325,11 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn commands(all: Vec<Advice>) -> Vec<String> {
-        all.into_iter().flat_map(|advice| advice.commands).collect()
+    fn commands(paragraphs: Vec<Advice>) -> Vec<String> {
+        paragraphs
+            .into_iter()
+            .flat_map(|advice| advice.commands)
+            .collect()
     }
 
     #[test]
@@ -290,11 +338,11 @@ mod tests {
         let node = json!({"ID": "id2", "Description": {"Hostname": "node2"}, "Spec": spec});
         let here = "node1".into();
         assert_eq!(
-            commands(returning(&[&node], &here)),
+            commands(advise_returning_managers(&[&node], &here)),
             ["on node1: docker node rm --force id2"]
         );
         assert_eq!(
-            commands(after_move(&[&node], &[], "192.0.2.9:2377", &here)),
+            commands(advise_after_move(&[&node], &[], "192.0.2.9:2377", &here)),
             [
                 "on node1: docker node rm --force id2",
                 "on node2: docker swarm leave --force",

@@ -1,0 +1,348 @@
+//! The main loop of `--fix`: examines the swarm, and holds a conversation about each root cause in turn.
+
+use crate::comparison::Comparison;
+use crate::consent::{Consent, Permission, ensure_terminal};
+use crate::context::FixContext;
+use crate::conversation::{Conversation, Turn};
+use crate::ended::Ended;
+use crate::error::{Expected, FixError};
+use crate::goal::Goal;
+use crate::journal::Record;
+use crate::plan::Plan;
+use crate::problem::Problem;
+use crate::session::{LOST_QUORUM, SETTLE_TIMEOUT, Session, StackFile, Stage, Swarm, Tally};
+use crate::signals::Interrupts;
+use crate::system::real::{RealSystem, not_on_engine_host};
+use crate::system::replay::Replay;
+use crate::unsettled::OutOfSight;
+use futures_util::future::LocalBoxFuture;
+use std::cell::OnceCell;
+use std::io::IsTerminal as _;
+use swarm_diagnosis::judge::Cause;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::{ExtraFacts, options};
+use swarm_options::{Fixing, Level, Run};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::{Console, MessageKind};
+
+const UNATTENDED_HINT: &str = "--fix=safe --yes applies what is safe, --fix=disruptive --yes also what restarts tasks or dockerd, and --dry-run shows it";
+
+/// The problems that a run of `--fix` deals with.
+#[derive(Clone, Copy)]
+pub enum Scope<'a> {
+    /// Each root cause.
+    Everything,
+    /// The findings of the check with this id.
+    Check(&'a str),
+    /// The recovery of a swarm without a leader.
+    NewCluster,
+}
+
+/// Fixes the problems in `scope`, the root causes first.
+///
+/// # Errors
+/// If nothing may be changed from this host, or the journal cannot be read or written.
+pub fn fix<'a>(
+    run: &'a Run,
+    fixing: &'a Fixing,
+    allowed: Option<Level>,
+    scope: Scope<'a>,
+    policy: &'a Policy,
+    console: &'a Console,
+) -> LocalBoxFuture<'a, Expected<Ended>> {
+    Box::pin(async move {
+        let interrupts = Interrupts::default();
+        let only = match scope {
+            Scope::Everything => None,
+            Scope::Check(check) => Some(check),
+            Scope::NewCluster => Some(LOST_QUORUM),
+        };
+
+        let work = async {
+            reject_destructive_fleet_fix(run, fixing, allowed, scope)?;
+            if !only_plans(fixing) {
+                ensure_can_apply(run, fixing)?;
+            }
+
+            let session = Session {
+                run: run.clone(),
+                may_offer_ssh: !run.fleet.all_nodes && only.is_none(),
+                state: OnceCell::new(),
+                unlock_key: OnceCell::new(),
+                fixing,
+                permission: Permission {
+                    yes: fixing.yes,
+                    level: allowed,
+                    confirm: &fixing.confirm,
+                },
+                only,
+                forces_cluster: matches!(scope, Scope::NewCluster),
+                stage: Stage::Live,
+                policy,
+                console,
+                interrupts: interrupts.clone(),
+                stack_file: run.stack_file.as_deref().map(StackFile::read).transpose()?,
+            };
+            Box::pin(run_live(session)).await
+        };
+        interrupts
+            .during(work)
+            .await
+            .map_err(|error| ExpectedError::usage(error.to_string()))?
+    })
+}
+
+fn only_plans(fixing: &Fixing) -> bool {
+    fixing.dry_run || fixing.emit_script.is_some()
+}
+
+fn reject_destructive_fleet_fix(
+    run: &Run,
+    fixing: &Fixing,
+    allowed: Option<Level>,
+    scope: Scope<'_>,
+) -> Expected<()> {
+    if !run.fleet.all_nodes || allowed != Some(Level::Destructive) {
+        return Ok(());
+    }
+
+    let is_unattended = fixing.yes || !std::io::stdin().is_terminal();
+    // `--advertise-addr` moves the only manager. That happens on this node, and the workers only follow.
+    let names_the_fix = matches!(scope, Scope::NewCluster)
+        || fixing.advertise_addr.is_some()
+        || !fixing.confirm.is_empty();
+    if is_unattended && !names_the_fix {
+        return Err(ExpectedError::usage(
+            "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive",
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses if changes would not reach the engine's host, or cannot be confirmed.
+fn ensure_can_apply(run: &Run, fixing: &Fixing) -> Expected<()> {
+    if !run.fleet.all_nodes {
+        let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
+        if !run.bundle.is_empty() {
+            return Err(not_on_engine_host("the facts come from a bundle"));
+        }
+        system.ensure_is_engine_host()?;
+    }
+    if !fixing.yes {
+        ensure_terminal(UNATTENDED_HINT)?;
+    }
+    Ok(())
+}
+
+async fn run_live(mut session: Session<'_>) -> Expected<Ended> {
+    let mut swarm = session.examine().await?;
+    if session.forces_cluster {
+        swarm.ask_for_new_cluster()?;
+    }
+
+    let system = open_system(&session.run, &swarm)?;
+    let here = swarm.here().cloned().unwrap_or_else(|| system.hostname());
+    let mut context = session.context(&system, here, &swarm).await;
+
+    if let Some((check, relocation)) = session.requested_move(&swarm.diagnosis, &context.here) {
+        let comparison = Box::pin(session.move_swarm(relocation, check, &swarm, &context)).await?;
+        if only_plans(session.fixing) {
+            return Ok(Ended::without_changes(swarm.diagnosis));
+        }
+        context.renew(&swarm.diagnosis).await;
+        return Box::pin(session.finish_move(check, comparison, &context)).await;
+    }
+    if only_plans(session.fixing) {
+        session.show_plans(&swarm.diagnosis, &context).await?;
+        return Ok(Ended::without_changes(swarm.diagnosis));
+    }
+
+    let mut tally = Tally::default();
+    if swarm.here().is_some() && resume_interrupted(&session, &context, &mut tally).await? {
+        swarm = session.examine().await?;
+    }
+    if let Some(check) = session.unfinished_move(&swarm, &context).await? {
+        return Box::pin(session.finish_move(check, Comparison::default(), &context)).await;
+    }
+
+    if !swarm.diagnosis.is_settled() && !has_automatic_fix(&session, &swarm) {
+        session.console.say(
+            MessageKind::Plain,
+            "The swarm is still starting. Waiting to see what stays broken...",
+        );
+        swarm = session.examine_after_start(&context).await?;
+    }
+    fix_and_summarize(&mut session, swarm, &mut context, tally).await
+}
+
+/// Holds the conversations on a recording.
+pub(crate) async fn run_recorded(mut session: Session<'_>, replay: &Replay) -> Expected<Ended> {
+    let swarm = session.examine().await?;
+    let here = swarm.here().cloned().unwrap_or_default();
+    let mut context = session.context(replay, here, &swarm).await;
+    fix_and_summarize(&mut session, swarm, &mut context, Tally::default()).await
+}
+
+/// If this host is not a node of the swarm, only its files are used.
+fn open_system(run: &Run, swarm: &Swarm) -> Expected<RealSystem> {
+    if swarm.here().is_none() {
+        return Ok(RealSystem::of_files());
+    }
+
+    let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
+    if run.fleet.all_nodes {
+        system.ensure_is_engine_host()?;
+    }
+    Ok(system)
+}
+
+/// Finishes or rolls back the interrupted fixes, and returns whether there were any.
+async fn resume_interrupted(
+    session: &Session<'_>,
+    context: &FixContext<'_>,
+    tally: &mut Tally,
+) -> Expected<bool> {
+    let verify = async |record: &Record| {
+        let goal = Goal::without_vitals(Problem::of_receipt(record));
+        // The check of the interrupted fix has to run, whichever checks are selected now.
+        let policy = session.policy.clone().for_one();
+        session
+            .verify(&goal, &policy, SETTLE_TIMEOUT, context)
+            .await
+    };
+
+    let worker = session.worker(context)?;
+    let mut sequence = worker.sequence();
+    let outcomes = sequence.resume(verify).await?;
+
+    tally.engine_cycled = sequence.engine_cycled;
+    tally.cut_off = sequence.cut_off;
+    Ok(!outcomes.is_empty())
+}
+
+fn has_automatic_fix(session: &Session<'_>, swarm: &Swarm) -> bool {
+    let causes = swarm.diagnosis.findings.iter();
+    causes
+        .filter(|cause| session.is_in_scope(&cause.finding))
+        .map(|cause| swarm.plan(&cause.finding, Level::Destructive))
+        .any(|plan| !plan.here.is_empty())
+}
+
+async fn fix_and_summarize(
+    session: &mut Session<'_>,
+    mut swarm: Swarm,
+    context: &mut FixContext<'_>,
+    mut tally: Tally,
+) -> Expected<Ended> {
+    let causes = swarm.diagnosis.findings.iter();
+    tally.earlier = causes.map(|cause| cause.finding.clone()).collect();
+    let out_of_sight = fix_each_cause(session, &mut swarm, context, &mut tally).await?;
+
+    // The user has agreed to one particular plan on another node, and that plan no longer came up.
+    if session.fixing.agreed.is_some() && tally.applied.is_empty() && tally.failed() == 0 {
+        let what = "the object of this fix".into();
+        return Err(FixError::Changed { what }.into());
+    }
+
+    // The report must not recommend the new cluster that has just been refused.
+    if session.forces_cluster && !tally.refused.is_empty() {
+        swarm = session.examine().await?;
+    }
+    Ok(session.summarize(swarm, &out_of_sight, tally))
+}
+
+/// Returns the parts of the swarm that the last examination could not check.
+async fn fix_each_cause(
+    session: &mut Session<'_>,
+    swarm: &mut Swarm,
+    context: &mut FixContext<'_>,
+    tally: &mut Tally,
+) -> Expected<OutOfSight> {
+    context.renew(&swarm.diagnosis).await;
+    while let Some(cause) = next_cause(session, swarm, tally) {
+        context.departed = swarm.departed();
+        let plan = swarm.plan(&cause.finding, session.permission.limit());
+        if may_apply_here(session, &plan, context) {
+            session.ask_for_secrets(&plan, context).await;
+        }
+
+        tally.tried.insert(Problem::of(&cause.finding));
+        let conversation = Conversation {
+            session,
+            context,
+            swarm,
+            cause,
+        };
+        match Box::pin(conversation.hold(plan, tally)).await? {
+            Turn::Left => {}
+            Turn::Quit => break,
+            Turn::GoElsewhere => {
+                tally.tried.remove(&Problem::of(&cause.finding));
+                session.extend_to_all_nodes(swarm).await;
+            }
+            Turn::Tried => {
+                let lost = examine_after_fix(session, swarm, tally, context).await?;
+                // A recording has only one repair.
+                if matches!(session.stage, Stage::Recorded(_)) {
+                    break;
+                }
+                context.renew(&swarm.diagnosis).await;
+
+                // A fix that has gone wrong on one node is not repeated on the next.
+                if swarm.uses_ssh() && has_gone_wrong(session, &lost, tally) {
+                    session
+                        .console
+                        .say(MessageKind::Bad, "No further node is changed after that.");
+                    return Ok(lost);
+                }
+            }
+        }
+    }
+
+    // After a restart of dockerd, tasks may have moved to nodes that this run does not examine.
+    if tally.engine_cycled.is_some() && !swarm.uses_ssh() {
+        Ok(OutOfSight::now(context).await)
+    } else {
+        Ok(OutOfSight::default())
+    }
+}
+
+/// The first root cause that has not been tried. The user is not asked to restore a manager that they have just given up.
+fn next_cause<'s>(session: &Session<'_>, swarm: &'s Swarm, tally: &Tally) -> Option<&'s Cause> {
+    swarm.diagnosis.findings.iter().find(|cause| {
+        let finding = &cause.finding;
+        let is_given_up = tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding);
+        session.is_in_scope(finding) && !is_given_up && !tally.tried.contains(&Problem::of(finding))
+    })
+}
+
+fn may_apply_here(session: &Session<'_>, plan: &Plan, context: &FixContext<'_>) -> bool {
+    let is_local = plan.here.iter().all(|step| step.target().is(&context.here));
+    let consent = session.consent(plan.level(), &plan.finding.check, context);
+    is_local && !matches!(consent, Consent::Withheld(_))
+}
+
+/// Replaces `swarm` with a new examination, and returns the services that have lost tasks in between.
+async fn examine_after_fix(
+    session: &Session<'_>,
+    swarm: &mut Swarm,
+    tally: &Tally,
+    context: &FixContext<'_>,
+) -> Expected<OutOfSight> {
+    let mut after = session.examine_when_settled(swarm, tally, context).await?;
+    if !tally.resolved().is_empty() {
+        after.drop_new_unexplained_errors(&swarm.diagnosis);
+    }
+
+    let lost = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
+    *swarm = after;
+    Ok(lost)
+}
+
+fn has_gone_wrong(session: &Session<'_>, lost: &OutOfSight, tally: &Tally) -> bool {
+    if session.permission.yes {
+        lost.has_outage() || tally.failed() > 0
+    } else {
+        lost.has_outage() && tally.engine_cycled.is_some()
+    }
+}

@@ -1,0 +1,263 @@
+//! Joining a swarm, or creating a new one.
+
+use super::leave::plan_leave;
+use super::membership::{
+    CERTIFICATE, SETTLE_TIMEOUT, address_if_held, ensure_advertisable, known_managers, local_state,
+    recorded_settings,
+};
+use super::{Change, Operation, Planned, Reversal};
+use crate::api::{swarm_state, text};
+use crate::context::FixContext;
+use crate::error::{FixError, Result};
+use hyper::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+use swarm_collect::with_port;
+use swarm_facts::join::{RootCa, TlsHandshake, Token};
+use swarm_model::remedies::rejoin::role_name;
+use swarm_options::Level;
+
+/// How long a manager may take to answer a TLS handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The default listen address of an engine.
+const LISTEN: &str = "0.0.0.0:2377";
+
+/// Joins a swarm.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Join {
+    /// The request, without the token.
+    pub(super) request: Value,
+}
+
+/// Creates a swarm on this node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Init {
+    pub(super) request: Value,
+}
+
+pub(super) async fn plan_join(
+    planned: &mut Planned,
+    advertise: Option<&str>,
+    as_manager: bool,
+    availability: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let info = context.get("/info").await?;
+    let token = context.token.as_ref().ok_or_else(|| {
+        FixError::Refused(format!(
+            "there is no join token; it is read from the terminal, or from standard input with --token-stdin. A \
+             manager prints it: docker swarm join-token -q {}",
+            role_name(as_manager)
+        ))
+    })?;
+    let Token::Valid { root_ca, .. } = swarm_facts::parse::token(token.0.trim()) else {
+        return Err(FixError::Refused("the join token is malformed".into()));
+    };
+    if let Some(advertise) = advertise {
+        ensure_advertisable(advertise, context)?;
+    }
+
+    let manager = find_manager_for_token(&root_ca, &info, context).await?;
+    let old = recorded_settings(&info, context);
+    let held = |key: &str| address_if_held(&old[key], context);
+    let advertise = advertise.or_else(|| held("AdvertiseAddr"));
+    let request = json!({
+        "RemoteAddrs": [manager],
+        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(LISTEN),
+        "AdvertiseAddr": advertise.unwrap_or_default(),
+        "DataPathAddr": held("DataPathAddr").unwrap_or_default(),
+        "Availability": availability,
+    });
+    planned.push(Operation::Join(Join { request }));
+    Ok(())
+}
+
+impl Planned {
+    /// Lets the worker with this ID leave, and join the manager of the context.
+    pub(crate) async fn rejoin(
+        &mut self,
+        id: &str,
+        availability: &str,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        let info = context.get("/info").await?;
+        // An engine that has not reached a manager since its start reports no ID.
+        let certificate = context
+            .system
+            .read(&swarm_state(&info).join(CERTIFICATE))?
+            .unwrap_or_default();
+        let is_that_worker = swarm_facts::parse::certificate_of_pem(&certificate)
+            .is_ok_and(|parsed| parsed.common_name == id && parsed.unit == "swarm-worker");
+        if !is_that_worker {
+            return Err(FixError::Refused(format!(
+                "{} is not the worker {id}",
+                context.here
+            )));
+        }
+
+        let force = false;
+        plan_leave(self, force, context).await?;
+        let as_manager = false;
+        plan_join(self, None, as_manager, availability, context).await
+    }
+}
+
+pub(super) async fn plan_init(
+    planned: &mut Planned,
+    advertise: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    ensure_advertisable(advertise, context)?;
+
+    let info = context.get("/info").await?;
+    let old = recorded_settings(&info, context);
+    let request = json!({
+        "ListenAddr": old["ListenAddr"].as_str().unwrap_or(LISTEN),
+        "AdvertiseAddr": advertise,
+        "Spec": {},
+    });
+    planned.push(Operation::Init(Init { request }));
+    Ok(())
+}
+
+/// The first manager that answers and belongs to the swarm of the token.
+async fn find_manager_for_token(
+    digest: &str,
+    info: &Value,
+    context: &FixContext<'_>,
+) -> Result<SocketAddr> {
+    let mut why = "this node knows no other manager; name one with --manager ADDRESS".to_owned();
+    let known = match &context.manager {
+        Some(named) => vec![named.clone()],
+        None => known_managers(info, context),
+    };
+
+    for named in known {
+        let Ok(addr) = with_port(&named).parse::<SocketAddr>() else {
+            why = format!("{named} is not an IP address");
+            continue;
+        };
+        why = match context.system.greet(addr, HANDSHAKE_TIMEOUT).await {
+            TlsHandshake::Tls(answer) => match answer.root_ca {
+                RootCa::Returned { digest: theirs, .. } if theirs == digest => return Ok(addr),
+                RootCa::Returned { .. } => {
+                    format!("the join token is not for the swarm of the manager at {addr}")
+                }
+                RootCa::Unavailable { what } => {
+                    format!("the manager at {addr} does not send its root CA: {what}")
+                }
+            },
+            TlsHandshake::NoTls { what } => {
+                format!("the manager at {addr} does not answer: {what}")
+            }
+        };
+    }
+    Err(FixError::Refused(why))
+}
+
+impl Change for Join {
+    fn describe(&self) -> String {
+        let advertise = text(&self.request["AdvertiseAddr"]);
+        let flag = if advertise.is_empty() {
+            String::new()
+        } else {
+            format!(" --advertise-addr {advertise}")
+        };
+        format!(
+            "docker swarm join{flag} {} (with the given token)",
+            text(&self.request["RemoteAddrs"][0])
+        )
+    }
+
+    fn describe_revert(&self) -> String {
+        "nothing: the previous swarm state replaces it".into()
+    }
+
+    fn level(&self) -> Level {
+        Level::Destructive
+    }
+
+    /// Reverting the earlier operation that left the swarm restores the old state.
+    fn reversal(&self) -> Reversal {
+        Reversal::Unneeded
+    }
+
+    fn settles_within(&self) -> Duration {
+        SETTLE_TIMEOUT
+    }
+
+    fn needs_engine(&self) -> bool {
+        true
+    }
+
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        let token = context
+            .token
+            .as_ref()
+            .map(|token| token.0.trim())
+            .unwrap_or_default();
+        let mut request = self.request.clone();
+        request["JoinToken"] = token.into();
+        context.change(Method::POST, "/swarm/join", &request).await
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        Ok(local_state(context).await? == "active")
+    }
+
+    async fn revert(&self, _receipt_dir: &Path, _context: &FixContext<'_>) -> Result<()> {
+        Ok(())
+    }
+}
+
+impl Change for Init {
+    fn describe(&self) -> String {
+        if self.request["ForceNewCluster"] == true {
+            "docker swarm init --force-new-cluster (accepts the expired certificate)".into()
+        } else {
+            format!(
+                "docker swarm init --advertise-addr {}",
+                text(&self.request["AdvertiseAddr"])
+            )
+        }
+    }
+
+    fn describe_revert(&self) -> String {
+        "nothing: the previous swarm state replaces it".into()
+    }
+
+    fn level(&self) -> Level {
+        Level::Destructive
+    }
+
+    /// Reverting the earlier operation that left the swarm restores the old state.
+    fn reversal(&self) -> Reversal {
+        Reversal::Unneeded
+    }
+
+    fn settles_within(&self) -> Duration {
+        SETTLE_TIMEOUT
+    }
+
+    fn needs_engine(&self) -> bool {
+        true
+    }
+
+    async fn apply(&self, _receipt_dir: &Path, context: &FixContext<'_>) -> Result<()> {
+        context
+            .change(Method::POST, "/swarm/init", &self.request)
+            .await
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        Ok(local_state(context).await? == "active")
+    }
+
+    async fn revert(&self, _receipt_dir: &Path, _context: &FixContext<'_>) -> Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,72 @@
+//! The lines with which a run of `--fix` ends: a verdict on each fix, and the problems that are left.
+
+use super::{Session, Swarm, Tally};
+use crate::ended::Ended;
+use crate::plan::{Plan, note_open_steps};
+use crate::problem::Problem;
+use crate::unsettled::OutOfSight;
+use swarm_model::{Finding, Severity};
+use swarm_options::Level;
+use swarm_terminal::exit::ExitCode;
+
+impl Session<'_> {
+    pub(crate) fn summarize(
+        &self,
+        mut swarm: Swarm,
+        out_of_sight: &OutOfSight,
+        mut tally: Tally,
+    ) -> Ended {
+        tally.judge_again(&swarm);
+        let mut lines = tally.verdicts(&swarm.diagnosis);
+
+        let mut left = self.describe_left(&swarm, &tally);
+        left.extend(out_of_sight.note(&tally.earlier, &mut swarm.diagnosis));
+
+        let plans: Vec<Plan> = tally.applied.iter().map(|fix| fix.plan.clone()).collect();
+        let unfinished = note_open_steps(&plans, &mut swarm.diagnosis);
+        let totals = tally.totals_line(left.len(), unfinished);
+        lines.extend(left);
+        lines.push(totals);
+
+        // A fix that failed or was refused must not look like a finding that was left alone.
+        let has_gone_wrong = tally.failed() > 0 || !tally.refused.is_empty();
+        Ended {
+            diagnosis: Some(swarm.diagnosis),
+            summary: lines.join("\n"),
+            exit: has_gone_wrong.then_some(ExitCode::Refused),
+            has_verdict: !tally.applied.is_empty() || !tally.failures.is_empty(),
+        }
+    }
+
+    fn describe_left(&self, swarm: &Swarm, tally: &Tally) -> Vec<String> {
+        let mut lines = Vec::new();
+        for expiry in &tally.cut_off {
+            lines.push(format!("Left: {}.", expiry.advice));
+        }
+
+        for cause in &swarm.diagnosis.findings {
+            let finding = &cause.finding;
+            let is_left = cause.severity() > Severity::Info
+                && self.is_in_scope(finding)
+                && !tally.has_verdict_on(&Problem::of(finding));
+            if is_left {
+                lines.push(format!(
+                    "Left: {} ({}): {}.",
+                    finding.subject,
+                    finding.check,
+                    self.why_left(finding, swarm, tally)
+                ));
+            }
+        }
+        lines
+    }
+
+    fn why_left(&self, finding: &Finding, swarm: &Swarm, tally: &Tally) -> String {
+        if tally.has_forced_a_cluster() && swarm.is_of_former_manager(finding) {
+            return "it is a former manager; see above".to_owned();
+        }
+        swarm
+            .plan(finding, Level::Destructive)
+            .why_left(&swarm.diagnosis.header.host, self.permission.yes)
+    }
+}
