@@ -1,24 +1,24 @@
-//! What a data object holds, unpacked. Journald packs what is longer than 512 bytes.
+//! Decompresses the payload of a data object. Journald compresses values that are longer than 512 bytes.
 
 use std::borrow::Cow;
 use std::io::{self, Read as _};
 
-/// The most that one value may unpack to. A line of an engine has 48 KiB at most.
+/// The limit for one decompressed value. A log line of dockerd has at most 48 KiB.
 const MAX_VALUE_BYTES: usize = 1 << 20;
 
-/// The flags of an object that is packed.
+// The flags of an object name its compression.
 const XZ: u8 = 1;
 const LZ4: u8 = 2;
 const ZSTD: u8 = 4;
 
-/// The value that was packed as the flags of its object say.
+/// Decompresses a value with the method that the `flags` of its object name.
 pub(super) fn unpacked(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
-    let flaw = |what| io::Error::new(io::ErrorKind::InvalidData, what);
+    let invalid_data = |message| io::Error::new(io::ErrorKind::InvalidData, message);
     match flags & (XZ | LZ4 | ZSTD) {
         0 => Ok(packed.into()),
-        LZ4 => lz4(packed)
+        LZ4 => decompress_lz4(packed)
             .map(Cow::from)
-            .ok_or_else(|| flaw("a value cannot be unpacked")),
+            .ok_or_else(|| invalid_data("a value cannot be unpacked")),
         ZSTD => {
             let mut value = Vec::new();
             zstd::Decoder::with_buffer(packed)?
@@ -26,50 +26,23 @@ pub(super) fn unpacked(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
                 .read_to_end(&mut value)?;
             Ok(value.into())
         }
-        _ => Err(flaw(
+        _ => Err(invalid_data(
             "a value is packed with xz, which this program does not read",
         )),
     }
 }
 
-/// The size of the value, then one block of LZ4.
-fn lz4(packed: &[u8]) -> Option<Vec<u8>> {
-    let (size, mut packed) = packed.split_first_chunk()?;
-    let size = usize::try_from(u64::from_le_bytes(*size))
-        .ok()
-        .filter(|size| *size <= MAX_VALUE_BYTES)?;
-    let mut value = Vec::with_capacity(size);
-    loop {
-        let token = *packed.split_off_first()?;
-        let literals = length(token >> 4, &mut packed)?;
-        value.extend_from_slice(packed.split_off(..literals)?);
-        // The last sequence ends with its literals.
-        if packed.is_empty() {
-            return (value.len() == size).then_some(value);
-        }
-        let distance = u16::from_le_bytes(packed.split_off(..2)?.try_into().ok()?);
-        let copied = length(token & 0xf, &mut packed)?.checked_add(4)?;
-        let from = value.len().checked_sub(usize::from(distance))?;
-        if distance == 0 || copied > size.checked_sub(value.len())? {
-            return None;
-        }
-        // What is copied may run into what was just written: that is how it repeats.
-        for at in from..from + copied {
-            value.push(value[at]);
-        }
+/// Journald stores the decompressed size as a little-endian `u64`, followed by one LZ4 block.
+fn decompress_lz4(packed: &[u8]) -> Option<Vec<u8>> {
+    let (size, block) = packed.split_first_chunk()?;
+    let size = usize::try_from(u64::from_le_bytes(*size)).ok()?;
+    if size > MAX_VALUE_BYTES {
+        return None;
     }
-}
 
-/// A length of four bits, and more bytes where these are not enough.
-fn length(bits: u8, packed: &mut &[u8]) -> Option<usize> {
-    let mut length = usize::from(bits);
-    let mut more = bits == 0xf;
-    while more {
-        let byte = *packed.split_off_first()?;
-        length += usize::from(byte);
-        more = byte == 0xff;
-    }
-    Some(length)
+    let mut value = vec![0; size];
+    let written = lz4_flex::block::decompress_into(block, &mut value).ok()?;
+    (written == size).then_some(value)
 }
 
 #[cfg(test)]
