@@ -1,5 +1,4 @@
-//! The report for browsers: one file without scripts and without other files, for phones, screens and paper, light and
-//! dark.
+//! The report as one self-contained HTML page without scripts. It suits phones, screens and paper, in light and dark mode.
 
 mod layout;
 mod picture;
@@ -7,9 +6,9 @@ mod sections;
 mod services;
 mod timeline;
 
-use super::headline::{Headline, headline};
-use super::tally::Tally;
-use super::{Format, TOOL_VERSION};
+use crate::parts::headline::{Headline, headline};
+use crate::parts::tally::Tally;
+use crate::{Format, TOOL_VERSION};
 use picture::Picture;
 use std::io::{self, Write};
 use std::time::Duration;
@@ -23,26 +22,27 @@ const STYLE: &str = include_str!("html/style.css");
 /// How many names the picture's caption lists.
 const MAX_LISTED: usize = 60;
 /// How many characters of an id are shown.
-const SHORT: usize = 10;
+const SHORT_ID_CHARS: usize = 10;
 
-/// A page.
+/// The report as an HTML page.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Html {
-    /// How old the diagnosis is, where a server keeps it.
+    /// The age of the diagnosis, if a server has cached it.
     pub age: Option<Duration>,
 }
 
 impl Format for Html {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let host = markup(diagnosis.header.host.as_str());
-        let diagnosis = &*super::names::named(diagnosis);
+        let diagnosis = &*crate::parts::names::with_node_names(diagnosis);
         let Headline {
             symbol,
             verdict,
             rest,
             ..
         } = headline(diagnosis);
-        // Nothing in the page may fetch or run anything, even if something were to slip through.
+
+        // The Content-Security-Policy forbids fetching or running anything, in case some markup slips through unescaped.
         writeln!(
             out,
             r#"<!DOCTYPE html>
@@ -60,6 +60,7 @@ impl Format for Html {
 <header>
 <h1>Docker Swarm report of <bdi>{host}</bdi></h1>"#
         )?;
+
         let tone = match symbol {
             Symbol::Severity(Severity::Error) => "ill",
             Symbol::Severity(Severity::Warning) | Symbol::Unknown => "warn",
@@ -72,19 +73,21 @@ impl Format for Html {
             r#"<p class="verdict {tone}"><strong>{verdict}</strong>{}</p>"#,
             markup(&rest)
         )?;
-        tiles(diagnosis, out)?;
-        facts(diagnosis, self.age, out)?;
-        sections::index(diagnosis, out)?;
+        write_tiles(diagnosis, out)?;
+        write_facts(diagnosis, self.age, out)?;
+        sections::write_index(diagnosis, out)?;
         writeln!(out, "</header>\n<main>")?;
-        sections::findings(diagnosis, out)?;
+
+        sections::write_findings(diagnosis, out)?;
         services::write(diagnosis, out)?;
-        swarm(diagnosis, out)?;
-        sections::next(diagnosis, out)?;
+        write_nodes(diagnosis, out)?;
+        sections::write_next_steps(diagnosis, out)?;
         timeline::write(diagnosis.timeline.as_ref(), out)?;
-        sections::paths(diagnosis, out)?;
-        sections::ignored(diagnosis, out)?;
-        sections::checks(diagnosis, out)?;
+        sections::write_paths(diagnosis, out)?;
+        sections::write_ignored(diagnosis, out)?;
+        sections::write_checks(diagnosis, out)?;
         writeln!(out, "</main>")?;
+
         writeln!(
             out,
             "<footer><p>{}</p>\n<p>swarm-doctor {TOOL_VERSION}</p></footer>\n</body>\n</html>",
@@ -93,8 +96,7 @@ impl Format for Html {
     }
 }
 
-/// The tally as tiles.
-fn tiles(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+fn write_tiles(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let tally = Tally::new(diagnosis);
     writeln!(out, r#"<ul class="tiles">"#)?;
     for (number, word, tone) in [
@@ -117,19 +119,13 @@ fn tiles(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, "</ul>")
 }
 
-/// Where, when and on what.
-fn facts(diagnosis: &Diagnosis, age: Option<Duration>, out: &mut dyn Write) -> io::Result<()> {
+/// Says which node was examined, and when.
+fn write_facts(
+    diagnosis: &Diagnosis,
+    age: Option<Duration>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let header = &diagnosis.header;
-    let named = |name: &str, value: Option<&str>| {
-        value
-            .filter(|v| !v.is_empty())
-            .map(|v| format!("<bdi>{}</bdi>", markup(&format!("{name}{v}"))))
-    };
-    let id = |name: &str, value: Option<&str>| {
-        value
-            .filter(|v| !v.is_empty())
-            .map(|v| format!("{name} {}", short(v)))
-    };
     let role = if header.role == "unknown" {
         "role unknown"
     } else {
@@ -138,17 +134,19 @@ fn facts(diagnosis: &Diagnosis, age: Option<Duration>, out: &mut dyn Write) -> i
     let engine = header
         .engine
         .as_deref()
-        .map_or("engine unknown".to_owned(), |v| format!("engine {v}"));
+        .map_or("engine unknown".to_owned(), |version| {
+            format!("engine {version}")
+        });
     let nodes = header.members.len();
     let facts = [
-        named("", Some(role)),
-        named("", Some(&engine)),
-        named("API ", header.api.as_deref()),
-        named("advertises ", header.node_addr.as_deref()),
-        named("", Some(&header.os)),
-        named("kernel ", Some(&header.kernel)),
-        id("node", header.node_id.as_deref()),
-        id("cluster", header.cluster_id.as_deref()),
+        render_fact("", Some(role)),
+        render_fact("", Some(&engine)),
+        render_fact("API ", header.api.as_deref()),
+        render_fact("advertises ", header.node_addr.as_deref()),
+        render_fact("", Some(&header.os)),
+        render_fact("kernel ", Some(&header.kernel)),
+        render_id("node", header.node_id.as_deref()),
+        render_id("cluster", header.cluster_id.as_deref()),
         Some(format!("taken {}", utc(header.taken))),
         age.map(|age| format!("{} s old", age.as_secs())),
         (nodes > 0).then(|| format!("{nodes} nodes judged as one swarm")),
@@ -156,6 +154,7 @@ fn facts(diagnosis: &Diagnosis, age: Option<Duration>, out: &mut dyn Write) -> i
             .unprivileged
             .then(|| "not root: facts that need root are missing".to_owned()),
     ];
+
     writeln!(out, r#"<ul class="facts">"#)?;
     for fact in facts.iter().flatten() {
         writeln!(out, "<li>{fact}</li>")?;
@@ -163,10 +162,20 @@ fn facts(diagnosis: &Diagnosis, age: Option<Duration>, out: &mut dyn Write) -> i
     writeln!(out, "</ul>")
 }
 
-/// An id by its first characters; the whole id is its title.
-fn short(id: &str) -> String {
+fn render_fact(label: &str, value: Option<&str>) -> Option<String> {
+    let value = value.filter(|value| !value.is_empty())?;
+    Some(format!("<bdi>{}</bdi>", markup(&format!("{label}{value}"))))
+}
+
+fn render_id(label: &str, value: Option<&str>) -> Option<String> {
+    let value = value.filter(|value| !value.is_empty())?;
+    Some(format!("{label} {}", abbreviate_id(value)))
+}
+
+/// Shows the start of an ID, with the whole ID as a tooltip.
+fn abbreviate_id(id: &str) -> String {
     let mut chars = id.chars();
-    let head: String = chars.by_ref().take(SHORT).collect();
+    let head: String = chars.by_ref().take(SHORT_ID_CHARS).collect();
     match chars.next() {
         Some(_) => format!(
             r#"<abbr class="id" title="{}">{}…</abbr>"#,
@@ -177,8 +186,8 @@ fn short(id: &str) -> String {
     }
 }
 
-/// Prose with its code in `backticks`.
-fn prose(text: &str) -> String {
+/// Escapes text, and turns its `backticks` into `<code>` elements.
+fn render_prose(text: &str) -> String {
     let text = markup(text);
     let mut parts = text.split('`');
     let mut shown = parts.next().unwrap_or_default().to_owned();
@@ -192,12 +201,13 @@ fn prose(text: &str) -> String {
     shown
 }
 
-/// The picture, and the same in words.
-fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+/// Writes the picture of the nodes, with a caption that says the same in words.
+fn write_nodes(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let nodes = diagnosis.map.spots.len();
     if nodes == 0 {
         return Ok(());
     }
+
     let picture = Picture::new(diagnosis);
     writeln!(
         out,
@@ -210,6 +220,7 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         "<details{open}><summary>Nodes and the paths between them</summary>\n<figure>"
     )?;
     picture.draw(out)?;
+
     write!(out, "<figcaption><p>")?;
     for (class, text) in [
         ("ill", "✗ at fault"),
@@ -220,13 +231,13 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         write!(out, r#"<span class="key {class}"><i></i>{text}</span>"#)?;
     }
     writeln!(out, "<br>Square: manager, ★ leader. Round: worker.</p>")?;
+
     let unhealthy: Vec<String> = picture
         .unhealthy()
         .map(|(map_node, paths)| format!("<bdi>{}</bdi>{paths}", markup(&map_node.label)))
         .collect();
     if !unhealthy.is_empty() {
-        let more = unhealthy.len().saturating_sub(MAX_LISTED);
-        let more = and_more(more);
+        let more = and_more(unhealthy.len().saturating_sub(MAX_LISTED));
         let names: Vec<_> = unhealthy
             .iter()
             .take(MAX_LISTED)
@@ -281,9 +292,9 @@ mod tests {
     #[test]
     fn code_in_backticks_is_code_and_markup_in_it_is_not() {
         assert_eq!(
-            prose("run `a <b>` now"),
+            render_prose("run `a <b>` now"),
             "run <code class=\"word\">a &lt;b&gt;</code> now"
         );
-        assert_eq!(prose("one ` alone"), "one ` alone");
+        assert_eq!(render_prose("one ` alone"), "one ` alone");
     }
 }

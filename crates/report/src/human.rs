@@ -1,13 +1,20 @@
 //! The report for people. By default it is one screen; with `-v`, and for a stack file, it has every finding in full.
 
-use super::grouping::{Group, grouped};
-use super::head::{self, verdict};
-use super::headline::headline;
-use super::screen::{self, SCREEN};
-use super::summary::{self, go_on};
-use super::{
-    Detail, Format, Page, finding, ignored, names, peers, service_map, timeline, verdicts, working,
-};
+mod head;
+mod ignored;
+mod peers;
+mod screen;
+mod service_map;
+pub(crate) mod short;
+mod summary;
+mod working;
+
+use crate::commands::timeline;
+use crate::parts::grouping::{Group, group_causes};
+use crate::parts::headline::headline;
+use crate::parts::{finding, names, verdicts};
+use crate::{Detail, Format, Page};
+use screen::SCREEN_ROWS;
 use std::io::{self, Write};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::judge::{Extent, Outcome};
@@ -17,44 +24,55 @@ use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 /// The report for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Human {
-    /// What it is written on.
+    /// The terminal and the level of detail.
     pub page: Page,
 }
 
 impl Format for Human {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let (page, diagnosis) = (&self.page, &*names::named(diagnosis));
+        let page = &self.page;
+        let diagnosis = &*names::with_node_names(diagnosis);
         let mut writer = ReportWriter::new(out, page.terminal);
         if page.quiet {
-            return quietly(&mut writer, diagnosis, page);
+            return write_quiet(&mut writer, diagnosis, page);
         }
+
         let is_clean = diagnosis.findings.is_empty()
             && diagnosis.ignored.is_empty()
             && diagnosis.open().next().is_none();
-        let is_of_files = matches!(diagnosis.extent, Extent::Files(_))
+        let examines_files = matches!(diagnosis.extent, Extent::Files(_))
             || diagnosis.collected.contains_key(&FactGroup::Stack);
-        if !is_clean && !page.verbose && !is_of_files {
+        if !is_clean && !page.verbose && !examines_files {
             return screen::write(diagnosis, page, out);
         }
+
         head::write(&mut writer, diagnosis, page.verbose)?;
         if is_clean && !page.verbose {
-            return healthy(&mut writer, diagnosis, page);
+            return write_healthy(&mut writer, diagnosis, page);
         }
-        verdict(&mut writer, &headline(diagnosis), None)?;
-        body(&mut writer, diagnosis, page)?;
-        writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
-        summary::hints(&mut writer, diagnosis, page)
+
+        head::write_verdict(&mut writer, &headline(diagnosis), None)?;
+        write_body(&mut writer, diagnosis, page)?;
+        writer.items(
+            Indent(0, 2),
+            summary::tally_items(diagnosis, page.elapsed_ms),
+        )?;
+        summary::write_hints(&mut writer, diagnosis, page)
     }
 }
 
-/// All between the verdict and the last lines.
-fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
+/// Writes the root causes in full. Without `-v`, infos get only a line each if there are worse findings.
+fn write_findings(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
     let verbose = page.verbose;
     let detail = Detail {
         verbose,
         taken: diagnosis.header.taken,
     };
-    let (problems, infos): (Vec<_>, Vec<_>) = grouped(&diagnosis.findings)
+    let (problems, infos): (Vec<_>, Vec<_>) = group_causes(&diagnosis.findings)
         .into_iter()
         .partition(Group::is_problem);
     let (full, brief) = if verbose || problems.is_empty() {
@@ -62,88 +80,108 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
     } else {
         (problems, infos)
     };
-    for (at, group) in full.iter().enumerate() {
-        causes(writer, at + 1, group, detail)?;
+
+    for (index, group) in full.iter().enumerate() {
+        write_group(writer, index + 1, group, detail)?;
     }
+
     if !brief.is_empty() {
         writer.blank()?;
     }
     for group in brief {
-        finding::brief(writer, &group.first.finding)?;
-        group
-            .rest()
-            .into_iter()
-            .try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
+        finding::write_brief(writer, &group.first.finding)?;
+        if let Some(others) = group.describe_others() {
+            writer.flow(Indent(2, 4), &[Span::plain(others)])?;
+        }
     }
+    Ok(())
+}
+
+/// Writes everything between the verdict and the tally.
+fn write_body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
+    let verbose = page.verbose;
+    write_findings(writer, diagnosis, page)?;
+
     if verbose && diagnosis.services.is_some() {
         writer.blank()?;
-        service_map::inventory(writer, diagnosis)?;
+        service_map::write_inventory(writer, diagnosis)?;
         service_map::write(writer, diagnosis, 500)?;
     }
+
     if !diagnosis.header.peers.is_empty() {
         writer.blank()?;
     }
     peers::write(writer, &diagnosis.header, verbose)?;
-    verdicts::unknown(writer, diagnosis, verbose)?;
+
+    verdicts::write_incomplete(writer, diagnosis, verbose)?;
     if verbose {
-        verdicts::quiet(writer, diagnosis)?;
-        timeline::mention(writer, diagnosis.timeline.as_ref())?;
+        verdicts::write_skipped_and_passed(writer, diagnosis)?;
+        timeline::mention_past_failures(writer, diagnosis.timeline.as_ref())?;
     }
     ignored::write(writer, diagnosis, verbose)?;
-    go_on(writer, diagnosis)?;
+    summary::write_remaining_steps(writer, diagnosis)?;
     writer.blank()
 }
 
 /// The rest of a report without findings or gaps.
-fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
-    verdict(writer, &headline(diagnosis), page.elapsed_ms)?;
+fn write_healthy(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
+    head::write_verdict(writer, &headline(diagnosis), page.elapsed_ms)?;
     if diagnosis.change.is_none() && diagnosis.next.is_empty() {
         working::write(writer, diagnosis)?;
     }
+
     let is_whole = diagnosis.extent == Extent::Whole;
     if is_whole && diagnosis.next.is_empty() {
-        service_map::inventory(writer, diagnosis)?;
-        service_map::write(writer, diagnosis, SCREEN / 2)?;
+        service_map::write_inventory(writer, diagnosis)?;
+        service_map::write(writer, diagnosis, SCREEN_ROWS / 2)?;
     }
     if is_whole && diagnosis.change.is_none() {
         peers::write(writer, &diagnosis.header, false)?;
     }
-    summary::other_nodes(writer, diagnosis)?;
+
+    summary::suggest_all_nodes(writer, diagnosis)?;
     ignored::write(writer, diagnosis, false)?;
-    go_on(writer, diagnosis)
+    summary::write_remaining_steps(writer, diagnosis)
 }
 
-/// The verdict, the causes and the next step; nothing where nothing was found and nothing is incomplete.
-fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
+/// Writes only the verdict, the causes and the next step. Writes nothing if there is nothing to do.
+fn write_quiet(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
     if diagnosis.findings.is_empty()
         && diagnosis.open().next().is_none()
         && diagnosis.open_steps.is_empty()
     {
         return Ok(());
     }
-    head::not_examined(writer, diagnosis)?;
-    verdict(writer, &headline(diagnosis), None)?;
-    let groups = grouped(&diagnosis.findings);
-    screen::list(writer, &groups, screen::MAX_CAUSES)?;
+
+    head::write_not_examined(writer, diagnosis)?;
+    head::write_verdict(writer, &headline(diagnosis), None)?;
+    let groups = group_causes(&diagnosis.findings);
+    screen::write_cause_list(writer, &groups, screen::MAX_CAUSES)?;
     if diagnosis.outcome() == Outcome::Incomplete {
-        for reason in super::headline::reservations(diagnosis) {
+        for reason in crate::parts::headline::caveats(diagnosis) {
             writer.flow(Indent(0, 2), &[Span::plain(reason)])?;
         }
     }
-    summary::other_nodes(writer, diagnosis)?;
-    match groups
-        .first()
-        .filter(|group| group.is_problem())
-        .and_then(|group| group.first.finding.remedy.as_ref())
-    {
-        Some(remedy) => summary::next(writer, remedy, diagnosis, page)?,
-        None => summary::as_root(writer, diagnosis)?,
+
+    summary::suggest_all_nodes(writer, diagnosis)?;
+    let first_problem = groups.first().filter(|group| group.is_problem());
+    match first_problem.and_then(|group| group.first.finding.remedy.as_ref()) {
+        Some(remedy) => summary::write_first_step(writer, remedy, diagnosis, page)?,
+        None => summary::suggest_sudo(writer, diagnosis)?,
     }
-    go_on(writer, diagnosis)
+    summary::write_remaining_steps(writer, diagnosis)
 }
 
-/// A root cause, and the rest of its group; with `-v` each of them in full, under the same number.
-fn causes(
+/// Writes the first cause of a group and mentions the others. With `-v`, writes all of them as 1.1, 1.2 and so on.
+fn write_group(
     writer: &mut ReportWriter<'_>,
     number: usize,
     group: &Group<'_>,
@@ -154,16 +192,17 @@ fn causes(
     } else {
         vec![group.first]
     };
-    for (at, cause) in shown.iter().enumerate() {
+    for (index, cause) in shown.iter().enumerate() {
         let number = if shown.len() > 1 {
-            format!("{number}.{} ", at + 1)
+            format!("{number}.{} ", index + 1)
         } else {
             format!("{number} ")
         };
         writer.blank()?;
         finding::write(writer, &number, cause, detail)?;
     }
-    if let Some(others) = group.rest()
+
+    if let Some(others) = group.describe_others()
         && !detail.verbose
     {
         writer.blank()?;
@@ -234,10 +273,10 @@ mod tests {
             let shown = shown(PLAIN, &diagnosis);
             let lines: Vec<&str> = shown.lines().collect();
             let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-            let screen = words(&lines[..lines.len().min(SCREEN)].join(" "));
-            let named = names::named(&diagnosis);
+            let screen = words(&lines[..lines.len().min(SCREEN_ROWS)].join(" "));
+            let named = names::with_node_names(&diagnosis);
             let first = &named.findings[0].finding;
-            let proof = crate::evidence::text(&first.evidence()[0]);
+            let proof = crate::parts::evidence::text(&first.evidence()[0]);
             assert!(screen.contains(&words(&first.summary)), "{shown}");
             assert!(screen.contains(proof.split(' ').next().unwrap()), "{shown}");
             if let Some(step) = first
@@ -260,7 +299,7 @@ mod tests {
     #[test]
     fn the_demo_is_a_closed_port_with_its_rule_on_one_screen() {
         let shown = shown(PLAIN, &swarm_diagnosis::demo::diagnosis().unwrap());
-        assert!(shown.lines().count() <= SCREEN, "{shown}");
+        assert!(shown.lines().count() <= SCREEN_ROWS, "{shown}");
         assert!(
             shown.contains("iptables -I INPUT -s 192.0.2.0/24 -p udp --dport 7946 -j ACCEPT\n"),
             "{shown}"

@@ -1,46 +1,21 @@
-//! Reports: a diagnosis as a person or a program reads it.
+//! Renders a [`Diagnosis`], and the answers of the other commands, for people and for programs.
+//!
+//! Start at [`Format`], which every report format implements. [`Human`] is the default format, and [`Page`] holds its options.
+//!
+//! - `human` is the report for a terminal, and `html` and `markdown` are reports to share.
+//! - `machine` has the formats for programs, such as [`Json`], [`Sarif`] and [`Prometheus`].
+//! - `commands` has the output of commands such as `why`, `show` and `timeline`.
+//! - `parts` has the pieces that formats share, such as the headline and the tally.
 
 #![warn(missing_docs)]
 
-mod difference;
-mod evidence;
-mod explain;
-mod finding;
-mod github;
-mod grouping;
-mod head;
-mod headline;
+mod commands;
 mod html;
 mod human;
-mod ignored;
-mod incomplete;
-mod json;
-mod jsonl;
-mod junit;
-mod leads;
-mod list;
-mod log_line;
+mod machine;
 mod markdown;
-mod matrix;
-mod nagios;
-mod names;
-mod paste;
-mod peers;
+mod parts;
 mod progress;
-mod prometheus;
-mod remedy;
-mod sarif;
-mod screen;
-mod service_map;
-mod short;
-mod show;
-mod stats;
-mod summary;
-mod tally;
-mod timeline;
-mod verdicts;
-mod why;
-mod working;
 
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
@@ -49,31 +24,33 @@ use swarm_facts::Timestamp;
 use swarm_support::sample;
 use swarm_terminal::writer::{Span, Style};
 
-pub use difference::{json as difference_json, table as difference};
-pub use explain::explain;
-pub use github::Github;
+pub use commands::difference::{json as difference_json, table as difference};
+pub use commands::explain::explain;
+pub use commands::list::{categories, json as list_json, list};
+pub use commands::log_line::log_line;
+pub use commands::matrix::many::{json as matrices_json, table as matrices};
+pub use commands::matrix::{json as matrix_json, table as matrix};
+pub use commands::paste::paste;
 pub use html::Html;
 pub use human::Human;
-pub use json::Json;
-pub use jsonl::JsonLines;
-pub use junit::Junit;
-pub use list::{categories, json as list_json, list};
-pub use log_line::log_line;
+pub use machine::github::Github;
+pub use machine::json::Json;
+pub use machine::jsonl::JsonLines;
+pub use machine::junit::Junit;
+pub use machine::nagios::Nagios;
+pub use machine::prometheus::Prometheus;
 pub use markdown::Markdown;
-pub use matrix::many::{json as matrices_json, table as matrices};
-pub use matrix::{json as matrix_json, table as matrix};
-pub use nagios::Nagios;
-pub use paste::paste;
 pub use progress::Progress;
-pub use prometheus::Prometheus;
 pub use swarm_terminal::Terminal;
 
-pub use sarif::Sarif;
-pub use short::Short;
-pub use show::{SCHEMA as SHOW_SCHEMA, json as show_json, markdown as show_markdown, text as show};
-pub use stats::stats;
-pub use timeline::{json as timeline_json, schema as timeline_schema, text as timeline};
-pub use why::{json as why_json, text as why};
+pub use commands::show::{
+    SCHEMA as SHOW_SCHEMA, json as show_json, markdown as show_markdown, text as show,
+};
+pub use commands::stats::stats;
+pub use commands::timeline::{json as timeline_json, schema as timeline_schema, text as timeline};
+pub use commands::why::{json as why_json, text as why};
+pub use human::short::Short;
+pub use machine::sarif::Sarif;
 
 /// The JSON Schema of what [`Json`] writes.
 pub const SCHEMA: &str = include_str!("schema.json");
@@ -96,8 +73,8 @@ fn is_built_in(check: &str) -> bool {
     swarm_checks::built_in().any(|built_in| built_in.meta.id == check)
 }
 
-/// The path of the page of a check; for a rule of the user, that of the page about rules.
-fn page_of(check: &str) -> String {
+/// The path of a check's manual page. A user's rule gets the page about rules.
+fn manual_page(check: &str) -> String {
     if check == NOT_EXAMINED {
         return format!("{MANUAL}/fleet.md");
     }
@@ -108,9 +85,9 @@ fn page_of(check: &str) -> String {
     }
 }
 
-/// The id of a check, which leads to its page if that is installed.
-fn linked(style: Style, check: &str) -> Span<'_> {
-    let page = page_of(check);
+/// The ID of a check, as a link to its manual page if that is installed.
+fn check_link(style: Style, check: &str) -> Span<'_> {
+    let page = manual_page(check);
     if std::path::Path::new(&page).exists() {
         Span::link(style, check, &format!("file://{page}"))
     } else {
@@ -129,13 +106,13 @@ pub trait Format {
 pub struct Page {
     /// Show all evidence, and passed, skipped and incomplete checks one by one.
     pub verbose: bool,
-    /// Write the verdict and the last lines only, and nothing where nothing was found.
+    /// Write only the verdict and the next step, and nothing if nothing was found.
     pub quiet: bool,
     /// What the output can show.
     pub terminal: Terminal,
     /// How long the run took, for the tally.
     pub elapsed_ms: Option<u64>,
-    /// Set where the report is about the host that it is read on, now.
+    /// Set if the report is about the current state of the reader's own host.
     pub here: Option<Here>,
 }
 
@@ -147,7 +124,7 @@ pub struct Here {
 }
 
 impl Page {
-    /// A page in a file.
+    /// The defaults for output to a file.
     pub const PLAIN: Self = Self {
         verbose: false,
         quiet: false,

@@ -1,9 +1,10 @@
 //! The report for tickets.
 
-use super::headline::headline;
-use super::incomplete::reasons;
-use super::tally::Tally;
-use super::{Format, TOOL_VERSION, evidence, finding, grouping, names};
+use crate::parts::headline::headline;
+use crate::parts::incomplete::reasons;
+use crate::parts::tally::Tally;
+use crate::parts::{evidence, finding, grouping, names};
+use crate::{Format, TOOL_VERSION};
 use std::io::{self, Write};
 use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored};
 use swarm_facts::Timestamp;
@@ -12,110 +13,132 @@ use swarm_terminal::risk_line;
 use swarm_terminal::text::{clean, count, cut, utc};
 
 /// How many consequences of one cause are listed.
-const CONSEQUENCES: usize = 20;
+const MAX_CONSEQUENCES: usize = 20;
 /// How much of one piece of evidence is shown.
-const EVIDENCE: usize = 1000;
+const MAX_EVIDENCE_COLUMNS: usize = 1000;
 
-/// Markdown as GitHub, GitLab and others take it.
+/// The report as Markdown for GitHub, GitLab and similar sites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Markdown;
 
 impl Format for Markdown {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let diagnosis = &*names::named(diagnosis);
+        let diagnosis = &*names::with_node_names(diagnosis);
         let header = &diagnosis.header;
         let headline = headline(diagnosis);
         writeln!(
             out,
             "# Docker Swarm report of {}\n",
-            text(header.host.as_str())
+            escape(header.host.as_str())
         )?;
-        writeln!(out, "**{}**{}\n", headline.verdict, text(&headline.rest))?;
+        writeln!(out, "**{}**{}\n", headline.verdict, escape(&headline.rest))?;
         let engine = header.engine.as_deref().unwrap_or("unknown");
         writeln!(
             out,
             "{}, engine {}, {}, kernel {}; taken {} by swarm-doctor {TOOL_VERSION}\n",
-            text(&header.role),
-            text(engine),
-            text(&header.os),
-            text(&header.kernel),
+            escape(&header.role),
+            escape(engine),
+            escape(&header.os),
+            escape(&header.kernel),
             utc(header.taken),
         )?;
-        for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
-            one(at + 1, group.first, header.taken, out)?;
-            if let Some(others) = group.rest() {
-                writeln!(out, "{}\n", text(&others))?;
+
+        for (index, group) in grouping::group_causes(&diagnosis.findings)
+            .iter()
+            .enumerate()
+        {
+            write_cause(index + 1, group.first, header.taken, out)?;
+            if let Some(others) = group.describe_others() {
+                writeln!(out, "{}\n", escape(&others))?;
             }
         }
-        if diagnosis.open().next().is_some() {
-            writeln!(out, "## Incomplete\n")?;
-            for (subject, gap) in diagnosis.not_examined() {
-                writeln!(
-                    out,
-                    "- {}",
-                    text(&format!("{subject} was not examined: {}", gap.why))
-                )?;
-            }
-            for (reason, checks) in reasons(diagnosis) {
-                writeln!(
-                    out,
-                    "- {}: {}",
-                    count(checks, "check"),
-                    text(&reason.to_string())
-                )?;
-            }
-            writeln!(out)?;
-        }
-        if !diagnosis.ignored.is_empty() {
-            writeln!(out, "## Ignored\n")?;
-            for Ignored { finding, excuse } in &diagnosis.ignored {
-                let (subject, reason) = (text(&finding.subject.to_string()), text(&excuse.reason));
-                writeln!(out, "- {} {subject}: {reason}", code(&finding.check))?;
-            }
-            writeln!(out)?;
-        }
+        write_incomplete(diagnosis, out)?;
+        write_ignored(diagnosis, out)?;
+
         for note in &diagnosis.notes {
-            writeln!(out, "Note: {}.\n", text(note))?;
+            writeln!(out, "Note: {}.\n", escape(note))?;
         }
         writeln!(out, "{}", Tally::new(diagnosis).line())
     }
 }
 
-fn one(number: usize, cause: &Cause, taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
-    let found = &cause.finding;
+fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+    if diagnosis.open().next().is_none() {
+        return Ok(());
+    }
+
+    writeln!(out, "## Incomplete\n")?;
+    for (subject, gap) in diagnosis.not_examined() {
+        let line = format!("{subject} was not examined: {}", gap.why);
+        writeln!(out, "- {}", escape(&line))?;
+    }
+    for (reason, checks) in reasons(diagnosis) {
+        writeln!(
+            out,
+            "- {}: {}",
+            count(checks, "check"),
+            escape(&reason.to_string())
+        )?;
+    }
+    writeln!(out)
+}
+
+fn write_ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+    if diagnosis.ignored.is_empty() {
+        return Ok(());
+    }
+
+    writeln!(out, "## Ignored\n")?;
+    for Ignored { finding, excuse } in &diagnosis.ignored {
+        let subject = escape(&finding.subject.to_string());
+        let reason = escape(&excuse.reason);
+        writeln!(out, "- {} {subject}: {reason}", inline_code(&finding.check))?;
+    }
+    writeln!(out)
+}
+
+fn write_cause(
+    number: usize,
+    cause: &Cause,
+    taken: Timestamp,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let finding = &cause.finding;
     writeln!(
         out,
         "## {number}. {}: {} on {} ({})\n",
-        found.severity.as_str(),
-        code(&found.check),
-        text(&found.subject.to_string()),
-        finding::confidence(found.confidence)
+        finding.severity.as_str(),
+        inline_code(&finding.check),
+        escape(&finding.subject.to_string()),
+        finding::confidence(finding.confidence)
     )?;
-    writeln!(out, "{}\n\nEvidence:\n", text(&found.summary))?;
-    proofs(found, taken, out)?;
-    if let Some(remedy) = &found.remedy {
-        writeln!(out, "Remedy: **{}**\n", text(&remedy.title))?;
-        writeln!(out, "{}\n", text(&risk_line(remedy)))?;
+    writeln!(out, "{}\n\nEvidence:\n", escape(&finding.summary))?;
+    write_evidence(finding, taken, out)?;
+
+    if let Some(remedy) = &finding.remedy {
+        writeln!(out, "Remedy: **{}**\n", escape(&remedy.title))?;
+        writeln!(out, "{}\n", escape(&risk_line(remedy)))?;
         for loss in &remedy.losses {
-            writeln!(out, "**{}**\n", text(&loss.to_string()))?;
+            writeln!(out, "**{}**\n", escape(&loss.to_string()))?;
         }
-        for (at, step) in remedy.steps.iter().enumerate() {
-            act(at + 1, step, out)?;
+        for (index, step) in remedy.steps.iter().enumerate() {
+            write_step(index + 1, step, out)?;
         }
     }
+
     if !cause.consequences.is_empty() {
         writeln!(out, "Consequences:\n")?;
-        for found in cause.consequences.iter().take(CONSEQUENCES) {
-            let subject = text(&found.subject.to_string());
+        for finding in cause.consequences.iter().take(MAX_CONSEQUENCES) {
+            let subject = escape(&finding.subject.to_string());
             writeln!(
                 out,
                 "- {} {}: {}",
-                code(&found.check),
+                inline_code(&finding.check),
                 subject,
-                text(&found.summary)
+                escape(&finding.summary)
             )?;
         }
-        if let more @ 1.. = cause.consequences.len().saturating_sub(CONSEQUENCES) {
+        if let more @ 1.. = cause.consequences.len().saturating_sub(MAX_CONSEQUENCES) {
             writeln!(out, "- and {}", count(more, "more finding"))?;
         }
         writeln!(out)?;
@@ -123,8 +146,8 @@ fn one(number: usize, cause: &Cause, taken: Timestamp, out: &mut dyn Write) -> i
     Ok(())
 }
 
-fn proofs(found: &Finding, taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
-    let lines: Vec<String> = found
+fn write_evidence(finding: &Finding, taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
+    let lines: Vec<String> = finding
         .evidence()
         .iter()
         .map(|piece| {
@@ -133,18 +156,18 @@ fn proofs(found: &Finding, taken: Timestamp, out: &mut dyn Write) -> io::Result<
                 evidence::origin(piece, taken),
                 evidence::text(piece)
             );
-            cut(&clean(&shown, false), EVIDENCE, false).into_owned()
+            cut(&clean(&shown, false), MAX_EVIDENCE_COLUMNS, false).into_owned()
         })
         .collect();
-    block("", &lines, out)
+    write_code_block("", &lines, out)
 }
 
-fn act(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()> {
+fn write_step(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()> {
     writeln!(
         out,
         "{number}. On {}: {}\n",
-        code(&step.target().to_string()),
-        text(&step.text())
+        inline_code(&step.target().to_string()),
+        escape(&step.text())
     )?;
     let commands: Vec<String> = step
         .commands()
@@ -154,15 +177,15 @@ fn act(number: usize, step: &Step, out: &mut dyn Write) -> io::Result<()> {
     if commands.is_empty() {
         Ok(())
     } else {
-        block("   ", &commands, out)
+        write_code_block("   ", &commands, out)
     }
 }
 
-/// Lines as they are, between fences that are longer than any in them.
-fn block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::Result<()> {
+/// Writes a code block whose fence is longer than any run of backticks inside it.
+fn write_code_block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::Result<()> {
     let longest = lines
         .iter()
-        .map(|line| ticks(line))
+        .map(|line| longest_backtick_run(line))
         .max()
         .unwrap_or_default();
     let fence = "`".repeat(3.max(longest + 1));
@@ -173,10 +196,9 @@ fn block(indent: &str, lines: &[String], out: &mut dyn Write) -> io::Result<()> 
     writeln!(out, "{indent}{fence}\n")
 }
 
-/// A name as it is.
-fn code(name: &str) -> String {
+fn inline_code(name: &str) -> String {
     let name = clean(name, false);
-    let ticks = "`".repeat(ticks(&name) + 1);
+    let ticks = "`".repeat(longest_backtick_run(&name) + 1);
     let space = if name.starts_with('`') || name.ends_with('`') || name.is_empty() {
         " "
     } else {
@@ -185,51 +207,48 @@ fn code(name: &str) -> String {
     format!("{ticks}{space}{name}{space}{ticks}")
 }
 
-/// The longest run of backticks.
-fn ticks(text: &str) -> usize {
+fn longest_backtick_run(text: &str) -> usize {
     text.split(|char| char != '`')
         .map(str::len)
         .max()
         .unwrap_or_default()
 }
 
-/// Prose in which nothing is markup, an element, a link, a mention or a reference. Some readers look for the last three
-/// after the markup is gone, so a comment separates the parts of one.
-fn text(prose: &str) -> String {
+/// Escapes prose so that nothing in it becomes markup, HTML, a link, a mention or an issue reference.
+///
+/// Some sites look for the last three after removing the backslashes, so an empty HTML comment breaks those up.
+fn escape(prose: &str) -> String {
     const COMMENT: &str = "<!---->";
     let prose = clean(prose.trim(), false);
-    // A number, a dot and a space begin a list.
-    let digits = prose.len()
-        - prose
-            .trim_start_matches(|char: char| char.is_ascii_digit())
-            .len();
+    let leading_digits = prose.bytes().take_while(u8::is_ascii_digit).count();
+
     let mut shown = String::with_capacity(prose.len() + 16);
-    let mut before = ' ';
-    for (at, char) in prose.char_indices() {
-        match char {
-            '@' | '#' | '!' => shown.extend(['\\', char]),
-            '-' | '=' if at == 0 => shown.extend(['\\', char]),
-            '.' if at == digits
-                && prose[at + 1..]
-                    .chars()
-                    .next()
-                    .is_none_or(char::is_whitespace) =>
-            {
-                shown.extend(['\\', char]);
+    let mut previous = ' ';
+    for (index, char) in prose.char_indices() {
+        let needs_backslash = match char {
+            '-' | '=' => index == 0,
+            // A number, a dot and a space would begin a list.
+            '.' => {
+                index == leading_digits
+                    && prose[index + 1..]
+                        .chars()
+                        .next()
+                        .is_none_or(char::is_whitespace)
             }
-            '\\' | '`' | '*' | '_' | '{' | '}' | '[' | ']' | '<' | '>' | '(' | ')' | '+' | '|'
-            | '~' | '&' | '$' => {
-                shown.extend(['\\', char]);
-            }
-            _ => shown.push(char),
+            _ => r"@#!\`*_{}[]<>()+|~&$".contains(char),
+        };
+        if needs_backslash {
+            shown.push('\\');
         }
-        let parts = matches!(char, '@' | '#' | '!')
-            || (char == '/' && before == ':')
-            || (char == 'w' && before == 'w');
-        if parts {
+        shown.push(char);
+
+        let may_become_link = matches!(char, '@' | '#' | '!')
+            || (char == '/' && previous == ':')
+            || (char == 'w' && previous == 'w');
+        if may_become_link {
             shown.push_str(COMMENT);
         }
-        before = char;
+        previous = char;
     }
     shown
 }
@@ -241,26 +260,26 @@ mod tests {
     #[test]
     fn prose_stays_prose() {
         assert_eq!(
-            text("10.0.0.1:7946/tcp of web-1 is shut"),
+            escape("10.0.0.1:7946/tcp of web-1 is shut"),
             "10.0.0.1:7946/tcp of web-1 is shut"
         );
-        assert_eq!(text("10. of web"), "10\\. of web");
+        assert_eq!(escape("10. of web"), "10\\. of web");
         assert_eq!(
-            text("- http://x @team #1"),
+            escape("- http://x @team #1"),
             "\\- http:/<!---->/x \\@<!---->team \\#<!---->1"
         );
         assert_eq!(
-            text("<b>*a*</b>\n# b"),
+            escape("<b>*a*</b>\n# b"),
             "\\<b\\>\\*a\\*\\</b\\>⏎\\#<!----> b"
         );
     }
 
     #[test]
     fn a_fence_is_longer_than_what_it_holds() {
-        assert_eq!(code("a``b"), "```a``b```");
-        assert_eq!(code("`"), "`` ` ``");
+        assert_eq!(inline_code("a``b"), "```a``b```");
+        assert_eq!(inline_code("`"), "`` ` ``");
         let mut out = Vec::new();
-        block("", &["````".to_owned()], &mut out).unwrap();
+        write_code_block("", &["````".to_owned()], &mut out).unwrap();
         assert_eq!(
             String::from_utf8(out).unwrap(),
             "`````text\n````\n`````\n\n"

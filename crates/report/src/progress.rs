@@ -26,11 +26,11 @@ struct Line {
 }
 
 impl Progress {
-    /// Starts, if standard error is a terminal and `wanted`: the formats for programs want none.
+    /// Starts the line if it is `wanted` and standard error is a terminal.
     pub fn start(wanted: bool, stage: &str) -> Self {
         // The line would overwrite the debug log.
         if wanted && io::stderr().is_terminal() && !tracing::enabled!(tracing::Level::DEBUG) {
-            Self::on(io::stderr(), INITIAL_DELAY, stage)
+            Self::spawn(io::stderr(), INITIAL_DELAY, stage)
         } else {
             Self { line: None }
         }
@@ -44,13 +44,13 @@ impl Progress {
         }
     }
 
-    fn on(out: impl Write + Send + 'static, patience: Duration, stage: &str) -> Self {
+    fn spawn(out: impl Write + Send + 'static, initial_delay: Duration, stage: &str) -> Self {
         let (sender, stages) = channel();
         let stage = stage.to_owned();
-        // Without a thread the run goes on without the line.
+        // If the thread cannot be started, the run continues without a progress line.
         let thread = thread::Builder::new()
             .name("progress".into())
-            .spawn(move || run(out, patience, stage, &stages));
+            .spawn(move || redraw_until_dropped(out, initial_delay, stage, &stages));
         Self {
             line: thread.ok().map(|thread| Line {
                 stage: sender,
@@ -71,28 +71,34 @@ impl Drop for Progress {
 }
 
 /// Writes the line until the sender is dropped. A write error ends it silently.
-fn run(mut out: impl Write, patience: Duration, mut stage: String, stages: &Receiver<String>) {
+fn redraw_until_dropped(
+    mut out: impl Write,
+    initial_delay: Duration,
+    mut stage: String,
+    stages: &Receiver<String>,
+) {
     let start = Instant::now();
-    let mut shown = false;
+    let mut is_shown = false;
     loop {
-        let wait = if shown {
+        let wait = if is_shown {
             REDRAW_INTERVAL
         } else {
-            patience.saturating_sub(start.elapsed())
+            initial_delay.saturating_sub(start.elapsed())
         };
         match stages.recv_timeout(wait) {
             Ok(next) => stage = next,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
-        if start.elapsed() >= patience {
+
+        if start.elapsed() >= initial_delay {
             let stage = clean(&stage, true);
             let stage = cut(&stage, COLUMNS, true);
             let line = format!(
                 "\r\u{1b}[2Kswarm-doctor: {stage} ({} s)",
                 start.elapsed().as_secs()
             );
-            shown = true;
+            is_shown = true;
             if out
                 .write_all(line.as_bytes())
                 .and_then(|()| out.flush())
@@ -102,7 +108,8 @@ fn run(mut out: impl Write, patience: Duration, mut stage: String, stages: &Rece
             }
         }
     }
-    if shown {
+
+    if is_shown {
         let _ = out.write_all(b"\r\x1b[2K").and_then(|()| out.flush());
     }
 }
@@ -135,7 +142,7 @@ mod tests {
     #[test]
     fn a_quick_run_shows_nothing() {
         let screen = Screen::default();
-        drop(Progress::on(
+        drop(Progress::spawn(
             screen.clone(),
             Duration::from_secs(60),
             "examining",
@@ -146,7 +153,7 @@ mod tests {
     #[test]
     fn a_slow_run_shows_a_line_that_is_removed_at_the_end() {
         let screen = Screen::default();
-        let progress = Progress::on(screen.clone(), Duration::ZERO, "examining");
+        let progress = Progress::spawn(screen.clone(), Duration::ZERO, "examining");
         progress.stage("probing 3 peers");
         while !screen.text().contains("probing 3 peers") {
             thread::sleep(Duration::from_millis(5));

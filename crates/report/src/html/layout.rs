@@ -1,13 +1,11 @@
-//! Where the nodes stand in the picture.
+//! Positions the nodes in the picture: a ring of cards for a few, a grid of cards for more, and a grid of dots for many.
 
 use std::f64::consts::TAU;
 
-/// How wide the picture is; it is shrunk to fit a phone, where its letters still have to be read.
+/// The picture is shrunk to fit a phone, so a wider one would have unreadable text.
 const WIDTH: f64 = 520.0;
-/// Up to how many nodes stand in a ring.
-const RING: usize = 8;
-/// Up to how many nodes have their names beside them.
-const MAX_LISTED: usize = 40;
+const MAX_NODES_IN_RING: usize = 8;
+const MAX_NODES_AS_CARDS: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Point {
@@ -15,97 +13,112 @@ pub(super) struct Point {
     pub(super) y: f64,
 }
 
-/// Places for so many nodes.
 pub(super) struct Layout {
-    number: usize,
+    nodes: usize,
     columns: usize,
-    pub(super) ring: bool,
-    /// How far apart they stand, where they stand in rows.
+    pub(super) is_ring: bool,
+    /// The horizontal distance between nodes in a grid.
     pub(super) pitch: f64,
-    row: f64,
-    /// How large a node is that carries its name; without, it is a dot.
+    row_height: f64,
+    /// The size of the card that shows a node's name. `None` if nodes are drawn as dots.
     pub(super) card: Option<Point>,
     pub(super) width: f64,
     pub(super) height: f64,
 }
 
 impl Layout {
-    pub(super) fn new(number: usize) -> Self {
-        let rows = |columns: usize| number.div_ceil(columns) as f64;
-        if number <= RING {
-            // Of three, two stand at the same height, and none below.
-            let height = match number {
-                ..3 => 120.0,
-                3 => 310.0,
-                _ => 390.0,
-            };
-            let card = Some(Point { x: 132.0, y: 50.0 });
-            return Self {
-                number,
-                columns: 1,
-                ring: true,
-                pitch: 0.0,
-                row: 0.0,
-                card,
-                width: WIDTH,
-                height,
-            };
+    pub(super) fn new(nodes: usize) -> Self {
+        if nodes <= MAX_NODES_IN_RING {
+            Self::ring(nodes)
+        } else if nodes <= MAX_NODES_AS_CARDS {
+            Self::card_grid(nodes)
+        } else {
+            Self::dot_grid(nodes)
         }
-        if number <= MAX_LISTED {
-            let (columns, row) = (4, 84.0);
-            let card = Some(Point { x: 112.0, y: 48.0 });
-            let (pitch, height) = (WIDTH / columns as f64, rows(columns) * row);
-            return Self {
-                number,
-                columns,
-                ring: false,
-                pitch,
-                row,
-                card,
-                width: WIDTH,
-                height,
-            };
-        }
-        let columns = ((number as f64 * 1.4).sqrt().ceil() as usize).clamp(10, 32);
-        let pitch = WIDTH / columns as f64;
-        let height = (rows(columns) * pitch).ceil();
+    }
+
+    fn ring(nodes: usize) -> Self {
+        // Three nodes form a triangle, which leaves the bottom of the ring empty.
+        let height = match nodes {
+            ..3 => 120.0,
+            3 => 310.0,
+            _ => 390.0,
+        };
         Self {
-            number,
-            columns,
-            ring: false,
-            pitch,
-            row: pitch,
-            card: None,
+            nodes,
+            columns: 1,
+            is_ring: true,
+            pitch: 0.0,
+            row_height: 0.0,
+            card: Some(Point { x: 132.0, y: 50.0 }),
             width: WIDTH,
             height,
         }
     }
 
-    pub(super) fn point(&self, at: usize) -> Point {
-        let middle = self.width / 2.0;
-        let half = if self.number == 3 {
+    fn card_grid(nodes: usize) -> Self {
+        let columns = 4;
+        let row_height = 84.0;
+        Self {
+            nodes,
+            columns,
+            is_ring: false,
+            pitch: WIDTH / columns as f64,
+            row_height,
+            card: Some(Point { x: 112.0, y: 48.0 }),
+            width: WIDTH,
+            height: nodes.div_ceil(columns) as f64 * row_height,
+        }
+    }
+
+    fn dot_grid(nodes: usize) -> Self {
+        let columns = ((nodes as f64 * 1.4).sqrt().ceil() as usize).clamp(10, 32);
+        let pitch = WIDTH / columns as f64;
+        Self {
+            nodes,
+            columns,
+            is_ring: false,
+            pitch,
+            row_height: pitch,
+            card: None,
+            width: WIDTH,
+            height: (nodes.div_ceil(columns) as f64 * pitch).ceil(),
+        }
+    }
+
+    /// The center of the node with this index.
+    pub(super) fn point(&self, index: usize) -> Point {
+        if self.is_ring {
+            return self.point_on_ring(index);
+        }
+
+        let column = index % self.columns;
+        let row = index / self.columns;
+        Point {
+            x: (column as f64 + 0.5) * self.pitch,
+            y: (row as f64 + 0.5) * self.row_height,
+        }
+    }
+
+    fn point_on_ring(&self, index: usize) -> Point {
+        let center_x = self.width / 2.0;
+        let center_y = if self.nodes == 3 {
             195.0
         } else {
             self.height / 2.0
         };
-        if !self.ring {
-            let (column, row) = (at % self.columns, at / self.columns);
-            return Point {
-                x: (column as f64 + 0.5) * self.pitch,
-                y: (row as f64 + 0.5) * self.row,
-            };
-        }
-        let (wide, high) = match self.number {
+        let (radius_x, radius_y) = match self.nodes {
             1 => (0.0, 0.0),
             2 => (165.0, 0.0),
             _ => (190.0, 155.0),
         };
-        // The first stands at the top, and of two the first at the left.
-        let start = if self.number == 2 { 0.5 } else { 0.75 };
-        let angle = (at as f64 / self.number.max(1) as f64 + start) * TAU;
+
+        // The first node is at the top, or on the left if there are only two.
+        let start_turns = if self.nodes == 2 { 0.5 } else { 0.75 };
+        let angle = (index as f64 / self.nodes.max(1) as f64 + start_turns) * TAU;
         Point {
-            x: middle + wide * angle.cos(),
-            y: half + high * angle.sin(),
+            x: center_x + radius_x * angle.cos(),
+            y: center_y + radius_y * angle.sin(),
         }
     }
 }

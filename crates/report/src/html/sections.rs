@@ -1,95 +1,106 @@
 //! The parts of the page.
 
-use super::prose;
-use crate::finding::confidence;
-use crate::{evidence, grouping};
+use super::render_prose;
+use crate::parts::finding::confidence;
+use crate::parts::verdicts::{describe_passed, describe_skipped, with_status};
+use crate::parts::{evidence, grouping};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
-use swarm_diagnosis::matrix::{Layer, State};
+use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored, Map, Status, Verdict};
+use swarm_diagnosis::matrix::{Layer, Path, State};
 use swarm_facts::Timestamp;
 use swarm_model::{Evidence, Finding, Remedy, Step};
 use swarm_terminal::risk_line;
 use swarm_terminal::text::{clean, count, cut, cut_end, markup};
 
 /// How many consequences of one cause are listed.
-const CONSEQUENCES: usize = 100;
-/// From how many paths on only the broken ones are listed.
-const FEW: usize = 60;
+const MAX_CONSEQUENCES: usize = 100;
+/// With more links than this, only the broken ones are listed.
+const MAX_UNFILTERED_LINKS: usize = 60;
 /// How many broken paths are listed.
-const MANY: usize = 200;
+const MAX_BROKEN_LINKS: usize = 200;
 /// How much of the summary the index shows.
-const INDEXED: usize = 100;
+const MAX_INDEX_COLUMNS: usize = 100;
 /// How much of one piece of evidence is shown.
-const EVIDENCE: usize = 4000;
+const MAX_EVIDENCE_COLUMNS: usize = 4000;
 
-pub(super) fn findings(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+pub(super) fn write_findings(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if diagnosis.findings.is_empty() {
         return Ok(());
     }
     writeln!(out, "<section id=\"findings\">\n<h2>Findings</h2>")?;
-    for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
-        article(at + 1, group, diagnosis.header.taken, out)?;
+    for (index, group) in grouping::group_causes(&diagnosis.findings)
+        .iter()
+        .enumerate()
+    {
+        write_article(index + 1, group, diagnosis.header.taken, out)?;
     }
     writeln!(out, "</section>")
 }
 
-/// A root cause, the first of a group.
-fn article(
+/// Writes the first cause of a group in full, and mentions the others.
+fn write_article(
     number: usize,
     group: &grouping::Group<'_>,
     taken: Timestamp,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let cause = group.first;
-    let found = &cause.finding;
-    let severity = found.severity.as_str();
+    let finding = &cause.finding;
+    let severity = finding.severity.as_str();
     writeln!(
         out,
         r#"<article id="finding-{number}" class="{severity}">
 <h3>{number}. {}</h3>
 <p class="about"><span class="badge">{severity}</span> {} on <bdi>{}</bdi> · {}</p>"#,
-        prose(&found.summary),
-        check_id(&found.check),
-        markup(&found.subject.to_string()),
-        confidence(found.confidence),
+        render_prose(&finding.summary),
+        check_id(&finding.check),
+        markup(&finding.subject.to_string()),
+        confidence(finding.confidence),
     )?;
-    path(&found.hops, out)?;
+    write_hops(&finding.hops, out)?;
+
     writeln!(out, "<h4>Evidence</h4>")?;
-    proofs(found.evidence(), taken, out)?;
-    if let Some(remedy) = &found.remedy {
-        remedy_block(remedy, out)?;
+    write_evidence(finding.evidence(), taken, out)?;
+    if let Some(remedy) = &finding.remedy {
+        write_remedy(remedy, out)?;
     }
-    if !cause.consequences.is_empty() {
-        let number = cause.consequences.len();
-        let open = if number <= 5 { " open" } else { "" };
-        writeln!(
-            out,
-            "<details{open}>\n<summary>Consequences: {}</summary>\n<ul class=\"felt\">",
-            count(number, "finding")
-        )?;
-        for found in cause.consequences.iter().take(CONSEQUENCES) {
-            consequence(found, out)?;
-        }
-        if let more @ 1.. = number.saturating_sub(CONSEQUENCES) {
-            writeln!(out, "<li>and {}</li>", count(more, "more finding"))?;
-        }
-        writeln!(out, "</ul>\n</details>")?;
-    }
-    if let Some(others) = group.rest() {
+    write_consequences(&cause.consequences, out)?;
+
+    if let Some(others) = group.describe_others() {
         writeln!(out, "<p><strong>{}</strong></p>", markup(&others))?;
     }
     writeln!(out, "</article>")
 }
 
-fn consequence(found: &Finding, out: &mut dyn Write) -> io::Result<()> {
-    let severity = found.severity.as_str();
+fn write_consequences(consequences: &[Finding], out: &mut dyn Write) -> io::Result<()> {
+    if consequences.is_empty() {
+        return Ok(());
+    }
+
+    let open = if consequences.len() <= 5 { " open" } else { "" };
+    writeln!(
+        out,
+        "<details{open}>\n<summary>Consequences: {}</summary>\n<ul class=\"felt\">",
+        count(consequences.len(), "finding")
+    )?;
+    for finding in consequences.iter().take(MAX_CONSEQUENCES) {
+        write_consequence(finding, out)?;
+    }
+    if let more @ 1.. = consequences.len().saturating_sub(MAX_CONSEQUENCES) {
+        writeln!(out, "<li>and {}</li>", count(more, "more finding"))?;
+    }
+    writeln!(out, "</ul>\n</details>")
+}
+
+fn write_consequence(finding: &Finding, out: &mut dyn Write) -> io::Result<()> {
+    let severity = finding.severity.as_str();
     writeln!(
         out,
         r#"<li class="{severity}"><span class="badge">{severity}</span> {} <span class="about">{} on <bdi>{}</bdi></span></li>"#,
-        prose(&found.summary),
-        check_id(&found.check),
-        markup(&found.subject.to_string()),
+        render_prose(&finding.summary),
+        check_id(&finding.check),
+        markup(&finding.subject.to_string()),
     )
 }
 
@@ -98,12 +109,15 @@ fn check_id(check: &str) -> String {
 }
 
 /// A link to each root cause, and to the sections.
-pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+pub(super) fn write_index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if diagnosis.findings.is_empty() {
         return Ok(());
     }
     writeln!(out, r#"<nav><ol class="index">"#)?;
-    for (at, group) in grouping::grouped(&diagnosis.findings).iter().enumerate() {
+    for (index, group) in grouping::group_causes(&diagnosis.findings)
+        .iter()
+        .enumerate()
+    {
         let Cause { finding, .. } = group.first;
         let headline = if group.others.is_empty() {
             finding.summary.clone()
@@ -114,8 +128,8 @@ pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
             out,
             r##"<li class="{}"><a href="#finding-{}">{}</a> <span class="about">· <bdi>{}</bdi></span></li>"##,
             finding.severity.as_str(),
-            at + 1,
-            prose(&cut_end(&headline, INDEXED, false)),
+            index + 1,
+            render_prose(&cut_end(&headline, MAX_INDEX_COLUMNS, false)),
             markup(&finding.subject.to_string()),
         )?;
     }
@@ -123,14 +137,14 @@ pub(super) fn index(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
 }
 
 /// The hops of a broken path, as a chain that ends at the broken one.
-fn path(hops: &[String], out: &mut dyn Write) -> io::Result<()> {
+fn write_hops(hops: &[String], out: &mut dyn Write) -> io::Result<()> {
     let Some((broken, working)) = hops.split_last() else {
         return Ok(());
     };
     write!(out, r#"<ol class="path">"#)?;
-    working
-        .iter()
-        .try_for_each(|hop| write!(out, "<li>✓ <bdi>{}</bdi></li>", markup(hop)))?;
+    for hop in working {
+        write!(out, "<li>✓ <bdi>{}</bdi></li>", markup(hop))?;
+    }
     writeln!(
         out,
         r#"<li class="broken">✗ <bdi>{}</bdi></li></ol>"#,
@@ -138,12 +152,12 @@ fn path(hops: &[String], out: &mut dyn Write) -> io::Result<()> {
     )
 }
 
-fn proofs(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
+fn write_evidence(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, r#"<ul class="proof">"#)?;
     for piece in pieces {
         let place = evidence::origin(piece, taken);
         let text = clean(evidence::text(piece), false);
-        let text = markup(&cut(&text, EVIDENCE, false));
+        let text = markup(&cut(&text, MAX_EVIDENCE_COLUMNS, false));
         writeln!(
             out,
             r#"<li><span class="place"><bdi>{}</bdi></span><code>{text}</code></li>"#,
@@ -153,26 +167,31 @@ fn proofs(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) -> io::Res
     writeln!(out, "</ul>")
 }
 
-fn remedy_block(remedy: &Remedy, out: &mut dyn Write) -> io::Result<()> {
+fn write_remedy(remedy: &Remedy, out: &mut dyn Write) -> io::Result<()> {
     writeln!(
         out,
         "<h4>Remedy</h4>\n<p><strong>{}</strong></p>\n<p>{}</p>",
-        prose(&remedy.title),
-        prose(&risk_line(remedy))
+        render_prose(&remedy.title),
+        render_prose(&risk_line(remedy))
     )?;
     for loss in &remedy.losses {
-        writeln!(out, "<p><strong>{}</strong></p>", prose(&loss.to_string()))?;
+        writeln!(
+            out,
+            "<p><strong>{}</strong></p>",
+            render_prose(&loss.to_string())
+        )?;
     }
-    steps(&remedy.steps, out)
+    write_steps(&remedy.steps, out)
 }
 
-fn steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
+fn write_steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
     if steps.is_empty() {
         return Ok(());
     }
     writeln!(out, r#"<ol class="steps">"#)?;
     for step in steps {
-        let (node, text) = (markup(&step.target().to_string()), prose(&step.text()));
+        let node = markup(&step.target().to_string());
+        let text = render_prose(&step.text());
         write!(
             out,
             r#"<li><span class="where">On <bdi>{node}</bdi>:</span> {text}"#
@@ -191,28 +210,29 @@ fn steps(steps: &[Step], out: &mut dyn Write) -> io::Result<()> {
 }
 
 /// The next steps of a preflight without errors.
-pub(super) fn next(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+pub(super) fn write_next_steps(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if diagnosis.next.is_empty() {
         return Ok(());
     }
     writeln!(out, "<section>\n<h2>No obstacle found. Next:</h2>")?;
-    steps(&diagnosis.next, out)?;
+    write_steps(&diagnosis.next, out)?;
     writeln!(out, "</section>")
 }
 
 /// The paths between the nodes by layer.
-pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+pub(super) fn write_paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let map = &diagnosis.map;
-    let few = map.links.len() <= FEW;
-    let ill = map
+    let shows_all = map.links.len() <= MAX_UNFILTERED_LINKS;
+    let broken_links = map
         .links
         .iter()
         .filter(|link| link.state() == State::Refuted)
         .count();
-    if map.links.is_empty() || (!few && ill == 0) {
+    if map.links.is_empty() || (!shows_all && broken_links == 0) {
         return Ok(());
     }
-    let title = if few {
+
+    let title = if shows_all {
         "Network paths"
     } else {
         "Broken network paths"
@@ -230,52 +250,58 @@ pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
         write!(out, "<th>{layer}</th>")?;
     }
     writeln!(out, "</tr></thead>\n<tbody>")?;
-    let label = |at: usize| {
-        map.spots
-            .get(at)
-            .map(|map_node| markup(&map_node.label))
-            .unwrap_or_default()
-    };
+
     let listed = map
         .links
         .iter()
-        .filter(|link| few || link.state() == State::Refuted)
-        .take(MANY);
+        .filter(|link| shows_all || link.state() == State::Refuted)
+        .take(MAX_BROKEN_LINKS);
     for link in listed {
         write!(
             out,
             "<tr><td>{}</td><td>{}</td>",
-            label(link.from),
-            label(link.to)
+            node_label(map, link.from),
+            node_label(map, link.to)
         )?;
         for layer in &layers {
             match link.paths.iter().find(|path| path.layer == *layer) {
-                Some(path) => {
-                    let (class, symbol) = if path.state == State::Refuted {
-                        ("ill", "✗")
-                    } else {
-                        ("well", "✓")
-                    };
-                    let (why, says) = (markup(&path.why), markup(&path.says));
-                    write!(
-                        out,
-                        r#"<td class="{class}" title="{why}">{symbol} {says}</td>"#
-                    )?;
-                }
+                Some(path) => write_path_cell(path, out)?,
                 None => write!(out, "<td></td>")?,
             }
         }
         writeln!(out, "</tr>")?;
     }
+
     writeln!(out, "</tbody>\n</table>\n</div>")?;
-    if let more @ 1.. = ill.saturating_sub(MANY) {
+    if let more @ 1.. = broken_links.saturating_sub(MAX_BROKEN_LINKS) {
         writeln!(out, "<p>and {}</p>", count(more, "more broken path"))?;
     }
     writeln!(out, "</section>")
 }
 
+fn node_label(map: &Map, index: usize) -> String {
+    map.spots
+        .get(index)
+        .map(|node| markup(&node.label))
+        .unwrap_or_default()
+}
+
+fn write_path_cell(path: &Path, out: &mut dyn Write) -> io::Result<()> {
+    let (class, symbol) = if path.state == State::Refuted {
+        ("ill", "✗")
+    } else {
+        ("well", "✓")
+    };
+    let why = markup(&path.why);
+    let says = markup(&path.says);
+    write!(
+        out,
+        r#"<td class="{class}" title="{why}">{symbol} {says}</td>"#
+    )
+}
+
 /// Ignored findings, and why.
-pub(super) fn ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+pub(super) fn write_ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if !diagnosis.ignored.is_empty() {
         writeln!(out, "<section>\n<h2>Ignored</h2>\n<ul class=\"plain\">")?;
         for Ignored { finding, excuse } in &diagnosis.ignored {
@@ -295,42 +321,28 @@ pub(super) fn ignored(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<
         }
         writeln!(out, "</ul>\n</section>")?;
     }
-    diagnosis
-        .notes
-        .iter()
-        .try_for_each(|note| writeln!(out, "<p>Note: {}.</p>", markup(note)))
+
+    for note in &diagnosis.notes {
+        writeln!(out, "<p>Note: {}.</p>", markup(note))?;
+    }
+    Ok(())
 }
 
 /// The checks without a finding: incomplete ones by reason, skipped and passed ones.
-pub(super) fn checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    incomplete(diagnosis, out)?;
-    let of = |status: Status| {
-        diagnosis
-            .verdicts
-            .iter()
-            .filter(move |verdict| verdict.status == status)
-    };
-    let skipped = of(Status::Skipped).map(|verdict| {
-        let reasons: BTreeSet<String> = verdict
-            .unknown
-            .iter()
-            .map(|(_, gap)| gap.why.to_string())
-            .collect();
-        (verdict, reasons.into_iter().collect::<Vec<_>>().join("; "))
-    });
-    listed("skipped", skipped.collect(), out)?;
-    let passed = of(Status::Healthy).map(|verdict| {
-        let text = match verdict.healthy.as_ref() {
-            "" => format!("not found: {}", verdict.title),
-            healthy => healthy.to_owned(),
-        };
-        (verdict, text)
-    });
-    listed("passed", passed.collect(), out)
+pub(super) fn write_checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+    write_incomplete(diagnosis, out)?;
+
+    let skipped =
+        with_status(diagnosis, Status::Skipped).map(|verdict| (verdict, describe_skipped(verdict)));
+    write_check_list("skipped", skipped.collect(), out)?;
+
+    let passed =
+        with_status(diagnosis, Status::Healthy).map(|verdict| (verdict, describe_passed(verdict)));
+    write_check_list("passed", passed.collect(), out)
 }
 
 /// One missing fact stops many checks, so they are grouped by the reason.
-fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+fn write_incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let mut reasons: BTreeMap<String, (BTreeSet<&str>, BTreeSet<&str>)> = BTreeMap::new();
     for verdict in diagnosis.open() {
         for (_, gap) in verdict.open() {
@@ -342,6 +354,7 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if reasons.is_empty() {
         return Ok(());
     }
+
     let mut reasons: Vec<_> = reasons.into_iter().collect();
     reasons.sort_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
     writeln!(
@@ -355,8 +368,8 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
             out,
             "<details>\n<summary>{}: {} <span class=\"about\">({})</span></summary>\n<ul class=\"plain\">",
             count(checks.len(), "check"),
-            prose(&cut(&reason, EVIDENCE, false)),
-            markup(&cut(&origins.join(", "), EVIDENCE, false)),
+            render_prose(&cut(&reason, MAX_EVIDENCE_COLUMNS, false)),
+            markup(&cut(&origins.join(", "), MAX_EVIDENCE_COLUMNS, false)),
         )?;
         for check in checks {
             writeln!(out, "<li>{}</li>", check_id(check))?;
@@ -366,7 +379,11 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     writeln!(out, "</section>")
 }
 
-fn listed(how: &str, checks: Vec<(&Verdict, String)>, out: &mut dyn Write) -> io::Result<()> {
+fn write_check_list(
+    how: &str,
+    checks: Vec<(&Verdict, String)>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     if checks.is_empty() {
         return Ok(());
     }
@@ -380,7 +397,7 @@ fn listed(how: &str, checks: Vec<(&Verdict, String)>, out: &mut dyn Write) -> io
             out,
             "<li>{}: {}</li>",
             check_id(&verdict.check),
-            prose(&text)
+            render_prose(&text)
         )?;
     }
     writeln!(out, "</ul>\n</details>")

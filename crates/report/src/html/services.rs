@@ -19,77 +19,91 @@ pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     else {
         return Ok(());
     };
+
     writeln!(out, "<section id=\"services\">\n<h2>Services</h2>")?;
     writeln!(
         out,
         r#"<p class="about">Connections: ✓ a probe connects · ✗ broken · ? not tested<br>Services: red is at fault, yellow is affected, green was seen to run, grey was not</p><div class="cards">"#
     )?;
-    let troubles = &troubles(map, diagnosis);
+    let troubles = find_troubles(map, diagnosis);
+    write_trees(map, &troubles, out)?;
+    write_tasks_by_node(map, &troubles, out)
+}
+
+fn write_trees(map: &ServiceMap, troubles: &Troubles<'_>, out: &mut dyn Write) -> io::Result<()> {
     let (single, trees): (Vec<_>, Vec<_>) = map
         .trees()
         .into_iter()
         .partition(|tree| tree.below.is_empty());
     for tree in trees.iter().take(MAX_DRAWN) {
-        writeln!(out, r#"<ul class="tree">{}</ul>"#, item(tree, troubles))?;
+        writeln!(
+            out,
+            r#"<ul class="tree">{}</ul>"#,
+            render_branch(tree, troubles)
+        )?;
     }
     let chips: String = single
         .iter()
         .take(MAX_DRAWN)
-        .map(|tree| whole(tree.service, troubles))
+        .map(|tree| render_service(tree.service, troubles))
         .collect();
     writeln!(
         out,
         "</div>{}<p>{chips}{}</p>",
-        more(trees.len()),
-        more(single.len())
-    )?;
+        mention_omitted(trees.len()),
+        mention_omitted(single.len())
+    )
+}
 
+fn write_tasks_by_node(
+    map: &ServiceMap,
+    troubles: &Troubles<'_>,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    // For each node, the number of tasks by the index of their service.
     let mut nodes = BTreeMap::<_, BTreeMap<usize, usize>>::new();
-    for (at, service) in map.services.iter().enumerate() {
-        service
-            .tasks
-            .iter()
-            .for_each(|node| *nodes.entry(node).or_default().entry(at).or_default() += 1);
+    for (index, service) in map.services.iter().enumerate() {
+        for node in &service.tasks {
+            *nodes.entry(node).or_default().entry(index).or_default() += 1;
+        }
     }
+
     writeln!(out, r#"<h2>Tasks on each node</h2><div class="cards">"#)?;
     for (node, tasks) in nodes.iter().take(MAX_DRAWN) {
-        let chips = tasks.iter().take(MAX_DRAWN).map(|(at, count)| {
-            chip(
-                &map.services[*at],
-                &if *count > 1 {
-                    format!("×{count}")
-                } else {
-                    String::new()
-                },
-                troubles,
-            )
-        });
+        let mut chips = String::new();
+        for (&index, &count) in tasks.iter().take(MAX_DRAWN) {
+            let multiplier = if count > 1 {
+                format!("×{count}")
+            } else {
+                String::new()
+            };
+            chips += &render_chip(&map.services[index], &multiplier, troubles);
+        }
         writeln!(
             out,
             "<div><h3><bdi>{}</bdi></h3>{}{}</div>",
             markup(node.as_str()),
-            chips.collect::<String>(),
-            more(tasks.len())
+            chips,
+            mention_omitted(tasks.len())
         )?;
     }
-    writeln!(out, "</div>{}</section>", more(nodes.len()))
+    writeln!(out, "</div>{}</section>", mention_omitted(nodes.len()))
 }
 
-/// The services that are not well, by name.
+/// The health of each unhealthy service, by name.
 type Troubles<'a> = BTreeMap<&'a str, Health>;
 
 /// A service is at fault if a root cause is about it. Other findings and a failing connection only affect it.
-fn troubles<'a>(map: &'a ServiceMap, diagnosis: &'a Diagnosis) -> Troubles<'a> {
+fn find_troubles<'a>(map: &'a ServiceMap, diagnosis: &'a Diagnosis) -> Troubles<'a> {
     let mut troubles = Troubles::new();
-    for (at, _) in map
-        .services
-        .iter()
-        .chain(&map.proxies)
-        .flat_map(|client| &client.calls)
-        .filter(|(_, state)| **state == State::Broken)
-    {
-        troubles.insert(&map.services[*at].name, Health::Warning);
+    for client in map.services.iter().chain(&map.proxies) {
+        for (callee, state) in &client.calls {
+            if *state == State::Broken {
+                troubles.insert(&map.services[*callee].name, Health::Warning);
+            }
+        }
     }
+
     let affected = diagnosis
         .all_findings()
         .filter(|finding| finding.severity > Severity::Info)
@@ -107,15 +121,15 @@ fn troubles<'a>(map: &'a ServiceMap, diagnosis: &'a Diagnosis) -> Troubles<'a> {
     troubles
 }
 
-fn more(all: usize) -> String {
-    if all > MAX_DRAWN {
-        format!("and {} more", all - MAX_DRAWN)
+fn mention_omitted(total: usize) -> String {
+    if total > MAX_DRAWN {
+        format!("and {} more", total - MAX_DRAWN)
     } else {
         String::new()
     }
 }
 
-fn look(state: State) -> (&'static str, &'static str) {
+fn class_and_symbol(state: State) -> (&'static str, &'static str) {
     match state {
         State::Holds => ("well", "✓"),
         State::Unknown => ("open", "?"),
@@ -123,12 +137,12 @@ fn look(state: State) -> (&'static str, &'static str) {
     }
 }
 
-fn item(branch: &Branch<'_>, troubles: &Troubles<'_>) -> String {
-    let (tone, symbol) = branch.hop.map_or(("open", ""), look);
+fn render_branch(branch: &Branch<'_>, troubles: &Troubles<'_>) -> String {
+    let (tone, symbol) = branch.hop.map_or(("open", ""), class_and_symbol);
     let below: String = branch
         .below
         .iter()
-        .map(|next| item(next, troubles))
+        .map(|next| render_branch(next, troubles))
         .collect();
     let below = if below.is_empty() {
         below
@@ -137,34 +151,32 @@ fn item(branch: &Branch<'_>, troubles: &Troubles<'_>) -> String {
     };
     format!(
         r#"<li class="{tone}"><b>{symbol}</b> {}{below}</li>"#,
-        whole(branch.service, troubles)
+        render_service(branch.service, troubles)
     )
 }
 
-fn whole(service: &Mapped, troubles: &Troubles<'_>) -> String {
+fn render_service(service: &Mapped, troubles: &Troubles<'_>) -> String {
     let ports: String = service
         .ports
         .iter()
         .take(6)
         .map(|port| format!(" <b>:{port}</b>"))
         .collect();
-    chip(
+    render_chip(
         service,
         &format!("{}/{}{ports}", service.tasks.len(), service.wanted),
         troubles,
     )
 }
 
-fn chip(service: &Mapped, after: &str, troubles: &Troubles<'_>) -> String {
-    let runs = service.state() == State::Holds && !service.tasks.is_empty();
-    let health = troubles
-        .get(service.name.as_str())
-        .copied()
-        .unwrap_or(if runs {
-            Health::Healthy
-        } else {
-            Health::Unknown
-        });
+fn render_chip(service: &Mapped, after: &str, troubles: &Troubles<'_>) -> String {
+    let is_running = service.state() == State::Holds && !service.tasks.is_empty();
+    let health = match troubles.get(service.name.as_str()) {
+        Some(health) => *health,
+        None if is_running => Health::Healthy,
+        None => Health::Unknown,
+    };
+
     let mark = match health {
         Health::Error => " ✗",
         Health::Warning => " !",

@@ -1,0 +1,186 @@
+//! The last lines of a report: the tally, and what to do next.
+
+use crate::Page;
+use crate::parts::tally::Tally;
+use std::io;
+use swarm_diagnosis::judge::{Diagnosis, Status};
+use swarm_model::{Remedy, Risk, Severity};
+use swarm_terminal::steps;
+use swarm_terminal::text::{count, duration};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
+
+/// How to see more, and how to apply the first remedy.
+pub(super) fn write_hints(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
+    suggest_all_nodes(writer, diagnosis)?;
+    suggest_sudo(writer, diagnosis)?;
+    let Some(first) = diagnosis.findings.first() else {
+        return Ok(());
+    };
+
+    let check = &first.finding.check;
+    let folder = if crate::is_built_in(check) || check.starts_with("change/") {
+        ""
+    } else {
+        " [--checks DIR]"
+    };
+    let flag = if page.verbose { "" } else { "add -v, or run " };
+    writer.flow(
+        Indent(0, 2),
+        &[Span::new(
+            Style::Faint,
+            format!("More: {flag}swarm-doctor explain {check}{folder}"),
+        )],
+    )?;
+
+    if first.severity() > Severity::Info && page.here.is_some_and(|here| here.fixable) {
+        writer.flow(
+            Indent(0, 2),
+            &[
+                Span::plain("To apply the remedy (it asks first): "),
+                Span::solid(Style::Cyan, fix_command(diagnosis)),
+            ],
+        )?;
+    }
+    Ok(())
+}
+
+fn fix_command(diagnosis: &Diagnosis) -> String {
+    let program = if diagnosis.header.unprivileged {
+        "sudo swarm-doctor"
+    } else {
+        swarm_terminal::own_command()
+    };
+    format!("{program} run --fix")
+}
+
+/// Writes the steps that a fix has left for the user, and the steps that follow a successful preflight.
+pub(super) fn write_remaining_steps(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+) -> io::Result<()> {
+    if !diagnosis.open_steps.is_empty() {
+        writer.blank()?;
+        writer.flow(
+            Indent(0, 2),
+            &[Span::new(Style::Bold, "To finish the fix:")],
+        )?;
+        steps(writer, 0, &diagnosis.open_steps)?;
+    }
+
+    if diagnosis.next.is_empty() {
+        return Ok(());
+    }
+    writer.blank()?;
+    let is_complete = diagnosis.open().next().is_none();
+    let lead = if is_complete {
+        "No obstacle found. Next:"
+    } else {
+        "No obstacle found by the complete checks. Next:"
+    };
+    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, lead)])?;
+    steps(writer, 0, &diagnosis.next)
+}
+
+/// Suggests sudo if some facts could not be read without root.
+pub(super) fn suggest_sudo(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+    // sudo only helps on the node itself. Elsewhere, it would at most change which engine is asked.
+    if diagnosis.header.vantage != swarm_facts::Vantage::Node
+        || crate::parts::incomplete::describe_denied_facts(diagnosis).is_none()
+    {
+        return Ok(());
+    }
+
+    let text = Span::plain(
+        "run this command again with sudo. The cause may be in what only root can read.",
+    );
+    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])
+}
+
+/// Mentions that tasks on other nodes were not examined, unless an error was found anyway.
+pub(super) fn suggest_all_nodes(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+) -> io::Result<()> {
+    let nodes = diagnosis.header.other_task_nodes;
+    let lists_missing_nodes = diagnosis.not_examined().next().is_some();
+    let has_error = diagnosis
+        .all_findings()
+        .any(|finding| finding.severity == Severity::Error);
+    if nodes == 0 || lists_missing_nodes || has_error {
+        return Ok(());
+    }
+
+    let text = format!(
+        "Tasks on {} were not examined: run with --all-nodes.",
+        count(nodes, "other node")
+    );
+    writer.flow(Indent(0, 2), &[Span::plain(text)])
+}
+
+/// The numbers, and how long the run took.
+pub(super) fn tally_items(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec<Span<'static>> {
+    let tally = Tally::new(diagnosis);
+    let worst = diagnosis.worst_severity();
+    let mut items = Vec::new();
+    if !tally.findings().is_empty() {
+        items.push(Span::new(
+            worst.map_or(Style::Plain, Style::of),
+            tally.findings(),
+        ));
+    }
+
+    let style = match (worst, tally.incomplete) {
+        (None, 0) if diagnosis.count(Status::Healthy) > 0 => Style::Green,
+        (None, 1..) => Style::Yellow,
+        _ => Style::Plain,
+    };
+    items.push(Span::new(style, tally.checks()));
+    items.extend(elapsed_ms.map(|elapsed| Span::plain(duration(elapsed))));
+    items
+}
+
+/// Suggests `--fix` if it can do the first step. Otherwise writes that step in full, because a part of it may be useless or harmful.
+pub(super) fn write_first_step(
+    writer: &mut ReportWriter<'_>,
+    remedy: &Remedy,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
+    let Some(step) = remedy.steps.first() else {
+        return Ok(());
+    };
+    if page.here.is_some_and(|here| here.fixable) {
+        let text = Span::plain(format!(
+            "{} ({}). This shows the plan and asks first:",
+            remedy.title,
+            remedy.risk().as_str()
+        ));
+        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])?;
+        return writer.line(2, Style::Cyan, &fix_command(diagnosis));
+    }
+
+    for loss in remedy.losses_of_main_way() {
+        swarm_terminal::loss(writer, 0, &loss.to_string(), &loss.commands)?;
+    }
+
+    let mut notes = Vec::from_iter(crate::parts::remedy::first_step_label(remedy));
+    if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {
+        notes.push(format!("{} remedy", remedy.risk().as_str()));
+    }
+    let notes = if notes.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", notes.join(", "))
+    };
+
+    let lead = Span::new(Style::Bold, format!("Next, on {}{notes}: ", step.target()));
+    writer.flow(Indent(0, 2), &[lead, Span::plain(step.text())])?;
+    for command in step.commands() {
+        writer.line(4, Style::Cyan, &command)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,229 @@
+//! The body of a healthy report: what was seen to work, and what could not be tried.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use swarm_diagnosis::judge::{Diagnosis, Status};
+use swarm_model::phrase::join_names;
+use swarm_model::vitals::{Channel, Health, Part};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+
+/// The settings that break swarms most often, by their checks.
+const SETTINGS: [(&str, &str); 4] = [
+    ("engine/live-restore", "live-restore is off"),
+    (
+        "swarm/stale-advertise-addr",
+        "the advertise address is current",
+    ),
+    ("network/ingress-missing", "the ingress network exists"),
+    ("dns/vip-pinned-in-hosts", "no /etc/hosts pins a VIP"),
+];
+
+pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+    // Outside a swarm, the checks of its settings pass for lack of anything to judge.
+    if diagnosis.vitals.iter().next().is_none() {
+        return Ok(());
+    }
+
+    let settings_title = if diagnosis.header.other_task_nodes > 0 {
+        format!("Settings of {}", diagnosis.header.host)
+    } else {
+        "Settings".to_owned()
+    };
+    let lines = [
+        ("Nodes", describe_nodes(diagnosis)),
+        ("Swarm ports", describe_links(diagnosis)),
+        (settings_title.as_str(), describe_settings(diagnosis)),
+        ("Services", describe_services(diagnosis)),
+        ("Names and VIPs", describe_connections(diagnosis)),
+        ("Published ports", describe_ports(diagnosis)),
+        ("Clusters", describe_clusters(diagnosis)),
+    ];
+
+    for (title, items) in lines {
+        let symbol = Span::new(Style::Green, writer.symbol(Symbol::Healthy));
+        write_line(writer, symbol, title, &items)?;
+    }
+    let symbol = Span::plain(writer.symbol(Symbol::Unknown));
+    write_line(writer, symbol, "Not tried", &describe_untried(diagnosis))
+}
+
+fn write_line(
+    writer: &mut ReportWriter<'_>,
+    symbol: Span<'_>,
+    title: &str,
+    items: &[String],
+) -> io::Result<()> {
+    if items.is_empty() {
+        return Ok(());
+    }
+    let title = Span::new(Style::Bold, format!(" {title}: "));
+    writer.flow(
+        Indent(2, 4),
+        &[symbol, title, Span::plain(items.join("; "))],
+    )
+}
+
+fn working_parts(diagnosis: &Diagnosis) -> impl Iterator<Item = &Part> {
+    diagnosis
+        .asked_vitals()
+        .into_iter()
+        .filter(|vital| vital.health == Health::Holds)
+        .map(|vital| &vital.part)
+}
+
+/// Says how many of the matching parts work, such as "2 of 3". Returns `None` if none works.
+fn working_share(diagnosis: &Diagnosis, is_match: impl Fn(&Part) -> bool) -> Option<String> {
+    let all = diagnosis
+        .asked_vitals()
+        .into_iter()
+        .filter(|vital| is_match(&vital.part))
+        .count();
+    let good = working_parts(diagnosis)
+        .filter(|part| is_match(part))
+        .count();
+    (good > 0).then(|| format!("{good} of {all}"))
+}
+
+fn describe_nodes(diagnosis: &Diagnosis) -> Vec<String> {
+    let ready = working_share(diagnosis, |part| matches!(part, Part::Node(_)))
+        .map(|share| format!("{share} up"));
+    let leader = working_parts(diagnosis)
+        .find(|part| **part == Part::Control)
+        .map(Part::success);
+    ready.into_iter().chain(leader).collect()
+}
+
+fn describe_links(diagnosis: &Diagnosis) -> Vec<String> {
+    let mut items = Vec::new();
+    for channel in [
+        Channel::Manager,
+        Channel::GossipTcp,
+        Channel::GossipUdp,
+        Channel::Overlay,
+    ] {
+        if let Some(share) = working_share(diagnosis, |part| channel_of(part) == Some(channel)) {
+            items.push(format!("{} on {share} links", port_of(channel, diagnosis)));
+        }
+    }
+    items
+}
+
+fn channel_of(part: &Part) -> Option<Channel> {
+    match part {
+        Part::Link { channel, .. } => Some(*channel),
+        _ => None,
+    }
+}
+
+fn port_of(channel: Channel, diagnosis: &Diagnosis) -> String {
+    match channel {
+        Channel::Overlay => format!("{}/udp", diagnosis.vitals.data_port()),
+        other => other.to_string(),
+    }
+}
+
+fn describe_settings(diagnosis: &Diagnosis) -> Vec<String> {
+    let has_passed = |id: &str| {
+        diagnosis
+            .verdicts
+            .iter()
+            .any(|verdict| verdict.check == id && verdict.status == Status::Healthy)
+    };
+    SETTINGS
+        .iter()
+        .filter(|(id, _)| has_passed(id))
+        .map(|(_, words)| (*words).to_owned())
+        .collect()
+}
+
+fn describe_services(diagnosis: &Diagnosis) -> Vec<String> {
+    let share = working_share(diagnosis, |part| matches!(part, Part::Service(_)));
+    Vec::from_iter(share.map(|share| format!("{share} with all tasks")))
+}
+
+fn describe_connections(diagnosis: &Diagnosis) -> Vec<String> {
+    let reached = working_parts(diagnosis).filter_map(|part| match part {
+        Part::Route(to) | Part::Dependency(to) => Some(to.target.as_str()),
+        Part::Site(site) => Some(site.host.as_str()),
+        _ => None,
+    });
+    list_names(reached, "clients reach ")
+}
+
+fn describe_ports(diagnosis: &Diagnosis) -> Vec<String> {
+    list_names(
+        working_parts(diagnosis).filter(|part| matches!(part, Part::Port { .. })),
+        "",
+    )
+}
+
+fn describe_clusters(diagnosis: &Diagnosis) -> Vec<String> {
+    let program_of = |part: &Part| match part {
+        Part::Member { program, .. } => Some(*program),
+        _ => None,
+    };
+    let programs: BTreeSet<&str> = working_parts(diagnosis).filter_map(program_of).collect();
+
+    let mut items = Vec::new();
+    for program in programs {
+        if let Some(share) = working_share(diagnosis, |part| program_of(part) == Some(program)) {
+            items.push(format!("{program} in service in {share} tasks"));
+        }
+    }
+    items
+}
+
+fn describe_untried(diagnosis: &Diagnosis) -> Vec<String> {
+    let untried = diagnosis
+        .asked_vitals()
+        .into_iter()
+        .filter(|vital| vital.health == Health::NotTried && !vital.is_unused);
+    let mut peers_by_channel: BTreeMap<Channel, Vec<_>> = BTreeMap::new();
+    let mut others = Vec::new();
+    for vital in untried {
+        match &vital.part {
+            Part::Link { to, channel, .. } => {
+                peers_by_channel.entry(*channel).or_default().push(to)
+            }
+            Part::Node(node) => others.push(format!("whether {node} is Ready")),
+            Part::Route(to) | Part::Dependency(to) => {
+                others.push(format!("{} from {}", to.target, to.client))
+            }
+            other => others.push(other.to_string()),
+        }
+    }
+
+    let mut items = Vec::new();
+    if is_manager_port_untested(diagnosis) {
+        items.push(format!("{} from other nodes", Channel::Manager));
+    }
+    for (channel, peers) in peers_by_channel {
+        let prefix = format!("{} to ", port_of(channel, diagnosis));
+        items.extend(list_names(peers.iter(), &prefix));
+    }
+    items.extend(list_names(others.iter(), ""));
+    items
+}
+
+/// The only manager of a swarm has no peer whose manager port it could try.
+fn is_manager_port_untested(diagnosis: &Diagnosis) -> bool {
+    let linked: BTreeSet<Channel> = diagnosis
+        .vitals
+        .iter()
+        .filter_map(|vital| channel_of(&vital.part))
+        .collect();
+    let is_asked = diagnosis
+        .verdicts
+        .iter()
+        .any(|verdict| verdict.check == "network/manager-port-blocked");
+    is_asked && !linked.is_empty() && !linked.contains(&Channel::Manager)
+}
+
+/// Returns one item that lists the first few names after `prefix`, or no item if there are no names.
+fn list_names(names: impl Iterator<Item = impl ToString>, prefix: &str) -> Vec<String> {
+    let names: BTreeSet<String> = names.map(|name| name.to_string()).collect();
+    if names.is_empty() {
+        return Vec::new();
+    }
+    vec![format!("{prefix}{}", join_names(&Vec::from_iter(&names)))]
+}

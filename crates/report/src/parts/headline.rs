@@ -1,0 +1,202 @@
+//! The verdict, in one line.
+
+use super::grouping::group_causes;
+use super::tally::Tally;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::judge::{Extent, Outcome};
+use swarm_facts::Vantage;
+use swarm_model::Severity;
+use swarm_model::phrase::join_names;
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Style, Symbol};
+
+const MAX_REASONS: usize = 3;
+
+/// A sentence that starts with the verdict, such as "Healthy", and continues with `rest`.
+pub(crate) struct Headline {
+    pub(crate) style: Style,
+    pub(crate) symbol: Symbol,
+    pub(crate) verdict: &'static str,
+    pub(crate) rest: String,
+}
+
+impl Headline {
+    /// The whole sentence, without styles.
+    pub(crate) fn text(&self) -> String {
+        format!("{}{}", self.verdict, self.rest)
+    }
+}
+
+/// Puts the outcome of a diagnosis into words.
+pub(crate) fn headline(diagnosis: &Diagnosis) -> Headline {
+    let outcome = diagnosis.outcome();
+    let tally = Tally::new(diagnosis);
+    let (style, symbol) = match (outcome, diagnosis.worst_severity()) {
+        (Outcome::Starting | Outcome::Incomplete, _) => (Style::Yellow, Symbol::Unknown),
+        (_, Some(severity)) => (Style::of(severity), Symbol::Severity(severity)),
+        (Outcome::OutsideSwarm, None) => (Style::Yellow, Symbol::Skipped),
+        (Outcome::NoErrors, None) if !diagnosis.open_steps.is_empty() => {
+            (Style::Yellow, Symbol::Severity(Severity::Warning))
+        }
+        (Outcome::Healthy | Outcome::NoFaultFound, None) if tally.passed > 0 => {
+            (Style::Green, Symbol::Healthy)
+        }
+        _ => (Style::Plain, Symbol::Skipped),
+    };
+
+    let (verdict, rest) = match &diagnosis.change {
+        Some(change) => advice_on_change(change, outcome, &tally),
+        None => describe_outcome(outcome, diagnosis, &tally),
+    };
+    Headline {
+        style,
+        symbol,
+        verdict,
+        rest,
+    }
+}
+
+/// Returns the verdict and the rest of its sentence.
+fn describe_outcome(
+    outcome: Outcome,
+    diagnosis: &Diagnosis,
+    tally: &Tally,
+) -> (&'static str, String) {
+    let findings = tally.findings();
+    let passed = count(tally.passed, "check");
+    let scope = describe_scope(diagnosis);
+    let found_in = if scope.is_empty() {
+        String::new()
+    } else {
+        format!(" found{scope}")
+    };
+
+    match outcome {
+        Outcome::Unhealthy => ("Unhealthy", describe_causes(diagnosis, tally)),
+        Outcome::Starting => (
+            "Starting",
+            ": it is too early to tell. Run this again in a minute.".to_owned(),
+        ),
+        Outcome::Incomplete => {
+            let found = if diagnosis.findings.is_empty() {
+                "no problem found".to_owned()
+            } else {
+                format!("no errors and {findings}")
+            };
+            let checks = count(diagnosis.verdicts.len(), "check");
+            (
+                "Incomplete",
+                format!(
+                    ": {found}, but {} of {checks} did not complete.",
+                    tally.incomplete
+                ),
+            )
+        }
+        Outcome::OutsideSwarm if findings.is_empty() => (
+            "Not in a swarm",
+            format!(": only this host was examined, and {passed} passed."),
+        ),
+        Outcome::OutsideSwarm => (
+            "Not in a swarm",
+            format!(": no errors on this host, {findings}."),
+        ),
+        Outcome::NoErrors if tally.warnings > 0 => {
+            ("No errors", format!("{found_in}, {findings}."))
+        }
+        Outcome::NoErrors if tally.infos > 0 => {
+            ("No errors or warnings", format!("{found_in}, {findings}."))
+        }
+        Outcome::NoErrors if diagnosis.open_steps.is_empty() => (
+            "No active findings",
+            format!(" ({} ignored).", tally.ignored),
+        ),
+        Outcome::NoErrors => (
+            "Not finished",
+            format!(
+                ": {} left for you.",
+                count(diagnosis.open_steps.len(), "step")
+            ),
+        ),
+        Outcome::Healthy => ("Healthy", format!(": {passed} passed.")),
+        _ if tally.passed == 0 => ("Nothing to check", ": no check applies here.".to_owned()),
+        _ => ("No fault found", format!("{scope}: {passed} passed.")),
+    }
+}
+
+/// Says which part was examined, as a phrase to follow "No fault found". Empty if the whole node was examined.
+fn describe_scope(diagnosis: &Diagnosis) -> String {
+    let part = match &diagnosis.extent {
+        Extent::Narrowed(words) => format!(" by the checks for {}", join_names(words)),
+        Extent::Files(paths) => return format!(" in {}", join_names(paths)),
+        _ => String::new(),
+    };
+    match diagnosis.header.vantage {
+        Vantage::Api => part + " through the API",
+        Vantage::Copy => part + " in the copied files",
+        _ => part,
+    }
+}
+
+fn describe_causes(diagnosis: &Diagnosis, tally: &Tally) -> String {
+    let causes = group_causes(&diagnosis.findings)
+        .iter()
+        .filter(|group| group.is_problem())
+        .count();
+    let found = tally.errors + tally.warnings;
+
+    let findings = if found <= causes {
+        String::new()
+    } else {
+        format!(" ({})", count(found, "finding"))
+    };
+    let advice = if causes > 1 && tally.incomplete == 0 {
+        " Start with the first."
+    } else {
+        ""
+    };
+    format!(
+        ": {}{findings}.{advice}{}",
+        count(causes, "root cause"),
+        describe_incomplete(tally)
+    )
+}
+
+fn advice_on_change(change: &str, outcome: Outcome, tally: &Tally) -> (&'static str, String) {
+    let incomplete = describe_incomplete(tally);
+    match outcome {
+        Outcome::Unhealthy => ("Do not", format!(" {change} yet.{incomplete}")),
+        Outcome::Starting | Outcome::Incomplete => (
+            "Unknown",
+            format!(" whether it is safe to {change}.{incomplete}"),
+        ),
+        _ if tally.warnings > 0 => ("Read the warnings", format!(" before you {change}.")),
+        Outcome::NoFaultFound => (
+            "No obstacle found",
+            format!(" in what could be seen, if you {change}."),
+        ),
+        _ => ("Safe", format!(" to {change}.")),
+    }
+}
+
+fn describe_incomplete(tally: &Tally) -> String {
+    match tally.incomplete {
+        0 => String::new(),
+        number => format!(" {} incomplete.", count(number, "check")),
+    }
+}
+
+/// Caveats for formats that print only counts, so that "0 errors" is not mistaken for a healthy swarm.
+pub(crate) fn caveats(diagnosis: &Diagnosis) -> Vec<String> {
+    match diagnosis.outcome() {
+        Outcome::Starting | Outcome::Incomplete => {
+            let reasons = super::incomplete::reasons(diagnosis)
+                .into_iter()
+                .take(MAX_REASONS);
+            reasons
+                .map(|(reason, _)| format!("Incomplete: {reason}"))
+                .collect()
+        }
+        Outcome::OutsideSwarm | Outcome::NoFaultFound => vec![headline(diagnosis).text()],
+        _ => Vec::new(),
+    }
+}
