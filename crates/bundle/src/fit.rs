@@ -1,4 +1,4 @@
-//! Keeping a bundle within what a reader takes.
+//! Keeps a bundle within the size limits that reading enforces.
 
 use super::{MAX_ARTIFACT_BYTES, MAX_MACHINE_BYTES};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
@@ -17,62 +17,71 @@ pub fn shorten_logs(bundle: &mut Bundle, lines: usize) {
         .map(|entry| entry.artifact.clone())
         .collect();
     for log in logs {
-        let Some(content) = bundle.artifacts.get_mut(&log) else {
-            continue;
-        };
-        let mut ends = content
-            .iter()
-            .enumerate()
-            .rev()
-            .filter(|(_, byte)| **byte == b'\n')
-            .map(|(at, _)| at + 1);
-        let unended = usize::from(content.last().is_some_and(|byte| *byte != b'\n'));
-        // The end of the line before the first that stays.
-        let start = ends.nth(lines.saturating_sub(unended));
-        match start {
-            _ if lines == 0 => content.clear(),
-            Some(start) => drop(content.drain(..start)),
-            None => {}
+        if let Some(content) = bundle.artifacts.get_mut(&log) {
+            keep_last_lines(content, lines);
         }
     }
 }
 
-pub(super) fn fit_into(bundle: &mut Bundle, most_of_one: u64, most: u64) {
-    let size = |content: &Vec<u8>| content.len() as u64;
-    let large: Vec<String> = bundle
+fn keep_last_lines(content: &mut Vec<u8>, lines: usize) {
+    let kept_lines = content
+        .split_inclusive(|byte| *byte == b'\n')
+        .rev()
+        .take(lines);
+    let kept_bytes: usize = kept_lines.map(<[u8]>::len).sum();
+    content.drain(..content.len() - kept_bytes);
+}
+
+pub(super) fn fit_into(bundle: &mut Bundle, max_artifact_bytes: u64, max_total_bytes: u64) {
+    let oversized: Vec<String> = bundle
         .artifacts
         .iter()
-        .filter(|(_, content)| size(content) > most_of_one)
+        .filter(|(_, content)| content.len() as u64 > max_artifact_bytes)
         .map(|(name, _)| name.clone())
         .collect();
-    for name in large {
-        leave_out(bundle, &name, most_of_one);
+    for name in oversized {
+        leave_out(bundle, &name, max_artifact_bytes);
     }
-    while bundle.artifacts.values().map(size).sum::<u64>() > most {
-        let is_log = |name: &str| {
-            bundle
-                .entries(FactGroup::EngineLog)
-                .any(|entry| entry.artifact == name)
-        };
-        let largest = bundle
-            .artifacts
-            .iter()
-            .max_by_key(|(name, content)| (is_log(name), content.len()));
-        let Some(name) = largest.map(|(name, _)| name.clone()) else {
-            return;
-        };
-        leave_out(bundle, &name, most);
+
+    while total_bytes(bundle) > max_total_bytes
+        && let Some(name) = next_to_leave_out(bundle)
+    {
+        leave_out(bundle, &name, max_total_bytes);
     }
 }
 
-fn leave_out(bundle: &mut Bundle, name: &str, most: u64) {
+fn total_bytes(bundle: &Bundle) -> u64 {
+    bundle
+        .artifacts
+        .values()
+        .map(|content| content.len() as u64)
+        .sum()
+}
+
+/// The largest log, or the largest artifact if no log is left.
+fn next_to_leave_out(bundle: &Bundle) -> Option<String> {
+    let (name, _) = bundle
+        .artifacts
+        .iter()
+        .max_by_key(|(name, content)| (is_log(bundle, name), content.len()))?;
+    Some(name.clone())
+}
+
+fn is_log(bundle: &Bundle, artifact: &str) -> bool {
+    bundle
+        .entries(FactGroup::EngineLog)
+        .any(|entry| entry.artifact == artifact)
+}
+
+fn leave_out(bundle: &mut Bundle, name: &str, limit_bytes: u64) {
     let Some(content) = bundle.artifacts.remove(name) else {
         return;
     };
+
     let what = format!(
         "its {} bytes were left out: the bundle takes {} MiB",
         content.len(),
-        most >> 20
+        limit_bytes >> 20
     );
     for entry in bundle
         .manifest

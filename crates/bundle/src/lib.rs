@@ -1,5 +1,10 @@
-//! Bundles on disk: a tar of the artifacts with a manifest, compressed with zstd. A bundle of one machine has its
-//! manifest and its artifacts beside each other; one of several has a folder for each.
+//! Reads and writes bundles: the collected facts of one or more machines, as a `.tar.zst`.
+//!
+//! The bundle of one machine has a manifest next to its artifacts. A bundle of several machines has a folder for each.
+//!
+//! - Start with [`read()`] and [`write()`] for one machine, or with [`each`] and [`Writer`] for several.
+//! - Writing removes values that may be secrets, as [`withheld`] describes.
+//! - [`Pseudonyms`] also replaces names and addresses.
 
 #![warn(missing_docs)]
 
@@ -28,10 +33,10 @@ use serde::{Deserialize, Serialize};
 /// The manifest's name in the archive.
 const MANIFEST: &str = "manifest.json";
 
-/// The folder in the archive under which everything stands.
+/// The top folder of the archive.
 const FOLDER: &str = "swarm-doctor";
 
-/// The folder below it under which the machines stand, where there are several.
+/// The subfolder that holds a folder for each machine, if there are several.
 const NODES: &str = "nodes";
 
 /// The digests of all other files, in the format of sha256sum(1).

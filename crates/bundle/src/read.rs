@@ -13,93 +13,89 @@ use std::path::{Component, Path};
 use swarm_facts::bundle::{Bundle, Manifest, SCHEMA};
 use swarm_terminal::error::ExpectedError;
 
-/// The most a bundle may unpack to, machines and all.
+/// The limit for the unpacked size of a bundle, with all its machines.
 const MAX_BYTES: u64 = 8 << 30;
-/// The most machines in a bundle.
 const MAX_MACHINES: usize = 10_000;
-/// The most a manifest may have.
 const MAX_MANIFEST_BYTES: u64 = 4 << 20;
-/// How many times its size a file may unpack to. What is collected is at best a fiftieth when packed.
+/// The highest compression ratio that is accepted. Real bundles reach about 50.
 const MAX_RATIO: u64 = 1_000;
-/// From how many unpacked bytes on the ratio counts: a small bundle may well be all alike.
-const RATIO_COUNTS: u64 = 64 << 20;
+/// The ratio only counts above this unpacked size, because a small bundle may well be very repetitive.
+const MIN_BYTES_FOR_RATIO: u64 = 64 << 20;
 
 /// Reads the bundle of one machine.
 pub fn read(path: &Path) -> Result<Bundle, ExpectedError> {
-    one(|each_of| each(path, each_of)).map_err(|error| match error {
-        Single::Broken(error) => error,
-        Single::Number(number) => ExpectedError::bundle(path, &several(number)),
-    })
+    let mut single = SingleMachine::default();
+    each(path, &mut |bundle| single.add(bundle))?;
+    single
+        .finish()
+        .map_err(|message| ExpectedError::bundle(path, &message))
 }
 
-/// Reads the bundle of one machine from wherever its bytes are.
+/// Reads the bundle of one machine from a stream.
 pub fn read_from(bytes: impl Read) -> Result<Bundle, String> {
-    one(|each_of| each_from(bytes, each_of)).map_err(|error| match error {
-        Single::Broken(error) => error,
-        Single::Number(number) => several(number),
-    })
+    let mut single = SingleMachine::default();
+    each_from(bytes, &mut |bundle| single.add(bundle))?;
+    single.finish()
 }
 
 /// Reads a bundle that is part of the program.
 pub fn embedded(bytes: &[u8]) -> Result<Bundle, ExpectedError> {
-    read_from(bytes)
-        .map_err(|what| ExpectedError::usage(format!("failed to read the embedded bundle: {what}")))
-}
-
-fn several(number: usize) -> String {
-    format!("it is of {number} machines, and one is wanted")
-}
-
-enum Single<E> {
-    Broken(E),
-    Number(usize),
-}
-
-fn one<E>(read: impl FnOnce(&mut dyn FnMut(Bundle)) -> Result<(), E>) -> Result<Bundle, Single<E>> {
-    let (mut first, mut number) = (None, 0);
-    read(&mut |bundle| {
-        number += 1;
-        first.get_or_insert(bundle);
+    read_from(bytes).map_err(|message| {
+        ExpectedError::usage(format!("failed to read the embedded bundle: {message}"))
     })
-    .map_err(Single::Broken)?;
-    match first {
-        Some(first) if number == 1 => Ok(first),
-        _ => Err(Single::Number(number)),
+}
+
+/// Keeps the first machine of a bundle, and counts all of them.
+#[derive(Default)]
+struct SingleMachine {
+    first: Option<Bundle>,
+    count: usize,
+}
+
+impl SingleMachine {
+    fn add(&mut self, bundle: Bundle) {
+        self.count += 1;
+        self.first.get_or_insert(bundle);
+    }
+
+    fn finish(self) -> Result<Bundle, String> {
+        match (self.first, self.count) {
+            (Some(bundle), 1) => Ok(bundle),
+            (_, number) => Err(format!("it is of {number} machines, and one is wanted")),
+        }
     }
 }
 
 /// Reads a bundle, one machine after the other.
 pub fn each(path: &Path, each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    of_path(path, Reading::default(), each)
+    read_path(path, Assembler::default(), each)
 }
 
-/// Reads a bundle that [`each`] reads afterwards if it has several machines: only the digests of the first one are compared.
+/// Like [`each`], but verifies only the digests of the first machine. A bundle of several must then be read again with [`each`].
 pub fn skim(path: &Path, each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    of_path(
+    read_path(
         path,
-        Reading {
+        Assembler {
             skims: true,
-            ..Reading::default()
+            ..Assembler::default()
         },
         each,
     )
 }
 
-fn of_path(
+fn read_path(
     path: &Path,
-    reading: Reading,
+    assembler: Assembler,
     each: &mut dyn FnMut(Bundle),
 ) -> Result<(), ExpectedError> {
-    let file =
-        File::open(path).map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
-    let metadata = file
-        .metadata()
-        .map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
+    let read_error = |error: io::Error| ExpectedError::file("read the bundle", path, &error);
+    let file = File::open(path).map_err(read_error)?;
+    let metadata = file.metadata().map_err(read_error)?;
+
     if metadata.is_dir() {
-        let packed = folder::packed(path)
-            .map_err(|error| ExpectedError::file("read the bundle", path, &error))?;
-        return of_bytes(packed.as_slice(), reading, each)
-            .map_err(|what| ExpectedError::bundle(path, &what));
+        let packed = folder::pack(path).map_err(read_error)?;
+        return read_archive(packed.as_slice(), assembler, each)
+            .map_err(|message| ExpectedError::bundle(path, &message));
     }
     if !metadata.is_file() {
         return Err(ExpectedError::bundle(
@@ -107,83 +103,92 @@ fn of_path(
             "it is neither a regular file nor a folder",
         ));
     }
-    of_bytes(file, reading, each).map_err(|what| ExpectedError::bundle(path, &what))
+    read_archive(file, assembler, each).map_err(|message| ExpectedError::bundle(path, &message))
 }
 
-/// Reads a bundle from wherever its bytes are, one machine after the other.
+/// Reads a bundle from a stream, one machine after the other.
 pub fn each_from(bytes: impl Read, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
-    of_bytes(bytes, Reading::default(), each)
+    read_archive(bytes, Assembler::default(), each)
 }
 
-fn of_bytes(
+fn read_archive(
     bytes: impl Read,
-    mut reading: Reading,
+    mut assembler: Assembler,
     each: &mut dyn FnMut(Bundle),
 ) -> Result<(), String> {
     let packed = Cell::new(0);
-    let bytes = zstd::Decoder::new(Packed {
+    let bytes = zstd::Decoder::new(CountingReader {
         bytes,
         read: &packed,
     })
-    .map_err(words)?;
-    let mut archive = tar::Archive::new(Unpacked {
+    .map_err(describe_io_error)?;
+    let mut archive = tar::Archive::new(LimitedReader {
         bytes,
         packed: &packed,
         read: 0,
     });
-    // Raw: what would have to be read into memory to know an entry's name is no name of ours.
-    for entry in archive.entries().map_err(words)?.raw(true) {
-        let mut entry = entry.map_err(words)?;
+
+    // Our bundles have no extension entries for long names. Raw mode keeps the tar crate from loading such entries into memory.
+    for entry in archive.entries().map_err(describe_io_error)?.raw(true) {
+        let mut entry = entry.map_err(describe_io_error)?;
         if entry.header().entry_type().is_dir() {
             continue;
         }
         if !entry.header().entry_type().is_file() {
             return Err("it holds something other than plain files".into());
         }
-        let (machine, name) = place(&entry.path().map_err(words)?)?;
-        reading.turn_to(machine, each)?;
-        let most = if name == MANIFEST {
-            MAX_MANIFEST_BYTES
-        } else {
-            MAX_ARTIFACT_BYTES
-        };
-        let size = entry.header().entry_size().map_err(words)?;
-        if size > most {
-            return Err(format!(
-                "{name} has {size} bytes, and {} MiB are the most",
-                most >> 20
-            ));
-        }
-        let mut content = Vec::with_capacity(size as usize);
-        entry
-            .by_ref()
-            .take(most)
-            .read_to_end(&mut content)
-            .map_err(words)?;
-        if content.len() as u64 != size {
-            return Err("it is not a whole .tar.zst: it ends too early".into());
-        }
-        reading.take(name, content)?;
+
+        let (machine, name) = split_path(&entry.path().map_err(describe_io_error)?)?;
+        assembler.switch_to(machine, each)?;
+        let content = read_entry(&mut entry, &name)?;
+        assembler.add_file(name, content)?;
     }
+
     // After the end of the archive, read to the end of the compressed file to verify its checksum.
-    io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(words)?;
-    reading.end(each)
+    io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(describe_io_error)?;
+    assembler.finish_machine(each)
 }
 
-fn words(error: io::Error) -> String {
+fn read_entry(entry: &mut tar::Entry<'_, impl Read>, name: &str) -> Result<Vec<u8>, String> {
+    let max_bytes = if name == MANIFEST {
+        MAX_MANIFEST_BYTES
+    } else {
+        MAX_ARTIFACT_BYTES
+    };
+    let size = entry.header().entry_size().map_err(describe_io_error)?;
+    if size > max_bytes {
+        return Err(format!(
+            "{name} has {size} bytes, and {} MiB are the most",
+            max_bytes >> 20
+        ));
+    }
+
+    let mut content = Vec::with_capacity(size as usize);
+    entry
+        .by_ref()
+        .take(max_bytes)
+        .read_to_end(&mut content)
+        .map_err(describe_io_error)?;
+    if content.len() as u64 != size {
+        return Err("it is not a whole .tar.zst: it ends too early".into());
+    }
+    Ok(content)
+}
+
+fn describe_io_error(error: io::Error) -> String {
     match error.kind() {
         io::ErrorKind::FileTooLarge => error.to_string(),
         _ => format!("it is not a whole .tar.zst: {error}"),
     }
 }
 
-/// Packed bytes, counted.
-struct Packed<'a, R> {
+/// Counts the compressed bytes that were read.
+struct CountingReader<'a, R> {
     bytes: R,
     read: &'a Cell<u64>,
 }
 
-impl<R: Read> Read for Packed<'_, R> {
+impl<R: Read> Read for CountingReader<'_, R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let read = self.bytes.read(into)?;
         self.read.set(self.read.get() + read as u64);
@@ -191,22 +196,23 @@ impl<R: Read> Read for Packed<'_, R> {
     }
 }
 
-/// Unpacked bytes, as many as may be.
-struct Unpacked<'a, R> {
+/// Fails when the decompressed bytes exceed the limit for the size or for the compression ratio.
+struct LimitedReader<'a, R> {
     bytes: R,
     packed: &'a Cell<u64>,
     read: u64,
 }
 
-impl<R: Read> Read for Unpacked<'_, R> {
+impl<R: Read> Read for LimitedReader<'_, R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let read = self.bytes.read(into)?;
         self.read += read as u64;
-        let too_large = |what: String| Err(io::Error::new(io::ErrorKind::FileTooLarge, what));
+
+        let too_large = |message: String| Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
         if self.read > MAX_BYTES {
             return too_large(format!("it unpacks to more than {} GiB", MAX_BYTES >> 30));
         }
-        if self.read > RATIO_COUNTS && self.read / MAX_RATIO > self.packed.get() {
+        if self.read > MIN_BYTES_FOR_RATIO && self.read / MAX_RATIO > self.packed.get() {
             return too_large(format!(
                 "it unpacks to more than {MAX_RATIO} times its size: it is a bomb"
             ));
@@ -215,44 +221,43 @@ impl<R: Read> Read for Unpacked<'_, R> {
     }
 }
 
-/// What was read so far.
+/// Gathers the files of an archive into one [`Bundle`] for each machine.
 #[derive(Default)]
-struct Reading {
+struct Assembler {
     /// The folder of the machine that is being read; empty at the top.
     machine: String,
     files: BTreeMap<String, Vec<u8>>,
     bytes: u64,
     /// The hosts whose folders are complete.
-    over: BTreeSet<String>,
-    /// The manifest at the top is one of several machines.
+    finished: BTreeSet<String>,
+    /// Whether the top manifest announces several machines.
     merged: bool,
     /// See [`skim`].
     skims: bool,
 }
 
-impl Reading {
-    /// The files of a machine stand together; with the next folder the last one is over.
-    fn turn_to(&mut self, machine: String, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
+impl Assembler {
+    /// The files of a machine are adjacent, so a file in another folder completes the previous machine.
+    fn switch_to(&mut self, machine: String, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
         if machine == self.machine {
             return Ok(());
         }
-        self.machine_over(each)?;
-        if !self
-            .over
-            .insert(std::mem::replace(&mut self.machine, machine))
-        {
+        self.finish_machine(each)?;
+
+        let previous = std::mem::replace(&mut self.machine, machine);
+        if !self.finished.insert(previous) {
             return Err("it holds a machine in two places".into());
         }
-        if self.over.contains(&self.machine) {
+        if self.finished.contains(&self.machine) {
             return Err(format!("it holds {} in two places", self.machine));
         }
-        if self.over.len() > MAX_MACHINES {
+        if self.finished.len() > MAX_MACHINES {
             return Err(format!("it holds more than {MAX_MACHINES} machines"));
         }
         Ok(())
     }
 
-    fn take(&mut self, name: String, content: Vec<u8>) -> Result<(), String> {
+    fn add_file(&mut self, name: String, content: Vec<u8>) -> Result<(), String> {
         self.bytes += content.len() as u64;
         if self.bytes > MAX_MACHINE_BYTES {
             return Err(format!(
@@ -270,16 +275,18 @@ impl Reading {
         Ok(())
     }
 
-    fn machine_over(&mut self, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
+    fn finish_machine(&mut self, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
         self.bytes = 0;
         let mut files = std::mem::take(&mut self.files);
-        // The top folder and the first machine are over.
-        let is_read_again = self.skims && self.over.len() > 1;
+
+        // More than one finished folder means that the top folder and the first machine are done.
+        let is_read_again = self.skims && self.finished.len() > 1;
         if let Some(listed) = files.remove(SUMS)
             && !is_read_again
         {
-            sums::hold(&listed, &files)?;
+            sums::verify(&listed, &files)?;
         }
+
         let manifest = files
             .remove(MANIFEST)
             .ok_or(format!("it has no {MANIFEST}"))?;
@@ -294,6 +301,7 @@ impl Reading {
             });
             return Ok(());
         }
+
         let mut value: serde_json::Value = serde_json::from_slice(&manifest).map_err(malformed)?;
         upgrade(&mut value, &mut files);
         // The schema comes first: a manifest of another version is not malformed, only unknown.
@@ -319,27 +327,23 @@ impl Reading {
             None => Err(format!("its {MANIFEST} names no schema")),
         }
     }
-
-    fn end(mut self, each: &mut dyn FnMut(Bundle)) -> Result<(), String> {
-        self.machine_over(each)
-    }
 }
 
 fn malformed(error: serde_json::Error) -> String {
     format!("its {MANIFEST} is malformed: {error}")
 }
 
-/// The machine's folder, empty where there is none, and the name of an artifact: a relative path below the bundle's
-/// folder, with no way up.
-fn place(path: &Path) -> Result<(String, String), String> {
+/// Splits a path into the machine's folder, which may be empty, and the artifact's name. Rejects paths that leave the bundle.
+fn split_path(path: &Path) -> Result<(String, String), String> {
     let inside = path
         .strip_prefix(FOLDER)
         .map_err(|_| format!("{} is outside {FOLDER}/", path.display()))?;
-    let plain = inside
+    let is_plain = inside
         .components()
         .all(|part| matches!(part, Component::Normal(_)));
-    let name = inside.to_str().filter(|name| plain && !name.is_empty());
+    let name = inside.to_str().filter(|name| is_plain && !name.is_empty());
     let name = name.ok_or_else(|| format!("{} is not a plain relative path", path.display()))?;
+
     let Some(below) = name
         .strip_prefix(NODES)
         .and_then(|name| name.strip_prefix('/'))

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use swarm_os::sha256;
 
 /// The digests of these files, as `sha256sum -c` reads them.
-pub(super) fn of<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> String {
+pub(super) fn list_digests<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> String {
     let mut sums = String::new();
     for (name, content) in files {
         // Writing to a string does not fail.
@@ -15,8 +15,8 @@ pub(super) fn of<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> String
     sums
 }
 
-/// Whether these files are the ones that were summed up; what is wrong where they are not.
-pub(super) fn hold(sums: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Result<(), String> {
+/// Checks that the files are exactly those that `sums` lists.
+pub(super) fn verify(sums: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Result<(), String> {
     let text = std::str::from_utf8(sums).map_err(|_| format!("its {SUMS} is no text"))?;
     let mut listed = BTreeMap::new();
     for line in text.lines() {
@@ -27,6 +27,7 @@ pub(super) fn hold(sums: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Result<(),
             return Err(format!("its {SUMS} names {name} twice"));
         }
     }
+
     for (name, content) in files {
         match listed.remove(name.as_str()) {
             Some(sum) if sum == sha256::of(content) => {}
@@ -38,6 +39,7 @@ pub(super) fn hold(sums: &[u8], files: &BTreeMap<String, Vec<u8>>) -> Result<(),
             None => return Err(format!("{name} was put in later: {SUMS} does not name it")),
         }
     }
+
     match listed.pop_first() {
         Some((name, _)) => Err(format!("{name} was taken out: {SUMS} names it")),
         None => Ok(()),

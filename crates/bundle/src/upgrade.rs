@@ -1,14 +1,14 @@
-//! Bundles of format 1 (written before 0.1.0): their keys get today's names while they are read.
+//! Upgrades bundles of format 1 (written before 0.1.0) by renaming their paths, keys and values while they are read.
 
 use super::{FORMAT_1, MERGED, MERGED_1};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use swarm_facts::bundle::SCHEMA;
 
-/// An old name and the present one.
+/// Pairs of an old name and its current name.
 type Renames = &'static [(&'static str, &'static str)];
 
-/// Artifacts with another path.
+/// Artifacts that have moved.
 const PATHS: Renames = &[
     ("overheard.json", "gossip-capture.json"),
     ("host/callers.json", "host/manager-connections.json"),
@@ -88,6 +88,7 @@ pub fn upgrade(manifest: &mut Value, files: &mut BTreeMap<String, Vec<u8>>) {
         Some(MERGED_1) => manifest["schema"] = MERGED.into(),
         _ => return,
     }
+
     let entries = manifest.get_mut("entries").and_then(Value::as_array_mut);
     for entry in entries
         .into_iter()
@@ -96,69 +97,82 @@ pub fn upgrade(manifest: &mut Value, files: &mut BTreeMap<String, Vec<u8>>) {
     {
         upgrade_entry(entry);
     }
+
     for (old, new) in PATHS {
         if let Some(content) = files.remove(*old) {
             files.insert((*new).to_owned(), content);
         }
     }
     for (path, content) in files.iter_mut() {
-        let keys = KEYS
-            .iter()
-            .find(|(of, _)| of == path)
-            .map_or(&[][..], |(_, renames)| renames);
-        let values = VALUES
-            .iter()
-            .find(|(of, _, _)| of == path)
-            .map(|(_, key, renames)| (*key, *renames));
-        if keys.is_empty() && values.is_none() {
-            continue;
-        }
-        if let Ok(json) = serde_json::from_slice(content)
-            && let Ok(upgraded) = serde_json::to_vec(&renamed(json, keys, values))
-        {
-            *content = upgraded;
-        }
+        upgrade_artifact(path, content);
+    }
+}
+
+fn upgrade_artifact(path: &str, content: &mut Vec<u8>) {
+    let keys = KEYS
+        .iter()
+        .find(|(artifact, _)| *artifact == path)
+        .map_or(&[][..], |(_, renames)| renames);
+    let values = VALUES
+        .iter()
+        .find(|(artifact, _, _)| *artifact == path)
+        .map(|(_, key, renames)| (*key, *renames));
+    if keys.is_empty() && values.is_none() {
+        return;
+    }
+
+    if let Ok(json) = serde_json::from_slice(content)
+        && let Ok(upgraded) = serde_json::to_vec(&rename_recursively(json, keys, values))
+    {
+        *content = upgraded;
     }
 }
 
 fn upgrade_entry(entry: &mut Map<String, Value>) {
     if let Some(mut status) = entry.remove("look") {
-        replace(
+        rename_value(
             status.get_mut("state"),
             &[("kept", "collected"), ("missed", "failed")],
         );
         entry.insert("status".into(), status);
     }
-    replace(entry.get_mut("need"), &[("overheard", "gossip-capture")]);
-    replace(entry.get_mut("artifact"), PATHS);
+    rename_value(entry.get_mut("need"), &[("overheard", "gossip-capture")]);
+    rename_value(entry.get_mut("artifact"), PATHS);
 }
 
-fn replace(value: Option<&mut Value>, renames: Renames) {
-    let Some(value) = value else { return };
-    let new = value
-        .as_str()
-        .and_then(|old| renames.iter().find(|(of, _)| *of == old));
-    if let Some((_, new)) = new {
-        *value = (*new).into();
+fn find_new_name(name: &str, renames: Renames) -> Option<&'static str> {
+    let (_, new) = renames.iter().find(|(old, _)| *old == name)?;
+    Some(new)
+}
+
+fn rename_value(value: Option<&mut Value>, renames: Renames) {
+    if let Some(Value::String(text)) = value
+        && let Some(new) = find_new_name(text, renames)
+    {
+        *text = new.to_owned();
     }
 }
 
-fn renamed(json: Value, keys: Renames, values: Option<(&str, Renames)>) -> Value {
+/// Renames `keys` at any depth. `values` names one key whose values are renamed too.
+fn rename_recursively(json: Value, keys: Renames, values: Option<(&str, Renames)>) -> Value {
     match json {
         Value::Array(items) => items
             .into_iter()
-            .map(|item| renamed(item, keys, values))
+            .map(|item| rename_recursively(item, keys, values))
             .collect(),
         Value::Object(object) => {
-            let pairs = object.into_iter().map(|(key, value)| {
-                let mut value = renamed(value, keys, values);
-                if let Some((_, renames)) = values.filter(|(of, _)| *of == key) {
-                    replace(Some(&mut value), renames);
+            let mut upgraded = Map::new();
+            for (key, value) in object {
+                let mut value = rename_recursively(value, keys, values);
+                if let Some((target_key, renames)) = values
+                    && target_key == key
+                {
+                    rename_value(Some(&mut value), renames);
                 }
-                let new = keys.iter().find(|(old, _)| *old == key);
-                (new.map_or(key, |(_, new)| (*new).to_owned()), value)
-            });
-            Value::Object(pairs.collect())
+                let key = find_new_name(&key, keys).map_or(key, str::to_owned);
+                upgraded.insert(key, value);
+            }
+            Value::Object(upgraded)
         }
         other => other,
     }

@@ -13,8 +13,8 @@ use swarm_terminal::error::ExpectedError;
 pub fn write(bundle: &Bundle, path: &Path) -> Result<(), ExpectedError> {
     let mut writer = Writer::begin(path)?;
     writer
-        .machine_in("", bundle)
-        .map_err(|error| writer.failed(&error))?;
+        .write_machine("", bundle)
+        .map_err(|error| writer.abort(&error))?;
     writer.end()
 }
 
@@ -30,7 +30,7 @@ pub fn send_to(bundle: &Bundle, out: impl Write) -> io::Result<()> {
     archive.end()?.flush()
 }
 
-/// A bundle that is being written, beside its place; then it is moved there, so that no half of one is ever found.
+/// Writes a bundle to a temporary file and renames that at the end, so that a half-written bundle is never visible.
 pub struct Writer {
     archive: Option<Archive<File>>,
     path: PathBuf,
@@ -52,61 +52,68 @@ impl Writer {
             partial,
             folders: BTreeSet::new(),
         };
-        let archive = create(&writer.partial).and_then(Archive::begin);
-        writer.archive = Some(archive.map_err(|error| writer.failed(&error))?);
+
+        let archive = create_private_file(&writer.partial).and_then(Archive::begin);
+        writer.archive = Some(archive.map_err(|error| writer.abort(&error))?);
         Ok(writer)
     }
 
     /// Begins a bundle of several machines.
     pub fn of_several(path: &Path) -> Result<Self, ExpectedError> {
         let mut writer = Self::begin(path)?;
+        writer
+            .write_merged_manifest()
+            .map_err(|error| writer.abort(&error))?;
+        Ok(writer)
+    }
+
+    fn write_merged_manifest(&mut self) -> io::Result<()> {
         let merged = Merged {
             schema: MERGED.into(),
             tool: env!("CARGO_PKG_VERSION").into(),
         };
-        let manifest = serde_json::to_vec_pretty(&merged).map_err(io::Error::from);
-        let put = manifest.and_then(|manifest| match &mut writer.archive {
-            Some(archive) => archive.put(MANIFEST, &manifest, 0),
+        let manifest = serde_json::to_vec_pretty(&merged)?;
+        match &mut self.archive {
+            Some(archive) => archive.append_file(MANIFEST, &manifest, 0),
             None => Ok(()),
-        });
-        put.map_err(|error| writer.failed(&error))?;
-        Ok(writer)
+        }
     }
 
-    /// Puts a machine in.
+    /// Adds the bundle of one machine.
     pub fn machine(&mut self, bundle: &Bundle) -> Result<(), ExpectedError> {
-        let folder = format!("{NODES}/{}/", self.folder(bundle.manifest.host.as_str()));
-        self.machine_in(&folder, bundle)
-            .map_err(|error| self.failed(&error))
+        let folder = format!(
+            "{NODES}/{}/",
+            self.reserve_folder(bundle.manifest.host.as_str())
+        );
+        self.write_machine(&folder, bundle)
+            .map_err(|error| self.abort(&error))
     }
 
-    /// Writes what is left, and puts the bundle in its place.
+    /// Finishes the archive and moves it to its final path.
     pub fn end(mut self) -> Result<(), ExpectedError> {
-        let ended = match self.archive.take() {
-            Some(archive) => archive
-                .end()
-                .and_then(|file| file.sync_all())
-                .and_then(|()| std::fs::rename(&self.partial, &self.path)),
-            None => Ok(()),
-        };
-        ended.map_err(|error| self.failed(&error))
+        self.commit().map_err(|error| self.abort(&error))
     }
 
-    /// A folder's name for a host: one that needs no quotes, and that no other machine has.
-    fn folder(&mut self, host: &str) -> String {
-        let plain = |char: char| {
-            if char.is_ascii_alphanumeric() || "-_.".contains(char) {
-                char
-            } else {
-                '_'
-            }
+    fn commit(&mut self) -> io::Result<()> {
+        let Some(archive) = self.archive.take() else {
+            return Ok(());
         };
-        let name: String = host.chars().take(64).map(plain).collect();
-        let name = if name.trim_matches('.').is_empty() {
-            "unknown".to_owned()
-        } else {
-            name
-        };
+        archive.end()?.sync_all()?;
+        std::fs::rename(&self.partial, &self.path)
+    }
+
+    /// Picks a folder name for a host that is unique in the bundle and needs no shell quoting.
+    fn reserve_folder(&mut self, host: &str) -> String {
+        let is_safe = |char: char| char.is_ascii_alphanumeric() || "-_.".contains(char);
+        let mut name: String = host
+            .chars()
+            .take(64)
+            .map(|char| if is_safe(char) { char } else { '_' })
+            .collect();
+        if name.trim_matches('.').is_empty() {
+            name = "unknown".to_owned();
+        }
+
         let mut folder = name.clone();
         let mut number = 1;
         while !self.folders.insert(folder.clone()) {
@@ -116,14 +123,14 @@ impl Writer {
         folder
     }
 
-    fn machine_in(&mut self, folder: &str, bundle: &Bundle) -> io::Result<()> {
+    fn write_machine(&mut self, folder: &str, bundle: &Bundle) -> io::Result<()> {
         self.archive
             .as_mut()
             .map_or(Ok(()), |archive| archive.machine(folder, &withheld(bundle)))
     }
 
-    /// The error that matters is the first; a file that cannot be removed either was likely never made.
-    fn failed(&self, error: &io::Error) -> ExpectedError {
+    /// Removes the temporary file and wraps the error. If the removal fails too, the file was probably never created.
+    fn abort(&self, error: &io::Error) -> ExpectedError {
         drop(std::fs::remove_file(&self.partial));
         ExpectedError::file("write the bundle", &self.path, error)
     }
@@ -139,7 +146,7 @@ impl Drop for Writer {
 }
 
 /// Creates the file, readable by its owner only.
-fn create(path: &Path) -> io::Result<File> {
+fn create_private_file(path: &Path) -> io::Result<File> {
     use std::os::unix::fs::OpenOptionsExt;
     File::options()
         .write(true)
@@ -159,28 +166,30 @@ impl<W: Write> Archive<W> {
     }
 
     fn machine(&mut self, folder: &str, bundle: &Bundle) -> io::Result<()> {
-        let seconds = u64::try_from(bundle.manifest.taken.as_second()).unwrap_or_default();
+        let mtime = u64::try_from(bundle.manifest.taken.as_second()).unwrap_or_default();
         let manifest = serde_json::to_vec_pretty(&bundle.manifest)?;
         let artifacts = bundle
             .artifacts
             .iter()
             .map(|(name, content)| (name.as_str(), content.as_slice()));
-        let sums = sums::of(std::iter::once((MANIFEST, manifest.as_slice())).chain(artifacts));
-        self.put(&format!("{folder}{MANIFEST}"), &manifest, seconds)?;
-        self.put(&format!("{folder}{SUMS}"), sums.as_bytes(), seconds)?;
+        let sums =
+            sums::list_digests(std::iter::once((MANIFEST, manifest.as_slice())).chain(artifacts));
+
+        self.append_file(&format!("{folder}{MANIFEST}"), &manifest, mtime)?;
+        self.append_file(&format!("{folder}{SUMS}"), sums.as_bytes(), mtime)?;
         for (name, content) in &bundle.artifacts {
-            self.put(&format!("{folder}{name}"), content, seconds)?;
+            self.append_file(&format!("{folder}{name}"), content, mtime)?;
         }
         Ok(())
     }
 
-    fn put(&mut self, name: &str, content: &[u8], seconds: u64) -> io::Result<()> {
+    fn append_file(&mut self, name: &str, content: &[u8], mtime: u64) -> io::Result<()> {
         // A ustar header has room for long names, without an additional entry for the name.
         let mut header = tar::Header::new_ustar();
         header.set_path(format!("{FOLDER}/{name}"))?;
         header.set_size(content.len() as u64);
         header.set_mode(0o600);
-        header.set_mtime(seconds);
+        header.set_mtime(mtime);
         header.set_cksum();
         self.0.append(&header, content)
     }

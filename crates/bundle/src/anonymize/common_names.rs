@@ -1,9 +1,8 @@
-//! The names that identify no one, and so keep their spelling.
+//! Names that do not identify anyone, and so need no pseudonym.
 
 use swarm_facts::app::PROGRAMS;
 
-/// Common names, and words that the doctor matches: they identify no one, and they must stay where they have their literal
-/// meaning.
+/// Common names, and words that checks look for. Replacing them would also change texts in which they have their literal meaning.
 const COMMON: &[&str] = &[
     "active",
     "addr",

@@ -1,4 +1,4 @@
-//! Hosts that are no part of the swarm: in hosts files, and by their form in any text.
+//! Finds the names of hosts outside the swarm: in hosts files, and by their form in any text.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -7,7 +7,7 @@ use swarm_facts::bundle::Bundle;
 use swarm_redaction::{is_domain, is_ordinary, is_plain};
 
 /// Domains that identify no one, and that checks or the messages of the engine name.
-const PUBLIC: [&str; 13] = [
+const PUBLIC_DOMAINS: [&str; 13] = [
     "containerd.io",
     "docker.com",
     "docker.elastic.co",
@@ -22,59 +22,65 @@ const PUBLIC: [&str; 13] = [
     "opencontainers.org",
     "quay.io",
 ];
-/// What stands before a host in a message.
-const BEFORE: [&str; 2] = ["://", "lookup "];
+/// In a message, a host name follows these.
+const HOST_PREFIXES: [&str; 2] = ["://", "lookup "];
 
-/// The names of hosts in a bundle.
-pub(super) fn named_in(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
+pub(super) fn find_host_names(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
     let mut hosts = BTreeSet::new();
-    let of_line = |line: &str| {
-        line.split_whitespace()
-            .map(str::to_owned)
-            .collect::<Vec<_>>()
-    };
     for service in snapshot.services.items() {
-        hosts.extend(
-            service
-                .hosts
-                .iter()
-                .chain(&service.hostname)
-                .flat_map(|line| of_line(line)),
-        );
+        for line in service.hosts.iter().chain(&service.hostname) {
+            hosts.extend(line.split_whitespace().map(str::to_owned));
+        }
     }
-    for (name, content) in bundle
-        .artifacts
-        .iter()
-        .filter(|(name, _)| !name.ends_with(".crt"))
-    {
+
+    let artifacts = bundle.artifacts.iter();
+    for (name, content) in artifacts.filter(|(name, _)| !name.ends_with(".crt")) {
         let text = String::from_utf8_lossy(content);
         if name.ends_with("/hosts") {
-            hosts.extend(
-                text.lines()
-                    .flat_map(|line| of_line(line.split('#').next().unwrap_or_default())),
-            );
+            collect_from_hosts_file(&text, &mut hosts);
         }
-        let is_of_name = |char: char| char.is_ascii_alphanumeric() || "-._".contains(char);
-        let mut at = 0;
-        for word in text.split(|char: char| !is_of_name(char)) {
-            let before = &text[..at];
-            at += word.len();
-            let is_key = text[at..].starts_with('=');
-            at += text[at..].chars().next().map_or(0, char::len_utf8);
-            // The letter of an escaped line end.
-            let word = word
-                .get(usize::from(before.ends_with('\\'))..)
-                .unwrap_or_default()
-                .trim_matches('.');
-            let is_placed = || BEFORE.iter().any(|it| before.ends_with(it)) && is_plain(word);
-            if !is_key
-                && (is_domain(word) && !is_property(word) || is_placed() || has_address(word))
-            {
-                hosts.insert(word.to_owned());
-            }
-        }
+        collect_from_text(&text, &mut hosts);
     }
     hosts
+}
+
+fn collect_from_hosts_file(text: &str, hosts: &mut BTreeSet<String>) {
+    for line in text.lines() {
+        let without_comment = line.split('#').next().unwrap_or_default();
+        hosts.extend(without_comment.split_whitespace().map(str::to_owned));
+    }
+}
+
+fn collect_from_text(text: &str, hosts: &mut BTreeSet<String>) {
+    let mut start = 0;
+    for mut word in text.split(|char| !is_name_char(char)) {
+        let before = &text[..start];
+        let separator = text[start + word.len()..].chars().next();
+        start += word.len() + separator.map_or(0, char::len_utf8);
+
+        // In `\nname`, the first letter belongs to the escape sequence.
+        if before.ends_with('\\') {
+            word = word.get(1..).unwrap_or_default();
+        }
+        let word = word.trim_matches('.');
+
+        let is_key = separator == Some('=');
+        if !is_key && looks_like_host(word, before) {
+            hosts.insert(word.to_owned());
+        }
+    }
+}
+
+fn looks_like_host(word: &str, before: &str) -> bool {
+    if is_domain(word) && !is_property(word) {
+        return true;
+    }
+    let is_announced = HOST_PREFIXES.iter().any(|prefix| before.ends_with(prefix));
+    (is_announced && is_plain(word)) || has_address(word)
+}
+
+fn is_name_char(char: char) -> bool {
+    char.is_ascii_alphanumeric() || "-._".contains(char)
 }
 
 /// Whether a name with dots is that of a setting or a label, such as `traefik.docker.network`.
@@ -99,24 +105,23 @@ fn has_address(word: &str) -> bool {
     parts.len() > 4
         && parts
             .windows(4)
-            .any(|four| four.join(".").parse::<Ipv4Addr>().is_ok())
+            .any(|octets| octets.join(".").parse::<Ipv4Addr>().is_ok())
 }
 
 /// Whether a name may identify its owner.
 pub(super) fn is_private(name: &str) -> bool {
-    let is_below = |domain: &&str| {
-        name.strip_suffix(*domain)
-            .is_some_and(|it| it.is_empty() || it.ends_with('.'))
-    };
-    let is_name = name
-        .chars()
-        .all(|char| char.is_ascii_alphanumeric() || "-._".contains(char));
+    let is_name = name.chars().all(is_name_char) && name.contains(char::is_alphabetic);
     let is_container_id = name.len() == 12 && name.chars().all(|char| char.is_ascii_hexdigit());
-    is_name
-        && !is_container_id
-        && name.contains(char::is_alphabetic)
-        && !["localhost", "ip6-", "tasks.", "_"]
-            .iter()
-            .any(|start| name.starts_with(start))
-        && !PUBLIC.iter().any(is_below)
+    let is_built_in = ["localhost", "ip6-", "tasks.", "_"]
+        .iter()
+        .any(|prefix| name.starts_with(prefix));
+    let is_public = PUBLIC_DOMAINS
+        .iter()
+        .any(|domain| is_in_domain(name, domain));
+    is_name && !is_container_id && !is_built_in && !is_public
+}
+
+fn is_in_domain(name: &str, domain: &str) -> bool {
+    name.strip_suffix(domain)
+        .is_some_and(|subdomain| subdomain.is_empty() || subdomain.ends_with('.'))
 }

@@ -2,9 +2,10 @@
 //! name always gets the same pseudonym and subnets keep their prefix lengths, so the diagnosis of the bundle does not change.
 //! Bundles that are merged into one are anonymised together.
 
+mod address_scanner;
 mod addresses;
 mod common_names;
-mod filter;
+mod firewall;
 mod hosts;
 mod names;
 mod output;
@@ -18,7 +19,7 @@ use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::{ArtifactStatus, Bundle};
 use swarm_facts::{FactGroup, GapReason, NodeName};
 
-/// Below these members of an object stand names as keys.
+/// The JSON objects under these keys have names as their own keys.
 const KEYED_BY_NAME: [&str; 10] = [
     "IndexConfigs",
     "Labels",
@@ -32,7 +33,7 @@ const KEYED_BY_NAME: [&str; 10] = [
     "variables",
 ];
 
-/// Who is called what.
+/// The pseudonyms for the names and addresses of one or more bundles.
 #[derive(Default)]
 pub struct Pseudonyms {
     names: Names,
@@ -40,7 +41,7 @@ pub struct Pseudonyms {
 }
 
 impl Pseudonyms {
-    /// Those for one bundle.
+    /// Creates the pseudonyms for a single bundle.
     pub fn of(bundle: &Bundle) -> Self {
         let mut pseudonyms = Self::default();
         pseudonyms.learn(bundle);
@@ -55,42 +56,45 @@ impl Pseudonyms {
         self.addresses.learn(bundle, &snapshot);
     }
 
-    /// Gives out the pseudonyms, once all that is to have one is known.
+    /// Assigns the pseudonyms. Call this after all bundles have been learned.
     pub fn settle(&mut self) {
         self.names.settle();
     }
 
-    /// A text with pseudonyms.
+    /// Replaces the names and addresses in a text.
     pub fn text(&self, text: &str) -> String {
-        self.names.replaced(&self.addresses.replaced(text))
+        self.names.replace_in(&self.addresses.replace_in(text))
     }
 
-    /// A bundle with pseudonyms.
+    /// Replaces the names and addresses in a bundle.
     pub fn bundle(&self, mut bundle: Bundle) -> Bundle {
-        // Configs and folders have names that nothing else in the bundle gives away as names.
+        // The details name configs and folders that cannot be recognized as names, so they are removed.
         bundle
             .manifest
             .entries
             .retain(|entry| entry.artifact != artifact::Details::PATH);
         bundle.artifacts.remove(artifact::Details::PATH);
         output::keep_matched_words(&mut bundle);
-        // Checks of a stack file judge how names are written, which a pseudonym does not keep.
+
+        // Checks of a stack file judge the spelling of names, so pseudonyms may change their results.
         let before = bundle
             .artifacts
             .contains_key(artifact::Stack::PATH)
             .then(|| swarm_facts::Snapshot::from_bundle(&bundle));
+
         let manifest = &mut bundle.manifest;
         manifest.host = NodeName(self.text(manifest.host.as_str()));
         manifest.root = manifest.root.as_deref().map(|root| self.text(root));
         for entry in &mut manifest.entries {
             entry.origin = self.text(&entry.origin);
             if let ArtifactStatus::Failed { why } = &mut entry.status {
-                self.why(why);
+                self.anonymize_gap(why);
             }
         }
         for (name, content) in &mut bundle.artifacts {
-            *content = self.artifact(name, content);
+            *content = self.anonymize_artifact(name, content);
         }
+
         if let Some(before) = before {
             note_changes(&before, &[FactGroup::Stack].into(), &mut bundle, &|name| {
                 self.text(name)
@@ -99,66 +103,80 @@ impl Pseudonyms {
         bundle
     }
 
-    fn artifact(&self, name: &str, content: &[u8]) -> Vec<u8> {
+    fn anonymize_artifact(&self, name: &str, content: &[u8]) -> Vec<u8> {
         // The names in a certificate are ids, and any change would break it.
         if name.ends_with(".crt") {
             return content.to_vec();
         }
         if name == artifact::Firewall::PATH {
-            return filter::replaced(content, &self.addresses)
-                .unwrap_or_else(|| self.plain(content));
+            return firewall::anonymize_ruleset(content, &self.addresses)
+                .unwrap_or_else(|| self.anonymize_bytes(content));
         }
-        // Of files the lines are quoted, so that they have to stay.
+        // Findings quote files by line, so a file must not be reformatted.
         if name.starts_with("files/") {
-            return self.plain(content);
+            return self.anonymize_bytes(content);
         }
+
         match serde_json::from_slice::<Value>(content) {
             Ok(mut value) => {
-                self.json(&mut value, "");
-                serde_json::to_vec_pretty(&value).unwrap_or_else(|_| self.plain(content))
+                self.anonymize_json(&mut value, "");
+                serde_json::to_vec_pretty(&value).unwrap_or_else(|_| self.anonymize_bytes(content))
             }
-            Err(_) => self.plain(content),
+            Err(_) => self.anonymize_bytes(content),
         }
     }
 
-    fn plain(&self, content: &[u8]) -> Vec<u8> {
-        // What is no text is evidence of its own, and stays.
-        let mut plain = Vec::new();
+    fn anonymize_bytes(&self, content: &[u8]) -> Vec<u8> {
+        // Invalid UTF-8 can itself be evidence, so it is kept.
+        let mut anonymized = Vec::new();
         for chunk in content.utf8_chunks() {
-            plain.extend_from_slice(self.text(chunk.valid()).as_bytes());
-            plain.extend_from_slice(chunk.invalid());
+            anonymized.extend_from_slice(self.text(chunk.valid()).as_bytes());
+            anonymized.extend_from_slice(chunk.invalid());
         }
-        plain
+        anonymized
     }
 
-    fn json(&self, value: &mut Value, below: &str) {
+    fn anonymize_json(&self, value: &mut Value, parent_key: &str) {
         match value {
             Value::String(text) if text.contains("-----BEGIN ") => {}
             Value::String(text) => *text = self.text(text),
-            Value::Array(list) => list.iter_mut().for_each(|value| self.json(value, below)),
-            Value::Object(map) if below == "firewall" && map.contains_key("tables") => {
-                let rules = filter::replaced(value.to_string().as_bytes(), &self.addresses);
+            Value::Array(list) => {
+                for item in list {
+                    self.anonymize_json(item, parent_key);
+                }
+            }
+            Value::Object(map) if parent_key == "firewall" && map.contains_key("tables") => {
+                let rules =
+                    firewall::anonymize_ruleset(value.to_string().as_bytes(), &self.addresses);
                 *value = rules
                     .and_then(|rules| serde_json::from_slice(&rules).ok())
                     .unwrap_or_default();
             }
             Value::Object(map) => {
-                let named = KEYED_BY_NAME.contains(&below);
-                // The name of a setting is a program's word.
-                let setting = map.contains_key("origin") && map.contains_key("value");
+                let has_names_as_keys = KEYED_BY_NAME.contains(&parent_key);
+                // The name of a setting is chosen by the program, so it is kept.
+                let is_setting = map.contains_key("origin") && map.contains_key("value");
                 let old = std::mem::take(map);
                 for (key, mut value) in old {
-                    if !(setting && key == "name") {
-                        self.json(&mut value, &key);
+                    let is_setting_name = is_setting && key == "name";
+                    if !is_setting_name {
+                        self.anonymize_json(&mut value, &key);
                     }
-                    map.insert(if named { self.text(&key) } else { key }, value);
+                    map.insert(
+                        if has_names_as_keys {
+                            self.text(&key)
+                        } else {
+                            key
+                        },
+                        value,
+                    );
                 }
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
         }
     }
 
-    fn why(&self, why: &mut GapReason) {
+    fn anonymize_gap(&self, why: &mut GapReason) {
         let (GapReason::NotAsked { reason: what }
         | GapReason::NotApplicable { reason: what }
         | GapReason::Denied { what }

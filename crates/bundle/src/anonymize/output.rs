@@ -1,6 +1,6 @@
-//! Of what applications wrote, an anonymized bundle keeps only the words that a check matched.
+//! Reduces the output of applications to the words that a check matched.
 
-use crate::withhold::{drop_unused, hosts_in_values, names, note_changes};
+use crate::withhold::{drop_unused_lines, hosts_in_values, known_names, note_changes};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -9,35 +9,35 @@ use swarm_facts::messages::{OF_PROGRAMS, edit_under};
 use swarm_facts::{FactGroup, Snapshot};
 use swarm_model::program_output::matched_words;
 
-/// Takes all other words out, and notes the results that change by it.
+/// Removes all other words, and notes in the manifest which results change because of that.
 pub(super) fn keep_matched_words(bundle: &mut Bundle) {
-    let whole = bundle.clone();
-    let before = LazyCell::new(|| Snapshot::from_bundle(&whole));
-    let names = LazyCell::new(|| public_names(&whole, &before));
+    let original = bundle.clone();
+    let before = LazyCell::new(|| Snapshot::from_bundle(&original));
+    let names = LazyCell::new(|| public_names(&original, &before));
     let is_public = |word: &str| names.contains(word) || word.parse::<IpAddr>().is_ok();
-    // The answers of NiFi's API are documents, which are parsed.
+    // A `body` is an answer of NiFi's API. Checks parse it, so it must stay whole.
     let keys: Vec<&str> = OF_PROGRAMS
         .into_iter()
         .filter(|key| *key != "body")
         .collect();
-    drop_unused(bundle);
+
+    drop_unused_lines(bundle);
     let mut changed = BTreeSet::new();
-    for entry in [
+    let groups = [
         FactGroup::Apps,
         FactGroup::Connections,
         FactGroup::Containers,
-    ]
-    .into_iter()
-    .flat_map(|need| whole.entries(need))
-    {
+    ];
+    for entry in groups.into_iter().flat_map(|group| original.entries(group)) {
         let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else {
             continue;
         };
         edit_under(&keys, content, &|line| matched_words(line, &is_public));
-        if whole.artifacts.get(&entry.artifact) != Some(content) {
+        if original.artifacts.get(&entry.artifact) != Some(content) {
             changed.insert(entry.need);
         }
     }
+
     if !changed.is_empty() {
         note_changes(&before, &changed, bundle, &str::to_owned);
     }
@@ -45,7 +45,7 @@ pub(super) fn keep_matched_words(bundle: &mut Bundle) {
 
 /// The names that checks look for in a line. The bundle has each of them elsewhere.
 fn public_names(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
-    let mut public = BTreeSet::from_iter(names(snapshot));
+    let mut public = BTreeSet::from_iter(known_names(snapshot));
     public.extend(hosts_in_values(bundle, snapshot));
     for service in snapshot.services.items() {
         public.extend(service.env.keys().cloned());

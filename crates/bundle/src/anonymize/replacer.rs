@@ -4,7 +4,7 @@ use crate::withhold::is_setting;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The parts of Traefik's labels that a name of the user's choice follows.
+/// In a Traefik label, a name chosen by the user follows these parts.
 const BEFORE_OWN_NAME: [&str; 3] = [".middlewares.", ".routers.", ".services."];
 
 #[derive(Default)]
@@ -17,13 +17,12 @@ impl Replacer {
     pub(super) fn new(pseudonyms: BTreeMap<String, String>) -> Self {
         let mut by_first_byte: BTreeMap<u8, Vec<_>> = BTreeMap::new();
         for (name, pseudonym) in pseudonyms {
-            let Some(first) = name.bytes().next() else {
-                continue;
-            };
-            by_first_byte
-                .entry(first)
-                .or_default()
-                .push((name, pseudonym));
+            if let Some(first) = name.bytes().next() {
+                by_first_byte
+                    .entry(first)
+                    .or_default()
+                    .push((name, pseudonym));
+            }
         }
         for names in by_first_byte.values_mut() {
             names.sort_by_key(|(name, _)| Reverse(name.len()));
@@ -31,39 +30,41 @@ impl Replacer {
         Self { by_first_byte }
     }
 
-    pub(super) fn replaced(&self, text: &str) -> String {
+    pub(super) fn replace_in(&self, text: &str) -> String {
         let mut replaced = String::new();
-        let (mut copied, mut at) = (0, 0);
-        while at < text.len() {
-            let Some((name, pseudonym)) = self.name_at(text, at) else {
-                at += 1;
+        let mut copied = 0;
+        let mut position = 0;
+        while position < text.len() {
+            let Some((name, pseudonym)) = self.name_at(text, position) else {
+                position += 1;
                 continue;
             };
-            replaced.push_str(&text[copied..at]);
+            replaced.push_str(&text[copied..position]);
             replaced.push_str(pseudonym);
-            at += name.len();
-            copied = at;
+            position += name.len();
+            copied = position;
         }
         replaced.push_str(&text[copied..]);
         replaced
     }
 
-    /// The longest name that stands at this byte as a word of its own.
+    /// Finds the longest name that starts at this byte and is a whole word.
     fn name_at(&self, text: &str, start: usize) -> Option<&(String, String)> {
         let bytes = text.as_bytes();
-        if start > 0 && bytes[start - 1].is_ascii_alphanumeric() && !escaped(bytes, start) {
+        let is_inside_word =
+            start > 0 && bytes[start - 1].is_ascii_alphanumeric() && !follows_escape(bytes, start);
+        if is_inside_word {
             return None;
         }
-        self.by_first_byte
-            .get(&bytes[start])?
-            .iter()
-            .find(|(name, _)| {
-                let end = start + name.len();
-                bytes[start..].starts_with(name.as_bytes())
-                    && !bytes.get(end).is_some_and(u8::is_ascii_alphanumeric)
-                    && !is_in_property(text, start, end)
-                    && !is_in_setting(text, start, end)
-            })
+
+        let candidates = self.by_first_byte.get(&bytes[start])?;
+        candidates.iter().find(|(name, _)| {
+            let end = start + name.len();
+            bytes[start..].starts_with(name.as_bytes())
+                && !bytes.get(end).is_some_and(u8::is_ascii_alphanumeric)
+                && !is_in_property(text, start, end)
+                && !is_in_setting(text, start, end)
+        })
     }
 }
 
@@ -77,13 +78,16 @@ fn is_in_property(text: &str, start: usize, end: usize) -> bool {
 
 /// Whether a range is a part of the name of a variable that checks read, such as `KAFKA_ZOOKEEPER_CONNECT`.
 fn is_in_setting(text: &str, start: usize, end: usize) -> bool {
-    let is_of_name = |char: char| char.is_ascii_uppercase() || char.is_ascii_digit() || char == '_';
-    let first = text[..start].trim_end_matches(is_of_name).len();
-    let last = text.len() - text[end..].trim_start_matches(is_of_name).len();
+    let is_variable_char =
+        |char: char| char.is_ascii_uppercase() || char.is_ascii_digit() || char == '_';
+    let first = text[..start].trim_end_matches(is_variable_char).len();
+    let last = text.len() - text[end..].trim_start_matches(is_variable_char).len();
     last - first > end - start && is_setting(&text[first..last])
 }
 
-/// Whether what stands before is the letter of an escaped line end, as in `\nname`.
-fn escaped(bytes: &[u8], at: usize) -> bool {
-    at > 1 && bytes[at - 2] == b'\\' && matches!(bytes[at - 1], b'n' | b't' | b'r')
+/// Whether an escape sequence ends right before this byte, as in `\nname`.
+fn follows_escape(bytes: &[u8], position: usize) -> bool {
+    position > 1
+        && bytes[position - 2] == b'\\'
+        && matches!(bytes[position - 1], b'n' | b't' | b'r')
 }

@@ -27,7 +27,7 @@ const SEVERAL: &[u8] = br#"{"schema":"swarm-doctor.merged/v1","tool":"0.1.0"}"#;
 
 #[test]
 fn a_digest_that_is_not_that_of_its_file_is_told() {
-    let sums = crate::sums::of([("manifest.json", ONE), ("x", b"1")].into_iter());
+    let sums = crate::sums::list_digests([("manifest.json", ONE), ("x", b"1")].into_iter());
     let files = |x: &'static [u8]| {
         [
             ("swarm-doctor/manifest.json", ONE),

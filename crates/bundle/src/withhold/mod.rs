@@ -1,11 +1,11 @@
-//! A bundle that is written keeps the values of environments, labels, arguments and options only in forms that cannot be a secret.
+//! Removes possible secrets before a bundle is written. Variables, labels, arguments and options keep only their harmless parts.
 
 mod lines;
 mod results;
 mod shown;
 mod values;
 
-pub(super) use lines::drop_unused;
+pub(super) use lines::drop_unused_lines;
 pub use results::leave_unknown;
 pub(super) use results::note_changes;
 
@@ -13,10 +13,10 @@ use std::collections::BTreeSet;
 use swarm_facts::Snapshot;
 use swarm_facts::app::PROGRAMS;
 use swarm_facts::artifact::{self, Artifact as _};
-use swarm_facts::bundle::{Bundle, Entry};
+use swarm_facts::bundle::Bundle;
 use swarm_facts::json_strings::edited;
 use swarm_facts::redact::{edit_text, is_stack_file};
-use swarm_facts::stack::MOUNTED_FILES;
+use swarm_facts::stack::{Compose, MOUNTED_FILES};
 use swarm_redaction::{Harmless, Withheld};
 use values::Values;
 
@@ -24,6 +24,7 @@ use values::Values;
 pub fn withheld(bundle: &Bundle) -> Bundle {
     let before = Snapshot::from_bundle(bundle);
     let mut stored = bundle.clone();
+
     let Values {
         harmless, shown, ..
     } = withhold_values(&mut stored, &before);
@@ -31,22 +32,19 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
     swarm_facts::messages::edit_all(&mut stored, &|_| !words.is_empty(), &|text| {
         words.mask(text)
     });
-    drop_unused(&mut stored);
-    let differs = |entry: &&Entry| {
-        bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact)
-    };
-    let changed = bundle
-        .manifest
-        .entries
-        .iter()
-        .filter(differs)
-        .map(|entry| entry.need)
-        .collect::<BTreeSet<_>>();
+    drop_unused_lines(&mut stored);
+
+    let mut changed = BTreeSet::new();
+    for entry in &bundle.manifest.entries {
+        if bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact) {
+            changed.insert(entry.need);
+        }
+    }
     note_changes(&before, &changed, &mut stored, &str::to_owned);
     stored
 }
 
-/// What [`withheld`] would take out of this bundle and its messages.
+/// Returns the words that [`withheld`] would remove from this bundle and its messages.
 pub fn withheld_words(mut bundle: Bundle, snapshot: &Snapshot) -> Withheld {
     // The task list is by far the largest artifact, and only the error of a task can quote its older values.
     if snapshot
@@ -57,15 +55,16 @@ pub fn withheld_words(mut bundle: Bundle, snapshot: &Snapshot) -> Withheld {
     {
         bundle.artifacts.remove(artifact::Tasks::PATH);
     }
+
     let Values {
         harmless, shown, ..
     } = withhold_values(&mut bundle, snapshot);
     shown.remaining(harmless.withheld().clone())
 }
 
-/// What keeps of a value the parts that a bundle of this swarm would.
+/// Creates the filter that a bundle of this swarm applies to values.
 pub fn harmless(snapshot: &Snapshot) -> Harmless {
-    Harmless::new(names(snapshot), is_setting)
+    Harmless::new(known_names(snapshot), is_setting)
 }
 
 /// The names of hosts that stay in the values of a bundle.
@@ -79,22 +78,16 @@ pub(super) fn hosts_in_values(bundle: &Bundle, snapshot: &Snapshot) -> Vec<Strin
 
 fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
     let mut values = Values::new(harmless(snapshot));
-    let compose = snapshot
-        .stack
-        .get()
-        .ok()
-        .and_then(|stack| stack.parsed.as_ref().ok());
-    let env_files = compose
-        .iter()
-        .flat_map(|it| &it.services)
-        .flat_map(|service| &service.env_files);
-    let env_files: Vec<String> = env_files
-        .filter_map(|file| Some(snapshot.stack.get().ok()?.path(&file.value)))
-        .collect();
+    let env_files = env_file_paths(snapshot);
+
     for (name, content) in &mut bundle.artifacts {
         let name = name.as_str();
         values.everywhere = name == artifact::DaemonJson::PATH;
-        let of_programs = [artifact::Apps::PATH, artifact::EngineProcess::PATH].contains(&name);
+        let is_json_with_values = values.everywhere
+            || [artifact::Apps::PATH, artifact::EngineProcess::PATH].contains(&name)
+            || name.starts_with("engine/")
+            || name.starts_with("stack/");
+
         if is_stack_file(name) {
             edit_text(content, |text| {
                 swarm_facts::parse::withhold_compose(text, &mut values.harmless)
@@ -106,21 +99,14 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
             let mut entries = bundle.manifest.entries.iter();
             let is_env =
                 entries.any(|entry| entry.artifact == name && env_files.contains(&entry.origin));
-            edit_text(content, |text| {
-                if is_env {
-                    text.split('\n')
-                        .map(|line| values.harmless.entry(line))
-                        .collect::<Vec<_>>()
-                        .join("\n")
-                } else {
-                    values.harmless.file(text)
-                }
-            });
-        } else if values.everywhere
-            || of_programs
-            || name.starts_with("engine/")
-            || name.starts_with("stack/")
-        {
+            if is_env {
+                edit_text(content, |text| {
+                    withhold_env_file(text, &mut values.harmless)
+                });
+            } else {
+                edit_text(content, |text| values.harmless.file(text));
+            }
+        } else if is_json_with_values {
             edit_text(content, |text| edited(text, &mut values));
         } else if [artifact::Clients::PATH, artifact::Interfaces::PATH].contains(&name) {
             edit_text(content, |text| edited(text, &mut values.shown));
@@ -129,26 +115,35 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
     values
 }
 
+fn env_file_paths(snapshot: &Snapshot) -> Vec<String> {
+    let mut paths = Vec::new();
+    if let Ok(stack) = snapshot.stack.get()
+        && let Ok(compose) = &stack.parsed
+    {
+        for service in &compose.services {
+            paths.extend(service.env_files.iter().map(|file| stack.path(&file.value)));
+        }
+    }
+    paths
+}
+
+fn withhold_env_file(text: &str, harmless: &mut Harmless) -> String {
+    let lines: Vec<_> = text.split('\n').map(|line| harmless.entry(line)).collect();
+    lines.join("\n")
+}
+
 /// Whether checks read the setting of an application with this name.
 pub(super) fn is_setting(name: &str) -> bool {
     name.len() > 2 && PROGRAMS.iter().any(|program| program.wants(name))
 }
 
-/// The names and ids that stand elsewhere in the bundle, and so are no secret in a value.
-pub(super) fn names(snapshot: &Snapshot) -> Vec<String> {
+/// The names and IDs that appear elsewhere in the bundle, and so are not secret in a value.
+pub(super) fn known_names(snapshot: &Snapshot) -> Vec<String> {
     let mut names: Vec<String> = PROGRAMS
         .iter()
         .map(|program| program.name.to_owned())
         .collect();
-    // A constraint is compared with the labels of nodes.
-    let wanted = |constraint: &str| {
-        constraint
-            .rsplit('=')
-            .next()
-            .unwrap_or_default()
-            .trim()
-            .to_owned()
-    };
+
     for service in snapshot.services.items() {
         names.extend(
             service
@@ -165,8 +160,15 @@ pub(super) fn names(snapshot: &Snapshot) -> Vec<String> {
                 .flat_map(|line| line.split_whitespace())
                 .map(str::to_owned),
         );
-        names.extend(service.placement.constraints.iter().map(|it| wanted(it)));
+        names.extend(
+            service
+                .placement
+                .constraints
+                .iter()
+                .map(|constraint| constraint_value(constraint)),
+        );
     }
+
     for node in snapshot.nodes.items() {
         names.extend([node.name.to_string(), node.id.to_string()]);
     }
@@ -182,36 +184,49 @@ pub(super) fn names(snapshot: &Snapshot) -> Vec<String> {
             names.extend([container.service_name.clone(), container.hostname.clone()]);
         }
     }
-    if let Some(compose) = snapshot
-        .stack
-        .get()
-        .ok()
-        .and_then(|stack| stack.parsed.as_ref().ok())
+
+    if let Ok(stack) = snapshot.stack.get()
+        && let Ok(compose) = &stack.parsed
     {
-        for service in &compose.services {
-            names.extend(
-                service
-                    .aliases
-                    .iter()
-                    .chain(&service.hosts)
-                    .chain([&service.name.value])
-                    .cloned(),
-            );
-            names.extend(
-                service
-                    .hostname
-                    .iter()
-                    .map(|hostname| hostname.value.clone()),
-            );
-            names.extend(service.constraints.iter().map(|it| wanted(&it.value)));
-        }
+        names.extend(names_in_stack_file(compose));
+    }
+    names
+}
+
+/// Checks compare the value of a constraint with the labels of nodes, so those labels have to keep it.
+fn constraint_value(constraint: &str) -> String {
+    let value = constraint.rsplit('=').next().unwrap_or_default();
+    value.trim().to_owned()
+}
+
+fn names_in_stack_file(compose: &Compose) -> Vec<String> {
+    let mut names = Vec::new();
+    for service in &compose.services {
         names.extend(
-            compose
-                .resources
+            service
+                .aliases
                 .iter()
-                .flat_map(|resource| resource.name.iter().chain([&resource.key.value]))
+                .chain(&service.hosts)
+                .chain([&service.name.value])
                 .cloned(),
         );
+        names.extend(
+            service
+                .hostname
+                .iter()
+                .map(|hostname| hostname.value.clone()),
+        );
+        names.extend(
+            service
+                .constraints
+                .iter()
+                .map(|constraint| constraint_value(&constraint.value)),
+        );
+    }
+
+    for resource in &compose.resources {
+        names.extend(resource.name.clone());
+        names.push(resource.key.value.clone());
     }
     names
 }

@@ -1,45 +1,49 @@
-//! Results that depend on a withheld value. The writer judges with and without the values and notes each difference in the
-//! manifest; on such a bundle the check is unknown instead of wrong.
+//! Keeps withheld values from causing wrong results.
+//!
+//! The writer runs the checks with and without the values, and notes each difference in the manifest. When the bundle is judged
+//! later, a noted result is reported as unknown.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use swarm_facts::{FactGroup, Gap, GapReason, Snapshot, Source};
 use swarm_model::{Check, CheckContext, Findings, Severity, Subject};
 
-/// How the path of a note begins. The check and a number follow, and the origin is the subject.
-const NOTES: &str = "withheld/";
+/// A note is a manifest entry with the path `withheld/CHECK/NUMBER`, and with the subject as its origin.
+const NOTE_PREFIX: &str = "withheld/";
 
-/// Notes the subjects on which a check that needs a changed artifact has another result in `stored` than before. `renamed` is what
-/// became of a name.
+/// Adds a note for each check and subject whose result in `stored` differs from that in `before`.
+///
+/// `rename` maps a subject's name in `before` to its name in `stored`.
 pub(crate) fn note_changes(
     before: &Snapshot,
     changed: &BTreeSet<FactGroup>,
     stored: &mut Bundle,
-    renamed: &dyn Fn(&str) -> String,
+    rename: &dyn Fn(&str) -> String,
 ) {
     if changed.is_empty() {
         return;
     }
+
     let after = Snapshot::from_bundle(stored);
-    let (before, after) = (CheckContext::new(before), CheckContext::new(&after));
-    for check in swarm_checks::built_in()
-        .filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
-    {
-        let (before, after) = (
-            results(check, &before, renamed),
-            results(check, &after, &str::to_owned),
-        );
-        let subjects: BTreeSet<_> = before
-            .symmetric_difference(&after)
+    let before = CheckContext::new(before);
+    let after = CheckContext::new(&after);
+    let affected_checks = swarm_checks::built_in()
+        .filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)));
+
+    for check in affected_checks {
+        let old_results = run_check(check, &before, rename);
+        let new_results = run_check(check, &after, &str::to_owned);
+        let subjects: BTreeSet<_> = old_results
+            .symmetric_difference(&new_results)
             .map(|(subject, ..)| subject)
             .collect();
         for subject in subjects {
             let entries = &mut stored.manifest.entries;
             entries.push(Entry {
-                // Every run collects it, and nothing reads its other entries.
+                // Every run collects this group, and nothing reads its extra entries.
                 need: FactGroup::Ping,
-                artifact: format!("{NOTES}{}/{}", check.meta.id, entries.len()),
+                artifact: format!("{NOTE_PREFIX}{}/{}", check.meta.id, entries.len()),
                 origin: subject.clone(),
                 status: ArtifactStatus::Absent,
                 written: None,
@@ -49,49 +53,57 @@ pub(crate) fn note_changes(
     }
 }
 
-/// The findings of a check, numbered within their subject, and without a severity what it leaves open.
-fn results(
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Outcome {
+    Unknown,
+    Found { severity: Severity, count: usize },
+}
+
+/// Runs a check, and returns its outcomes with the names of their subjects.
+fn run_check(
     check: &dyn Check,
     ctx: &CheckContext<'_>,
-    renamed: &dyn Fn(&str) -> String,
-) -> BTreeSet<(String, Option<Severity>, usize)> {
+    rename: &dyn Fn(&str) -> String,
+) -> BTreeSet<(String, Outcome)> {
     let mut out = Findings::new(check.meta());
-    // The judge reports a check that panics.
+    // A panic can be ignored here, because the diagnosis reports it.
     drop(catch_unwind(AssertUnwindSafe(|| {
         check.judge(ctx, &mut out)
     })));
-    let mut found: Vec<_> = out
-        .found
-        .into_iter()
-        .map(|it| (renamed(&it.subject.to_string()), Some(it.severity)))
-        .collect();
-    found.sort();
-    let numbered = found
-        .chunk_by(PartialEq::eq)
-        .flat_map(|same| same.iter().cloned().enumerate());
-    let open = out
-        .unknown
-        .into_iter()
-        .map(|(subject, _)| (renamed(&subject.to_string()), None, 0));
-    numbered
-        .map(|(number, (subject, severity))| (subject, severity, number))
-        .chain(open)
-        .collect()
+
+    let mut counts = BTreeMap::new();
+    for finding in out.found {
+        let subject = rename(&finding.subject.to_string());
+        *counts.entry((subject, finding.severity)).or_default() += 1;
+    }
+
+    let mut outcomes = BTreeSet::new();
+    for ((subject, severity), count) in counts {
+        outcomes.insert((subject, Outcome::Found { severity, count }));
+    }
+    for (subject, _) in out.unknown {
+        outcomes.insert((rename(&subject.to_string()), Outcome::Unknown));
+    }
+    outcomes
 }
 
-/// Replaces the results of a check by gaps, where the manifest notes that they depend on a withheld value.
+/// Returns the ID of the check, if the entry is a note.
+fn noted_check(entry: &Entry) -> Option<&str> {
+    let (check, _number) = entry.artifact.strip_prefix(NOTE_PREFIX)?.rsplit_once('/')?;
+    Some(check)
+}
+
+/// Replaces a check's results with gaps if the manifest notes that they depend on a withheld value.
 pub fn leave_unknown(out: &mut Findings<'_>, manifest: &Manifest) {
     let meta = out.meta;
-    let is_noted = |entry: &&Entry| {
-        let note = entry
-            .artifact
-            .strip_prefix(NOTES)
-            .and_then(|rest| rest.rsplit_once('/'));
-        note.is_some_and(|(check, _)| check == meta.id)
-    };
-    for entry in manifest.entries.iter().filter(is_noted) {
+    let notes = manifest
+        .entries
+        .iter()
+        .filter(|entry| noted_check(entry) == Some(&meta.id));
+    for entry in notes {
         out.found
             .retain(|finding| finding.subject.to_string() != entry.origin);
+
         let need = meta.needs.first().copied().unwrap_or(entry.need);
         let source = Source {
             need,

@@ -1,4 +1,6 @@
-//! What a written bundle shows anyway. The name of a volume is not taken out of messages because a variable has it too.
+//! Tracks the strings that a written bundle shows anyway, so that they are not masked in messages.
+//!
+//! For example, the name of a volume stays readable even if a withheld variable has the same value.
 
 use std::collections::BTreeSet;
 use swarm_facts::json_strings::Editor;
@@ -9,21 +11,22 @@ use swarm_redaction::Withheld;
 pub(super) struct Shown {
     /// Names, paths, and the kept parts of values.
     strings: BTreeSet<String>,
-    /// What programs wrote.
+    /// The output of programs.
     output: BTreeSet<String>,
 }
 
 impl Shown {
-    /// Notes a string of an artifact, with what is kept of it where that is less.
+    /// Records the string at a JSON path. `kept` is its harmless part, if some of it was withheld.
     pub(super) fn note(&mut self, path: &[String], text: &str, kept: Option<&str>) {
-        // The value of one label for Traefik names what stands in the key of another.
-        if let Some(name) = path
-            .last()
-            .and_then(|key| key.strip_prefix("traefik.")?.split('.').nth(2))
+        // The value of one Traefik label can refer to a name in the key of another, such as `traefik.http.routers.NAME.rule`.
+        let key = path.last().map_or("", String::as_str);
+        if let Some(label) = key.strip_prefix("traefik.")
+            && let Some(name) = label.split('.').nth(2)
         {
             self.strings.insert(name.to_owned());
         }
-        let (noted, text) = match path.last().map_or("", String::as_str) {
+
+        let (noted, text) = match key {
             key if OF_ENGINE.contains(&key) => return,
             key if OF_PROGRAMS.contains(&key) => (&mut self.output, text),
             _ => (&mut self.strings, kept.unwrap_or(text)),
@@ -33,21 +36,21 @@ impl Shown {
         }
     }
 
-    /// What remains to be taken out of messages and reports.
+    /// Returns the withheld words that are not shown anyway, and so must be masked in messages and reports.
     pub(super) fn remaining(self, mut withheld: Withheld) -> Withheld {
-        self.strings
-            .iter()
-            .for_each(|text| withheld.forget_phrases_in(text));
-        // A script prints the sentences that stand in it, and a diagnosis needs them.
-        self.output
-            .iter()
-            .for_each(|text| withheld.forget_sentences_in(text));
+        for text in &self.strings {
+            withheld.forget_phrases_in(text);
+        }
+        // A script prints sentences from its own source, and the diagnosis needs them.
+        for text in &self.output {
+            withheld.forget_sentences_in(text);
+        }
         withheld.forget_words_in(&Vec::from_iter(self.strings).join("\n"));
         withheld
     }
 }
 
-/// Reads an artifact that has no values.
+/// Records the strings of an artifact without changing them.
 impl Editor for Shown {
     fn string(&mut self, path: &[String], _: &[String], text: &str) -> Option<String> {
         self.note(path, text, None);

@@ -1,4 +1,4 @@
-//! Where values stand in the artifacts that are JSON.
+//! Finds the user-supplied values in JSON artifacts, and reduces them to their harmless parts.
 
 use super::shown::Shown;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ const NAMED_VALUE_KEYS: [&str; 15] = [
 const COMMANDS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
 const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
 /// Single values that may hold a login.
-const SINGLE: [&str; 6] = [
+const SINGLE_VALUE_KEYS: [&str; 6] = [
     "HttpProxy",
     "HttpsProxy",
     "Mirrors",
@@ -37,7 +37,7 @@ const SINGLE: [&str; 6] = [
     "value",
 ];
 /// Labels and options that Docker and this program set.
-const OWN: [&str; 4] = [
+const TRUSTED_PREFIXES: [&str; 4] = [
     "com.docker.swarm.",
     "com.docker.stack.",
     "com.docker.network.",
@@ -49,13 +49,13 @@ pub(super) struct Values {
     pub(super) harmless: Harmless,
     /// The strings that stay.
     pub(super) shown: Shown,
-    /// What is kept of each variable. The tasks and containers of a service repeat them.
+    /// A cache of the harmless part of each variable, because the tasks and containers of a service repeat them.
     entries: BTreeMap<String, String>,
-    /// Every string is a value, as in daemon.json.
+    /// Whether every string of the current artifact is a value, as in daemon.json.
     pub(super) everywhere: bool,
-    /// The values of the open container specification that were changed.
+    /// The original values that were withheld from the current `ContainerSpec`.
     changed: Vec<String>,
-    /// A number for each such list. Tasks are compared with their service, and may differ in a withheld value only.
+    /// A number for each distinct list of withheld values. It lets checks see that a task differs from its service in such a value.
     variants: BTreeMap<Vec<String>, usize>,
 }
 
@@ -71,13 +71,23 @@ impl Values {
         }
     }
 
-    fn kept(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
+    /// Returns `None` if the string is not a user-supplied value. `before` has the preceding strings of its list or object.
+    fn harmless_part(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
         let harmless = &mut self.harmless;
-        let (key, above) = path.split_last()?;
+        let (key, parent) = path.split_last()?;
         let key = key.as_str();
+
+        if maps_names_to_values(parent) {
+            if TRUSTED_PREFIXES
+                .iter()
+                .any(|prefix| key.starts_with(prefix))
+            {
+                return None;
+            }
+            return Some(harmless.value(key, text));
+        }
+
         Some(match key {
-            _ if is_named(above) && OWN.iter().any(|own| key.starts_with(own)) => return None,
-            _ if is_named(above) => harmless.value(key, text),
             _ if NAMED_VALUE_KEYS.contains(&key) => self
                 .entries
                 .entry(text.to_owned())
@@ -89,28 +99,29 @@ impl Values {
             }
             // The setting of an application follows its name.
             "value" => harmless.value(before.last().map_or("", String::as_str), text),
-            "Output" => health_output(harmless, text),
-            _ if self.everywhere || SINGLE.contains(&key) => harmless.value(key, text),
+            "Output" => withhold_health_output(harmless, text),
+            _ if self.everywhere || SINGLE_VALUE_KEYS.contains(&key) => harmless.value(key, text),
             _ => return None,
         })
     }
 }
 
-/// The output of a health check may be a whole page. Of its words only those of a refused connection stay.
-fn health_output(harmless: &mut Harmless, text: &str) -> String {
+/// The output of a health check may be a whole page, so it is withheld, except for the words "connection refused".
+fn withhold_health_output(harmless: &mut Harmless, text: &str) -> String {
     const REFUSED: &str = "connection refused";
     if !has_failure(text, Error::Refused) {
         return harmless.value("Output", text);
     }
+
     let before = text
         .to_ascii_lowercase()
         .find(REFUSED)
-        .map_or(text, |at| &text[..at]);
+        .map_or(text, |start| &text[..start]);
     format!("{} {REFUSED}", harmless.value("Output", before.trim_end()))
 }
 
 /// Whether the object below this path maps names to values.
-fn is_named(path: &[String]) -> bool {
+fn maps_names_to_values(path: &[String]) -> bool {
     match path {
         [.., log, config] if log == "LogConfig" => config == "Config",
         [.., last] => NAMED_VALUE_KEYS.contains(&last.as_str()),
@@ -120,12 +131,15 @@ fn is_named(path: &[String]) -> bool {
 
 impl Editor for Values {
     fn key(&mut self, path: &[String], key: &str) -> Option<String> {
-        is_named(path).then(|| self.harmless.name(key))
+        maps_names_to_values(path).then(|| self.harmless.name(key))
     }
 
     fn string(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
-        let kept = self.kept(path, before, text).filter(|kept| kept != text);
+        let kept = self
+            .harmless_part(path, before, text)
+            .filter(|kept| kept != text);
         self.shown.note(path, text, kept.as_deref());
+
         let kept = kept?;
         if path.iter().any(|key| key == "ContainerSpec") {
             self.changed.push(text.to_owned());
@@ -137,10 +151,12 @@ impl Editor for Values {
         Some(self.harmless.value("", text))
     }
 
+    /// Closes a `ContainerSpec` with the number that stands for its withheld values.
     fn end(&mut self, path: &[String]) -> Option<String> {
         if self.changed.is_empty() || path.last()? != "ContainerSpec" {
             return None;
         }
+
         let mut changed = std::mem::take(&mut self.changed);
         changed.sort();
         let next = self.variants.len();
