@@ -11,7 +11,7 @@ use swarm_facts::service::{Mount, Service};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Claim<'a>(&'a str);
 
-/// A value from a message that may stand in a command.
+/// A value from a message that is safe to use in a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Logged {
     value: String,
@@ -34,18 +34,18 @@ pub enum ValueOrigin {
     OwnRule,
 }
 
-/// Whether the program that wrote an error went on. Only the engine knows, so this is a fact beside the claim.
+/// The state of the program that wrote an error. It comes from the engine, so it can confirm a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Writer {
-    /// It still runs, so a request may have written the line.
+    /// The program still runs, so a request may have caused the line.
     Running,
-    /// The engine saw it exit.
+    /// The engine saw the program exit.
     Exited,
 }
 
 impl Logged {
-    /// `None` for a value that a command could take for more than one name: an option, a further field of one of docker's comma
-    /// lists, a template, or a path that climbs out of its folder. Quotes for the shell prevent none of these.
+    /// Returns `None` if a command could take the value for more than a name: an option, another field in one of docker's
+    /// comma-separated lists, a template, or a path that leaves its folder. Shell quoting prevents none of these.
     pub fn new(value: &str, origin: ValueOrigin) -> Option<Self> {
         let is_one_name = !value.is_empty()
             && !value.starts_with('-')
@@ -66,21 +66,20 @@ impl Logged {
 
 /// A path of a container that lies in one of its mounts.
 pub struct Mounted<'s> {
-    /// The mount.
     pub mount: &'s Mount,
     /// The path inside the container.
     pub path: Logged,
 }
 
 impl<'s> Mounted<'s> {
-    /// The innermost mount above the path.
+    /// Finds the innermost mount that contains the path.
     pub fn find(path: Logged, service: &'s Service) -> Option<Self> {
-        let above = service
+        let containing = service
             .mounts
             .iter()
             .filter(|mount| Path::new(&path.value).starts_with(&mount.target));
         Some(Self {
-            mount: above.max_by_key(|mount| mount.target.len())?,
+            mount: containing.max_by_key(|mount| mount.target.len())?,
             path,
         })
     }
@@ -92,7 +91,7 @@ impl<'s> Mounted<'s> {
             .unwrap_or(Path::new(""))
     }
 
-    /// The same file where the mount is at `root`.
+    /// The path that the file would have if the mount were at `root`.
     pub fn under(&self, root: &str) -> String {
         if self.below().as_os_str().is_empty() {
             root.to_owned()

@@ -15,7 +15,6 @@ pub enum Command {
     Shell(String),
     /// A request to whatever runs dockerd on the node.
     Engine {
-        /// What it is asked to do.
         #[serde(rename = "engine")]
         action: EngineAction,
         /// systemd, unless the node is seen to have another service manager.
@@ -24,40 +23,39 @@ pub enum Command {
     },
     /// The engine's log, through a filter: `{ log = "tail" }`.
     Log {
-        /// The command that reads it.
+        /// The command that the log is piped into.
         #[serde(rename = "log")]
         filter: String,
         /// The options of `journalctl` that shorten it, such as `--since -1h`.
         #[serde(default)]
         journal: Option<String>,
-        /// What prints the log, if the node is seen not to have it in the journal of `docker.service`.
+        /// The command that prints the log, if the node is known not to have it in the journal of `docker.service`.
         #[serde(skip)]
         reader: Option<String>,
     },
     /// The installation of packages with the node's own package manager: `{ install = "iptables" }`.
     Install {
-        /// Their names in Debian.
+        /// The package names on Debian.
         #[serde(rename = "install")]
         packages: String,
-        /// Their names in Red Hat's family, if those differ.
+        /// The package names on Red Hat and its derivatives, if they differ.
         #[serde(default)]
         rpm: Option<String>,
-        /// Whether they are installed already, and only too old.
+        /// Whether the packages are installed already, but too old.
         #[serde(default)]
         upgrade: bool,
-        /// That of the node, if it was examined.
+        /// The node's package manager, if the node was examined.
         #[serde(skip)]
         manager: PackageManager,
     },
     /// The return of a service to its previous specification.
     Rollback {
-        /// Its name, as one word for the shell.
+        /// The name of the service, quoted for the shell.
         #[serde(rename = "rollback")]
         service: String,
     },
     /// Another run of the doctor: `{ examine = "all-nodes" }`.
     Examine {
-        /// What it looks at.
         #[serde(rename = "examine")]
         nodes: Examined,
     },
@@ -74,7 +72,7 @@ pub enum Examined {
 }
 
 impl Command {
-    /// As it is typed.
+    /// The command line as the user would type it.
     pub fn line(&self) -> String {
         match self {
             Self::Shell(line) => line.clone(),
@@ -104,7 +102,7 @@ impl Command {
         }
     }
 
-    /// The same, after any command that it needs on this node.
+    /// The command line, preceded by any commands that it needs on this node.
     pub fn lines(&self) -> Vec<String> {
         match self {
             Self::Engine { action, service } => service.commands(*action),
@@ -112,7 +110,7 @@ impl Command {
         }
     }
 
-    /// The command of a table, after `fill` has put the values into its line.
+    /// Passes each template in the command through `fill`, which replaces its placeholders.
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {
             Self::Shell(template) => Self::Shell(fill(template)),

@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Effect {
-    /// It changes nothing.
+    /// Changes nothing.
     Reads,
-    /// It changes a setting or a file, and running tasks do not notice.
+    /// Changes a setting or a file without affecting running tasks.
     Configures,
-    /// It depends on what the operator finds and decides, or a rule of a user does not state it.
+    /// The effect depends on what the operator finds and decides, or a user's rule does not state it.
     #[default]
     Varies,
     /// An engine or a node comes back, and tasks start there.
     StartsTasks,
-    /// It changes an address, a route or a device that traffic may be using.
+    /// Changes an address, a route or a device that traffic may be using.
     ChangesTraffic,
     /// Swarm replaces the tasks of a service.
     RestartsTasks,
@@ -25,13 +25,13 @@ pub enum Effect {
     GrantsAccess,
     /// A node is drained or rebooted.
     EmptiesNode,
-    /// It removes something that can be made again, such as a network, an image or the entry of a node.
+    /// Removes something that can be recreated, such as a network, an image or the entry of a node.
     RemovesObject,
     /// All ports of the routing mesh are closed for a while.
     UnpublishesPorts,
     /// A node loses its role or its identity in the swarm, or the swarm is made again.
     ResetsMembership,
-    /// It deletes or overwrites data.
+    /// Deletes or overwrites data.
     LosesData,
 }
 
@@ -52,12 +52,12 @@ impl Effect {
         }
     }
 
-    /// Whether a pasted text is too little reason for it. A text is one fact at most.
+    /// Whether the step is too risky to recommend from a pasted text, which counts as one fact at most.
     pub fn needs_two_facts(self) -> bool {
         self >= Self::EmptiesNode
     }
 
-    /// What it costs, as a sentence. `None` where it costs nothing, or where that is not known.
+    /// A sentence that warns of the effect. `None` if it is harmless or unknown.
     pub fn warning(self) -> Option<&'static str> {
         Some(match self {
             Self::Reads | Self::Configures | Self::Varies => return None,
@@ -84,7 +84,7 @@ impl Effect {
 pub enum Risk {
     /// Running tasks are not affected.
     Safe,
-    /// It depends on what a person finds and decides.
+    /// The risk depends on what a person finds and decides.
     Manual,
     /// Tasks or an engine restart, or traffic or access changes.
     Disruptive,
@@ -93,7 +93,7 @@ pub enum Risk {
 }
 
 impl Risk {
-    /// As in reports, options and JSON.
+    /// The name used in reports, options and JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Safe => "safe",

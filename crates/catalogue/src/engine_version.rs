@@ -2,7 +2,7 @@
 
 use std::fmt;
 use swarm_facts::Host;
-use swarm_facts::log::{Line, Log};
+use swarm_facts::log::Log;
 
 /// The version of an engine: `29.2.1`, `20.10.24+dfsg1`, `17.03.2-ce`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
@@ -15,14 +15,13 @@ impl EngineVersion {
         let mut numbers = text
             .split(|char: char| !char.is_ascii_digit())
             .map(|part| part.parse().ok());
-        Some(Self(
-            numbers.next()??,
-            numbers.next()??,
-            numbers.next().flatten().unwrap_or(0),
-        ))
+        let major = numbers.next()??;
+        let minor = numbers.next()??;
+        let patch = numbers.next().flatten().unwrap_or(0);
+        Some(Self(major, minor, patch))
     }
 
-    /// The version that the engine of a host answers with; where it does not answer, the one that it logged last.
+    /// The version that the host's engine reports, or the one in its log if it does not answer.
     pub fn of_host(host: &Host) -> Option<Self> {
         match host.version.get() {
             Ok(version) => Self::parse(&version.engine),
@@ -32,14 +31,11 @@ impl EngineVersion {
 
     /// The version that the engine logged when it last started.
     pub fn of_log(log: &Log) -> Option<Self> {
-        let version = |line: &Line| {
-            let field = line.fields.get("version")?;
-            if line.message != "Docker daemon" {
-                return None;
-            }
-            Self::parse(field)
-        };
-        log.lines.iter().rev().find_map(version)
+        log.lines
+            .iter()
+            .rev()
+            .filter(|line| line.message == "Docker daemon")
+            .find_map(|line| Self::parse(line.fields.get("version")?))
     }
 }
 

@@ -1,4 +1,4 @@
-//! A row with the values of one text, and the pass that puts them into its templates.
+//! A known error that was found in a text, and the filling of its templates with the values from that text.
 
 use super::{ErrorSource, Kind, Meaning, Row, When};
 use crate::claim::{Claim, Logged, ValueOrigin};
@@ -10,20 +10,19 @@ use swarm_rows::Text;
 /// A known error in a text.
 #[derive(Clone, Debug)]
 pub struct ErrorMatch {
-    /// Its row.
     pub row: &'static Row,
     text: String,
     values: BTreeMap<String, Value>,
 }
 
-/// What fills a placeholder, with its origin.
+/// The value of a placeholder, by how far it can be trusted.
 #[derive(Clone, Debug)]
 enum Value {
-    /// A check has it from the engine's API or from the kernel.
+    /// From the engine's API or from the kernel.
     Fact(String),
-    /// It is from the text, and may stand in a command.
+    /// From the text, and safe to use in a command.
     Logged(Logged),
-    /// It is from the text, and only for sentences.
+    /// From the text, and only for use in sentences.
     Claim(String),
 }
 
@@ -37,28 +36,31 @@ impl Value {
 }
 
 impl ErrorMatch {
-    /// The row with what its patterns find in the text. The first value of each name counts.
+    /// Extracts the values of the row's placeholders from the text. If several patterns fill a name, the first wins.
     pub fn of(row: &'static Row, text: &str) -> Self {
-        Self::new(
-            row,
-            text,
-            row.place().is_some_and(ErrorSource::is_of_program),
-        )
+        if row.place().is_some_and(ErrorSource::is_of_program) {
+            Self::in_program_output(row, text)
+        } else {
+            Self::new(row, text, Some(ValueOrigin::EngineMessage))
+        }
     }
 
-    pub(crate) fn new(row: &'static Row, text: &str, is_of_program: bool) -> Self {
+    /// Values in a program's output are only claims, unless the user's own row asks for them.
+    pub(crate) fn in_program_output(row: &'static Row, text: &str) -> Self {
+        Self::new(row, text, row.is_own.then_some(ValueOrigin::OwnRule))
+    }
+
+    /// Without a trusted `origin`, all values are claims.
+    fn new(row: &'static Row, text: &str, origin: Option<ValueOrigin>) -> Self {
         let prepared = Text::of(text);
+        // In reverse, so that earlier patterns overwrite the values of later ones.
         let patterns = row
             .patterns
             .iter()
             .chain(&row.also)
             .chain(&row.values)
             .rev();
-        let origin = if is_of_program {
-            row.is_own.then_some(ValueOrigin::OwnRule)
-        } else {
-            Some(ValueOrigin::EngineMessage)
-        };
+
         let mut values = BTreeMap::new();
         for (name, value) in patterns.flat_map(|pattern| pattern.values(&prepared)) {
             let logged = if is_cut(value, text) {
@@ -78,25 +80,25 @@ impl ErrorMatch {
         }
     }
 
-    /// What the text means in a circumstance, if that holds.
+    /// Switches to the row for the circumstance `when`, if that `holds` and such a row matches.
     pub fn when(self, when: When, holds: bool) -> Self {
-        let replaces = |row: &&Row| {
-            row.when == Some(when)
-                && (row.instead_of.is_empty() || row.instead_of.contains(&self.row.id))
-                && row.matches(&Text::of(&self.text))
-        };
-        let rows = if holds {
-            self.row
-                .place()
-                .map(|place| place.rows())
-                .unwrap_or_default()
-        } else {
-            Default::default()
-        };
-        match rows.iter().find(replaces) {
+        if !holds {
+            return self;
+        }
+
+        let rows = self.row.place().map(ErrorSource::rows).unwrap_or_default();
+        match rows
+            .iter()
+            .find(|row| row.when == Some(when) && self.is_replaceable_by(row))
+        {
             Some(row) => Self { row, ..self },
             None => self,
         }
+    }
+
+    fn is_replaceable_by(&self, row: &Row) -> bool {
+        let replaces_this_row = row.instead_of.is_empty() || row.instead_of.contains(&self.row.id);
+        replaces_this_row && row.matches(&Text::of(&self.text))
     }
 
     /// Adds a value from other facts.
@@ -106,7 +108,7 @@ impl ErrorMatch {
         self
     }
 
-    /// Admits to its commands the claims that the settings of the service confirm.
+    /// Allows claims in commands if the settings of the service confirm them.
     pub fn confirmed_by(mut self, service: &Service) -> Self {
         for value in self.values.values_mut() {
             if let Value::Claim(text) = value
@@ -126,12 +128,12 @@ impl ErrorMatch {
             .map(Value::text)
     }
 
-    /// The value of a placeholder, whoever wrote it.
+    /// The value of a placeholder, whether or not it can be trusted.
     pub fn claim(&self, name: &str) -> Option<Claim<'_>> {
         self.values.get(name).map(|value| Claim::new(value.text()))
     }
 
-    /// The values from the text that the commands of the remedy have.
+    /// The values from the text that appear in the remedy's commands.
     pub fn logged(&self) -> Vec<Logged> {
         let mut logged = Vec::new();
         for (name, value) in &self.values {
@@ -148,7 +150,6 @@ impl ErrorMatch {
         logged
     }
 
-    /// Whether its row is of this kind.
     pub fn is(&self, kind: Kind) -> bool {
         self.row.kind == Some(kind)
     }
@@ -158,12 +159,10 @@ impl ErrorMatch {
         self.filled(&self.row.cause)
     }
 
-    /// What to do.
     pub fn remedy(&self) -> String {
         self.filled(&self.row.remedy)
     }
 
-    /// The commands of the remedy.
     pub fn commands(&self) -> Vec<String> {
         self.row
             .commands
@@ -172,9 +171,17 @@ impl ErrorMatch {
             .collect()
     }
 
-    /// Its meanings.
+    /// The possible meanings of the text, with their values filled in.
     pub fn meanings(&self) -> Vec<Meaning> {
-        let filled = |meaning: &Meaning| Meaning {
+        self.row
+            .meanings
+            .iter()
+            .map(|meaning| self.fill_meaning(meaning))
+            .collect()
+    }
+
+    fn fill_meaning(&self, meaning: &Meaning) -> Meaning {
+        Meaning {
             cause: self.filled(&meaning.cause),
             commands: meaning
                 .commands
@@ -183,11 +190,10 @@ impl ErrorMatch {
                 .collect(),
             remedy: meaning.remedy.as_ref().map(|remedy| self.filled(remedy)),
             shown_by: None,
-        };
-        self.row.meanings.iter().map(filled).collect()
+        }
     }
 
-    /// How many characters of the text its patterns demand. The more, the less likely another program wrote it.
+    /// How many characters the row's patterns require. The more there are, the less likely the match is a coincidence.
     pub fn weight(&self) -> usize {
         let text = Text::of(&self.text);
         let longest = self
@@ -197,28 +203,38 @@ impl ErrorMatch {
             .filter(|pattern| pattern.is_in(&text))
             .map(|pattern| pattern.length)
             .max();
-        longest.unwrap_or(0) + self.row.also.iter().map(|it| it.length).sum::<usize>()
+        longest.unwrap_or(0)
+            + self
+                .row
+                .also
+                .iter()
+                .map(|pattern| pattern.length)
+                .sum::<usize>()
     }
 
-    /// A text with its values.
+    /// Fills in the placeholders of a sentence.
     pub fn filled(&self, template: &str) -> String {
         fill(template, |name, _| {
             self.values.get(name).map(|value| value.text().to_owned())
         })
     }
 
-    /// A command with its values. A claim stays a placeholder in capitals.
+    /// Fills in the placeholders of a command. A claim is left as a placeholder in capitals.
     pub fn command(&self, template: &Command) -> Command {
-        template.filled(|line| self.line(line))
+        template.filled(|line| self.fill_shell_line(line))
     }
 
-    /// Each value is one word for the shell. Where the template may have opened quotes, only a value that needs none is safe.
-    fn line(&self, template: &str) -> String {
+    /// Quotes each value for the shell. If the template may have opened quotes itself, only a value that needs none is safe.
+    fn fill_shell_line(&self, template: &str) -> String {
         fill(template, |name, before| {
             let value = self.value(name)?;
-            let is_open =
+            let may_be_in_quotes =
                 before.contains(['"', '`', '\\']) || before.matches('\'').count() % 2 == 1;
-            Some(shell_quote(value)).filter(|quoted| !is_open || quoted == value)
+            let quoted = shell_quote(value);
+            if may_be_in_quotes && quoted != value {
+                return None;
+            }
+            Some(quoted)
         })
     }
 }
@@ -236,23 +252,32 @@ fn is_cut(value: &str, text: &str) -> bool {
             .is_some_and(|(before, _)| before.ends_with(value))
 }
 
-/// Replaces each `{name}` in one pass, by its name in capitals where it has no value. `value` also gets the template before it.
-/// `{{end}}` of Go and `${name}` of a shell stay.
+/// Replaces each `{name}` with its value, or with `NAME` if it has none. The values are not searched for further placeholders.
+///
+/// `value` gets the name and the part of the template before it.
 pub fn fill(template: &str, mut value: impl FnMut(&str, &str) -> Option<String>) -> String {
-    let is_name = |name: &&str| {
-        !name.is_empty() && name.chars().all(|it| it.is_ascii_lowercase() || it == '_')
-    };
-    let (mut filled, mut done) = (String::new(), 0);
-    for (at, _) in template.match_indices('{') {
-        let (before, rest) = (&template[..at], &template[at + 1..]);
-        let name = rest.split_once('}').map(|(name, _)| name).filter(is_name);
-        if before.ends_with(['{', '$']) {
-            continue;
+    let mut filled = String::new();
+    let mut copied = 0;
+    for (brace, _) in template.match_indices('{') {
+        if let Some(name) = placeholder_at(template, brace) {
+            filled += &template[copied..brace];
+            filled += &value(name, &template[..brace]).unwrap_or_else(|| name.to_ascii_uppercase());
+            copied = brace + name.len() + 2;
         }
-        let Some(name) = name else { continue };
-        filled += &template[done..at];
-        filled += &value(name, before).unwrap_or_else(|| name.to_ascii_uppercase());
-        done = at + name.len() + 2;
     }
-    filled + &template[done..]
+    filled + &template[copied..]
+}
+
+fn placeholder_at(template: &str, brace: usize) -> Option<&str> {
+    // Go's `{{end}}` and the shell's `${name}` are not placeholders.
+    if template[..brace].ends_with(['{', '$']) {
+        return None;
+    }
+
+    let (name, _) = template[brace + 1..].split_once('}')?;
+    let is_name = !name.is_empty()
+        && name
+            .chars()
+            .all(|char| char.is_ascii_lowercase() || char == '_');
+    is_name.then_some(name)
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-/// What checks do with an error, besides showing it.
+/// A class of errors that checks treat specially. Words in backticks are placeholders that the matching rows fill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -14,13 +14,13 @@ pub enum Kind {
     WithoutHost,
     /// Another program holds the lock on its data.
     DataInUse,
-    /// Its data is damaged; the order of its updates may show why.
+    /// A program's data is damaged; the update order of its service may show why.
     DamagedData,
     /// The container itself lacks something, so no client is to blame.
     OwnResource,
-    /// The same for a write to `name`; the remedy makes its mount, or the root file system, writable.
+    /// The container cannot write to `name`; the remedy makes its mount, or the root file system, writable.
     ReadOnly,
-    /// The same for a full file system; the remedy enlarges a tmpfs.
+    /// A file system of the container is full; the remedy enlarges a tmpfs.
     NoSpace,
     /// The remedy returns to the image before the last update, else to the version `name`.
     EarlierImage,
@@ -58,7 +58,7 @@ pub enum Kind {
     DamagedDatabase,
     /// A line of any program reports an error.
     AnyError,
-    /// A program calls its line less than an error.
+    /// A program logs the line at a level below error.
     Mild,
     /// A member of a cluster cannot connect to another.
     PeerUnreached,
@@ -82,11 +82,11 @@ pub enum Kind {
     BlockedPort,
     /// A warning reports a failure, not a fallback.
     Failure,
-    /// Healthy engines write it while services, tasks and networks change.
+    /// Healthy engines log this while services, tasks and networks change.
     Routine,
-    /// The same, unless it is repeated over a minute.
+    /// Like [`Self::Routine`], unless the line is repeated over a minute.
     RoutineUnlessRepeated,
-    /// A healthy member writes it until it has joined its cluster.
+    /// A healthy member logs this until it has joined its cluster.
     Joining,
     /// A member is connected to its cluster.
     Connected,
@@ -114,11 +114,11 @@ pub enum Kind {
     StartLimit,
     /// The engine does not start because of an option that swarm mode refuses, an unknown flag, or the commands of its unit.
     SettingsRefused,
-    /// containerd exits with it.
+    /// The error with which containerd exits.
     ContainerdExit,
     /// The program was built for another release of the distribution.
     LoaderError,
-    /// dockerd exits with it, if it has no level.
+    /// The error with which dockerd exits, if the line has no log level.
     EngineExit,
     /// The Go runtime ends a program because threads or memory ran out.
     Exhaustion,
@@ -172,7 +172,7 @@ pub enum Kind {
     GossipOverloaded,
     /// An interface lost its link.
     LinkLost,
-    /// An interface stopped to send.
+    /// An interface stopped sending.
     InterfaceHang,
     /// A connection was refused.
     Refused,
@@ -182,7 +182,7 @@ pub enum Kind {
     NoRoute,
     /// The other side reset a connection.
     Reset,
-    /// The firewall of the sender kept a packet.
+    /// The sender's own firewall blocked a packet.
     NotSent,
     /// Two nodes have different gossip keys.
     OtherKeys,
@@ -268,7 +268,7 @@ pub enum Kind {
     StopFailed,
     /// NiFi refuses the host of a request, with these `words`.
     HostRefused,
-    /// The same because its certificate lacks the name.
+    /// NiFi refuses the host of a request because its certificate lacks the name.
     NameNotCertified,
     /// The embedded DNS server drops queries of a `client` while more than a `limit` wait.
     QueriesDropped,
@@ -312,13 +312,13 @@ pub enum Kind {
     WriteRefused,
     /// A program writes about a password.
     AboutPassword,
-    /// A line of the stack of a panic is no call of the program itself.
+    /// A frame in the stack trace of a panic that is not part of the program itself.
     RuntimeFrame,
     /// A manager command was given to another node.
     NotManager,
-    /// The same on a worker.
+    /// A manager command was run on a worker.
     AskedWorker,
-    /// The same on a host that is in no swarm.
+    /// A manager command was run on a host that is not in a swarm.
     AskedOutsider,
     /// The engine answers a request with an error.
     Answer,
@@ -328,7 +328,7 @@ pub enum Kind {
     DatabaseRefusal,
     /// A database lacks a table or a schema; its volume may show why.
     MissingData,
-    /// A program logs it once, and goes on without what has failed.
+    /// A program logs the error once, and keeps running without the part that failed.
     Lasting,
     /// A proxy has turned a request away at a limit of its own.
     RequestLimit,

@@ -1,5 +1,9 @@
 //! The catalogue of known errors: what a text means and what to do about it, as rows in `errors/*.toml`.
 //! `docs/rules/errors.md` describes the format.
+//!
+//! Start at [`KnownErrors::find`]. It looks up a text among the [`Row`]s of one [`ErrorSource`], and returns an [`ErrorMatch`],
+//! which fills the row's cause and remedy with values from the text. [`claim`] decides which of those values may go into a
+//! command. A check that only needs to classify a line calls [`shows`] with a [`Kind`].
 
 pub mod claim;
 mod command;
@@ -36,7 +40,7 @@ use swarm_rows::Text;
 #[doc(hidden)]
 pub use self::{ErrorMatch as Found, ErrorSource as Place};
 
-/// The rows of a user, and behind them the built-in ones. The first row that matches a text explains it.
+/// The user's rows, followed by the built-in ones. The first row that matches a text explains it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KnownErrors {
     /// The rows of the user.
@@ -54,59 +58,59 @@ impl KnownErrors {
             .filter(move |row| row.when.is_none() && row.matches(&text))
     }
 
-    /// What a text from this place means.
+    /// Finds the first row that matches a text from this place.
     pub fn find(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         self.matching(place, text)
             .next()
             .map(|row| ErrorMatch::of(row, text))
     }
 
-    /// What a program's line means by the rows for pasted text. Its values are only claims.
+    /// Looks up a program's line among the rows for pasted text. Its values are only claims.
     pub fn find_as_pasted(self, line: &str) -> Option<ErrorMatch> {
         let row = [ErrorSource::Output, ErrorSource::Symptom]
             .into_iter()
             .find_map(|place| self.matching(place, line).next())?;
-        Some(ErrorMatch::new(row, line, true))
+        Some(ErrorMatch::in_program_output(row, line))
     }
 
-    /// The one row whose words begin with the last clauses of a text that was cut off, or with a sample that has all of it.
+    /// Identifies a text whose end was cut off. Returns `None` unless exactly one row fits.
+    ///
+    /// A row fits if one of its phrases starts with the last clauses of the text, or if one of its samples contains the text.
     pub fn begun(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
-        const SHORTEST: usize = 14;
         let lower = text.to_ascii_lowercase();
-        let starts = [0]
-            .into_iter()
-            .chain(lower.match_indices(": ").map(|(at, _)| at + 2));
-        let ends = starts.map(|at| lower[at..].trim_start_matches('-'));
-        let ends: Vec<&str> = ends.filter(|end| end.len() >= SHORTEST).collect();
-        // A few letters after words that many messages begin with decide nothing.
-        let is_telling =
-            text.len() >= 2 * SHORTEST && text.rsplit(": ").next().is_some_and(|end| end.len() > 5);
-        let rows = self.rows(place).filter(|row| {
-            let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
-            let has_all =
-                |sample: &String| is_telling && sample.to_ascii_lowercase().contains(&lower);
-            row.when.is_none()
-                && (phrases.any(|phrase| ends.iter().any(|end| phrase.starts_with(end)))
-                    || row.samples.iter().any(has_all))
-        });
+        let tails = clause_tails(&lower);
+        // Many messages start with the same words, so a few letters after those are not enough to search the samples.
+        let last_clause = text.rsplit(": ").next().unwrap_or_default();
+        let is_distinctive = text.len() >= 2 * MIN_TAIL_LENGTH && last_clause.len() > 5;
+
+        let rows = self
+            .rows(place)
+            .filter(|row| row.when.is_none())
+            .filter(|row| {
+                has_phrase_starting_with(row, &tails)
+                    || (is_distinctive && has_sample_containing(row, &lower))
+            });
         only(rows).map(|row| ErrorMatch::of(row, ""))
     }
 
-    /// The one row with a sample that has all of a text, and that needs those words to select the row.
+    /// Identifies a fragment of a message by the samples that contain it. Returns `None` unless exactly one row fits.
     pub fn around(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         let lower = text.to_ascii_lowercase();
-        let rows = self.rows(place).filter(|row| {
-            row.when.is_none()
-                && row.samples.iter().any(|sample| {
-                    let sample = sample.to_ascii_lowercase();
-                    let is_selected =
-                        |text: &str| self.matching(place, text).any(|it| it.id == row.id);
-                    sample.contains(&lower)
-                        && is_selected(&sample)
-                        && !is_selected(&sample.replace(&lower, ""))
-                })
-        });
+        let rows = self
+            .rows(place)
+            .filter(|row| row.when.is_none() && self.depends_on_fragment(place, row, &lower));
         only(rows).map(|row| ErrorMatch::of(row, ""))
+    }
+
+    /// Whether a sample of the row would no longer match it without the fragment.
+    fn depends_on_fragment(self, place: ErrorSource, row: &Row, fragment: &str) -> bool {
+        let matches_row = |text: &str| self.matching(place, text).any(|other| other.id == row.id);
+        row.samples.iter().any(|sample| {
+            let sample = sample.to_ascii_lowercase();
+            sample.contains(fragment)
+                && matches_row(&sample)
+                && !matches_row(&sample.replace(fragment, ""))
+        })
     }
 
     /// The first row that matches any of several texts.
@@ -121,33 +125,57 @@ impl KnownErrors {
     }
 
     fn rows(self, place: ErrorSource) -> impl Iterator<Item = &'static Row> {
-        // The errors that end a program count wherever those count that it may survive.
-        let before = (place == ErrorSource::Program).then_some(ErrorSource::ProgramExit);
+        // A search for the errors that a program may survive also covers the fatal ones, which come first.
+        let fatal_errors = (place == ErrorSource::Program).then_some(ErrorSource::ProgramExit);
         let own = self
             .own
             .iter()
             .copied()
-            .filter(move |row| [Some(place), before].contains(&row.place()));
-        own.chain(
-            before
-                .into_iter()
-                .chain([place])
-                .flat_map(ErrorSource::rows),
-        )
+            .filter(move |row| [Some(place), fatal_errors].contains(&row.place()));
+        let built_in = fatal_errors
+            .into_iter()
+            .chain([place])
+            .flat_map(ErrorSource::rows);
+        own.chain(built_in)
     }
 }
 
-/// Whether a text is a sign of this kind.
+const MIN_TAIL_LENGTH: usize = 14;
+
+/// For `a: b: c`, returns those of `a: b: c`, `b: c` and `c` that are long enough to identify a message.
+fn clause_tails(text: &str) -> Vec<&str> {
+    let later_clauses = text
+        .match_indices(": ")
+        .map(|(colon, _)| &text[colon + 2..]);
+    std::iter::once(text)
+        .chain(later_clauses)
+        .map(|tail| tail.trim_start_matches('-'))
+        .filter(|tail| tail.len() >= MIN_TAIL_LENGTH)
+        .collect()
+}
+
+fn has_phrase_starting_with(row: &Row, prefixes: &[&str]) -> bool {
+    let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
+    phrases.any(|phrase| prefixes.iter().any(|prefix| phrase.starts_with(prefix)))
+}
+
+fn has_sample_containing(row: &Row, lowercase_text: &str) -> bool {
+    row.samples
+        .iter()
+        .any(|sample| sample.to_ascii_lowercase().contains(lowercase_text))
+}
+
+/// Whether a text matches a sign of this kind. Signs are the rows in `errors/sign.toml`.
 pub fn shows(kind: Kind, text: &str) -> bool {
-    row_of(kind, text).is_some()
+    find_sign(kind, text).is_some()
 }
 
-/// The sign of this kind in a text.
+/// Like [`shows`], but returns the match with its values.
 pub fn match_signature(kind: Kind, text: &str) -> Option<ErrorMatch> {
-    row_of(kind, text).map(|row| ErrorMatch::of(row, text))
+    find_sign(kind, text).map(|row| ErrorMatch::of(row, text))
 }
 
-/// The first of these kinds of which a text has a sign.
+/// Finds the first of these kinds that the text shows.
 pub fn first_sign(kinds: &[Kind], text: &str) -> Option<(Kind, ErrorMatch)> {
     kinds
         .iter()
@@ -160,38 +188,40 @@ impl Kind {
         self.signs().first().map_or("", |row| &row.cause)
     }
 
-    /// Its rows among the signs. Checks ask for them with each line of a log.
+    /// The signs of this kind. They are indexed, because checks ask for them for every line of a log.
     fn signs(self) -> &'static [&'static Row] {
         static SIGNS: LazyLock<BTreeMap<Option<Kind>, Vec<&Row>>> = LazyLock::new(|| {
             let mut signs = BTreeMap::<_, Vec<_>>::new();
-            ErrorSource::Sign
-                .rows()
-                .iter()
-                .for_each(|row| signs.entry(row.kind).or_default().push(row));
+            for row in ErrorSource::Sign.rows() {
+                signs.entry(row.kind).or_default().push(row);
+            }
             signs
         });
         SIGNS.get(&Some(self)).map_or(&[], Vec::as_slice)
     }
 }
 
-fn row_of(kind: Kind, text: &str) -> Option<&'static Row> {
-    let text = Some(text).filter(|text| !text.is_empty()).map(Text::of)?;
+fn find_sign(kind: Kind, text: &str) -> Option<&'static Row> {
+    if text.is_empty() {
+        return None;
+    }
+    let text = Text::of(text);
     kind.signs().iter().copied().find(|row| row.matches(&text))
 }
 
-/// Whether a line of a container's log is about a member's own address, or says that it has its cluster or lacks it. The collector
-/// keeps such lines.
+/// Whether a container's log line is about a cluster member's own address, or about joining or losing its cluster. The
+/// collector keeps such lines.
 pub fn is_about_member(line: &str) -> bool {
     let text = Text::of(line);
-    let is_of_address =
+    let is_about_address =
         |row: &&Row| matches!(row.kind, Some(Kind::BindFailed | Kind::MemberSetting));
-    let of_cluster = [ErrorSource::AppCluster, ErrorSource::Nifi]
+    let cluster_rows = [ErrorSource::AppCluster, ErrorSource::Nifi]
         .into_iter()
         .flat_map(ErrorSource::rows);
     let mut rows = ErrorSource::Sign
         .rows()
         .iter()
-        .filter(is_of_address)
-        .chain(of_cluster);
+        .filter(is_about_address)
+        .chain(cluster_rows);
     rows.any(|row| row.matches(&text) || row.over.iter().any(|pattern| pattern.is_in(&text)))
 }

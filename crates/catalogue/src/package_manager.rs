@@ -19,15 +19,13 @@ pub enum PackageManager {
 }
 
 impl PackageManager {
-    /// That of a node.
     pub fn new(os: &OsRelease) -> Self {
-        let families = || std::iter::once(&os.id).chain(&os.id_like);
-        let is = |names: &[&str]| families().any(|family| names.contains(&family.as_str()));
+        let is_like = |names: &[&str]| belongs_to_family(os, names);
         let predates_dnf = os.kernel.contains(".el7") || os.kernel.contains(".amzn2.");
 
-        if is(&["debian", "ubuntu"]) {
+        if is_like(&["debian", "ubuntu"]) {
             Self::Apt
-        } else if is(&[
+        } else if is_like(&[
             "rhel",
             "centos",
             "fedora",
@@ -37,7 +35,7 @@ impl PackageManager {
             "ol",
         ]) {
             if predates_dnf { Self::Yum } else { Self::Dnf }
-        } else if is(&[
+        } else if is_like(&[
             "suse",
             "sles",
             "opensuse",
@@ -71,10 +69,15 @@ impl PackageManager {
             (Self::Apt, Some(command)) => format!("{command} {deb}"),
             (_, Some(command)) => format!("{command} {rpm}"),
             (_, None) => {
-                let [apt, dnf] =
-                    [Self::Apt, Self::Dnf].map(|manager| manager.line(is_upgrade, deb, rpm));
+                let apt = Self::Apt.line(is_upgrade, deb, rpm);
+                let dnf = Self::Dnf.line(is_upgrade, deb, rpm);
                 format!("{apt}  # on Red Hat: {dnf}")
             }
         }
     }
+}
+
+fn belongs_to_family(os: &OsRelease, names: &[&str]) -> bool {
+    let mut ids = std::iter::once(&os.id).chain(&os.id_like);
+    ids.any(|id| names.contains(&id.as_str()))
 }

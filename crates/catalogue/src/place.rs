@@ -9,14 +9,14 @@ struct File {
     error: Vec<Row>,
 }
 
-fn read(files: &[&str]) -> Vec<Row> {
+fn parse_rows(files: &[&str]) -> Vec<Row> {
     files
         .iter()
         .flat_map(|text| embedded::<File>(text).error)
         .collect()
 }
 
-/// Declares the places: `Name "what begins its ids" "what the text is" [values that the check adds] [files, in order];`
+/// Declares the places: `Variant "id prefix" "description" [placeholders that the check fills] [files, in order];`
 macro_rules! places {
     ($($place:ident $name:literal $text:literal [$($value:literal),*] [$($file:literal),*];)*) => {
         /// Where a text occurs. The same words mean different things in different places.
@@ -24,29 +24,28 @@ macro_rules! places {
         pub enum ErrorSource { $(#[doc = $text] $place,)* }
 
         impl ErrorSource {
-            /// All of them.
             pub const ALL: &'static [Self] = &[$(Self::$place),*];
 
-            /// What the ids of its rows begin with.
+            /// The prefix of the IDs of this place's rows.
             pub fn name(self) -> &'static str {
                 match self { $(Self::$place => $name,)* }
             }
 
-            /// What the text is.
+            /// Describes the texts that occur in this place.
             pub fn text(self) -> &'static str {
                 match self { $(Self::$place => $text,)* }
             }
 
-            /// The placeholders that are filled from other facts than the text.
+            /// The placeholders that are filled from facts instead of from the text.
             pub fn values(self) -> &'static [&'static str] {
                 match self { $(Self::$place => &[$($value),*],)* }
             }
 
-            /// Its built-in rows, which are read when they are first needed.
+            /// The built-in rows, which are parsed on first use.
             pub fn rows(self) -> &'static [Row] {
                 match self { $(Self::$place => {
                     static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
-                        read(&[$(include_str!(concat!("../errors/", $file, ".toml"))),*])
+                        parse_rows(&[$(include_str!(concat!("../errors/", $file, ".toml"))),*])
                     });
                     &ROWS
                 })* }

@@ -54,18 +54,20 @@ pub struct RefusedKey {
 }
 
 impl RefusedKey {
-    /// Whether these keys end with one of its paths.
+    /// Whether the keys end with one of the `paths`.
     pub fn is_about(&self, keys: &[String]) -> bool {
-        let ends_with = |path: &String| {
-            let mut keys = keys.iter().rev();
-            path.rsplit('.').all(|part| match (part, keys.next()) {
-                (_, None) => part.is_empty(),
-                ("#", Some(key)) => key.parse::<u32>().is_ok(),
-                (_, Some(key)) => part == "*" || part == key,
-            })
-        };
-        self.paths.iter().any(ends_with)
+        self.paths.iter().any(|path| ends_with_path(keys, path))
     }
+}
+
+/// In the dotted path, `*` matches any key, `#` matches a list index, and a leading dot matches the top level.
+fn ends_with_path(keys: &[String], path: &str) -> bool {
+    let mut keys = keys.iter().rev();
+    path.rsplit('.').all(|part| match (part, keys.next()) {
+        (_, None) => part.is_empty(),
+        ("#", Some(key)) => key.parse::<u32>().is_ok(),
+        (_, Some(key)) => part == "*" || part == key,
+    })
 }
 
 #[derive(Deserialize)]
@@ -86,15 +88,15 @@ pub struct DataFolder {
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LoopbackServer {
-    /// The words that start it; the first may have a path before it.
+    /// The command that starts the server. The first word may have a path before it.
     pub words: Vec<String>,
-    /// Options with the address, with or without a port behind it. An empty one is the first argument behind the words.
+    /// Options that set the address, with or without a port. An empty string stands for the first argument after the command.
     pub options: Vec<String>,
     /// Variables with the address.
     pub variables: Vec<String>,
     /// Options that make it listen elsewhere, such as a socket or a configuration file.
     pub otherwise: Vec<String>,
-    /// What to write.
+    /// The setting to recommend.
     pub fix: String,
 }
 
@@ -111,11 +113,11 @@ pub struct Lacking {
 pub struct ApiClient {
     /// The repository without a registry.
     pub repository: String,
-    /// The API version that it requests, from this version of the image on.
+    /// Pairs of an image version and the API version that the client requests from then on.
     pub requests: Vec<(EngineVersion, (u16, u16))>,
-    /// The versions from which on it negotiates: one for each line of releases, the newest last.
+    /// The first version of each release line that negotiates the API version, the newest last.
     pub negotiates: Vec<EngineVersion>,
-    /// What to use where no version negotiates.
+    /// The replacement to recommend if no version negotiates.
     #[serde(default)]
     pub instead: String,
 }
@@ -126,14 +128,13 @@ pub struct CachingProxy {
     pub images: Vec<String>,
     /// The first words of the lines that name a server.
     pub directives: Vec<String>,
-    /// What such a line has where it resolves names again, and whether it counts anywhere in the file.
+    /// The word that makes the proxy resolve names again.
     pub again: String,
+    /// Whether that word counts anywhere in the file, or only on the server's line.
     pub for_whole_file: bool,
-    /// What to do.
     pub fix: String,
 }
 
-/// Whether one of these lists has the word.
 pub fn has(list: &[String], word: &str) -> bool {
-    list.iter().any(|it| it == word)
+    list.iter().any(|entry| entry == word)
 }

@@ -1,4 +1,4 @@
-//! Values as words of a command. Names come from the cluster, and operators paste what we print.
+//! Quotes values for commands. Names come from the cluster, and operators paste what we print.
 
 use std::fmt::Write as _;
 
@@ -8,6 +8,7 @@ pub fn shell_quote(text: &str) -> String {
     if text.bytes().all(is_printable) {
         return quote_word(text);
     }
+
     // A command substitution drops line breaks at the end. Only `$'\n'` can write those, which an old dash lacks.
     let body = text.trim_end_matches('\n');
     if body.len() < text.len() {
@@ -17,6 +18,7 @@ pub fn shell_quote(text: &str) -> String {
             r"\n".repeat(text.len() - body.len())
         );
     }
+
     let mut escaped = String::new();
     for byte in text.bytes() {
         match byte {
@@ -30,7 +32,7 @@ pub fn shell_quote(text: &str) -> String {
     format!("\"$(printf %b {})\"", quote_word(&escaped))
 }
 
-/// One word of a value that docker splits by itself, such as that of `--args`. It knows quotes and nothing else.
+/// Quotes a word of a value that docker splits itself, such as that of `--args`. docker understands only quotes there.
 pub fn quote_word(text: &str) -> String {
     let is_plain = |char: char| char.is_ascii_alphanumeric() || "._-:/@%+=,".contains(char);
     if !text.is_empty() && text.chars().all(is_plain) {
@@ -39,7 +41,7 @@ pub fn quote_word(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-/// Words as one such value.
+/// Quotes each word with [`quote_word`], and joins them.
 pub fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
     words
         .into_iter()
@@ -48,7 +50,7 @@ pub fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
         .join(" ")
 }
 
-/// One `key=value` of a comma list of docker, such as that of `--mount-add`. The list is a line of CSV.
+/// Formats a `key=value` for an option such as `--mount-add`, which docker parses as a line of CSV.
 pub fn field(key: &str, value: &str) -> String {
     if value.contains([',', '"', '\n']) {
         format!("\"{key}={}\"", value.replace('"', "\"\""))

@@ -9,7 +9,7 @@ use swarm_rows::Text;
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Row {
-    /// The name of its place, a slash, and its own name.
+    /// `PLACE/NAME`, such as `task-start/my-error`.
     pub id: String,
     /// One of these has to match.
     pub patterns: Vec<Pattern>,
@@ -19,55 +19,54 @@ pub struct Row {
     pub unless: Vec<Pattern>,
     /// These only fill placeholders.
     pub values: Vec<Pattern>,
-    /// It counts only in this circumstance.
+    /// The row applies only in this circumstance.
     pub when: Option<When>,
-    /// The rows that it replaces then; empty for any.
+    /// The rows that this one replaces in that circumstance. Empty means any row.
     pub instead_of: Vec<String>,
-    /// The programs that write it, by [`swarm_facts::app::Program::name`].
+    /// The programs that log this error, by [`swarm_facts::app::Program::name`].
     pub programs: Vec<String>,
-    /// A later line that matches one of these ends it.
+    /// The error is over once a later line matches one of these.
     pub over: Vec<Pattern>,
-    /// What checks do with it, besides showing it.
+    /// The class by which checks recognize the error.
     pub kind: Option<Kind>,
     /// The check that judges the text.
     pub check: Option<String>,
-    /// The name of the condition that it shows broken.
+    /// The name of the condition that the error shows to be broken.
     pub condition: Option<String>,
-    /// Other causes have the same words.
+    /// Whether other causes produce the same message.
     pub ambiguous: bool,
-    /// It shows only that something failed, and its commands lead to the text with the reason.
+    /// Whether the message only says that something failed. The commands then lead to the message with the reason.
     pub pointer: bool,
-    /// Its cause rests on facts that a check has and a pasted text lacks, so `explain` does not use it.
+    /// Whether the cause rests on facts that a pasted text lacks, so that `explain` must not use the row.
     pub checks_only: bool,
-    /// How bad it is, where no check decides that; an error unless it is set.
+    /// The severity, unless a check decides it. The default is an error.
     pub severity: Option<Severity>,
     /// The cause, as a clause.
     pub cause: String,
     /// The title of the remedy.
     pub title: String,
-    /// What to do.
+    /// The instructions for the user.
     pub remedy: String,
-    /// Where to do it.
+    /// Where to apply the remedy.
     pub on: Node,
     /// What the remedy does to the swarm.
     pub effect: Effect,
-    /// The commands for it.
     pub commands: Vec<Command>,
-    /// Whether it is from a file of the user.
+    /// Whether the row comes from a user's file.
     #[serde(skip)]
     pub is_own: bool,
-    /// Where the remedy can lose membership, state or data: what `explain` advises instead.
+    /// The advice that `explain` gives instead, if the remedy can lose membership, state or data.
     pub harmless: Option<Harmless>,
-    /// The line that the remedy writes at the top of the configuration, where the service has one config.
+    /// The line that the remedy adds at the top of the configuration, if the service has one config.
     pub config_line: Option<String>,
-    /// Instead of a remedy: what it can mean, the most common first.
+    /// The possible causes, the most common first. They take the place of a remedy.
     #[serde(rename = "meaning")]
     pub meanings: Vec<Meaning>,
-    /// Where its words are from.
+    /// Where the wording of the message comes from.
     pub source: String,
-    /// Texts that select it.
+    /// Texts that must select this row.
     pub samples: Vec<String>,
-    /// Similar texts that do not.
+    /// Similar texts that must not select it.
     pub counter_samples: Vec<String>,
 }
 
@@ -75,9 +74,7 @@ pub struct Row {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Harmless {
-    /// What to do.
     pub remedy: String,
-    /// The commands for it.
     #[serde(default)]
     pub commands: Vec<Command>,
 }
@@ -88,11 +85,11 @@ pub struct Harmless {
 pub struct Meaning {
     /// The cause, as a sentence.
     pub cause: String,
-    /// What shows whether it is this one.
+    /// Commands that show whether this is the cause.
     pub commands: Vec<Command>,
-    /// What to do then, as a sentence.
+    /// The fix for this cause, as a sentence.
     pub remedy: Option<String>,
-    /// It comes first if any line of the text matches this.
+    /// This meaning is listed first if any line of the text matches the pattern.
     pub shown_by: Option<Pattern>,
 }
 
@@ -136,7 +133,7 @@ pub enum When {
 }
 
 impl Row {
-    /// Where its text occurs; `None` where its id names no place.
+    /// The place that the row's ID names, if it is a valid one.
     pub fn place(&self) -> Option<ErrorSource> {
         let (name, _) = self.id.split_once('/')?;
         ErrorSource::ALL
@@ -149,7 +146,7 @@ impl Row {
         swarm_rows::selects(text, &self.patterns, &self.also, &self.unless)
     }
 
-    /// Whether a text has what rules the row out.
+    /// Whether an `unless` pattern matches the text.
     pub fn excludes(&self, text: &str) -> bool {
         let text = Text::of(text);
         self.unless.iter().any(|pattern| pattern.is_in(&text))

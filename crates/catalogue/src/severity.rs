@@ -6,14 +6,13 @@
 pub enum Severity {
     /// Worth knowing; nothing is wrong yet.
     Info,
-    /// It works now and is likely to fail later.
+    /// Something works now, but is likely to fail later.
     Warning,
     /// Something does not work.
     Error,
 }
 
 impl Severity {
-    /// The word for it, in lower case.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Info => "info",

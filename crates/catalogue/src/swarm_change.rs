@@ -48,6 +48,9 @@ const SWITCHES: [&str; 13] = [
     "-q",
 ];
 
+/// Shell words after which a new command can start.
+const COMMAND_SEPARATORS: [&str; 8] = [";", "&&", "||", "|", "do", "then", "until", "sudo"];
+
 impl SwarmChange {
     /// The changes that a line for a shell makes, in their order.
     pub fn in_line(line: &str) -> Vec<Self> {
@@ -55,12 +58,7 @@ impl SwarmChange {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
 
         let mut changes = Vec::new();
-        for command in words.split(|word| {
-            matches!(
-                *word,
-                ";" | "&&" | "||" | "|" | "do" | "then" | "until" | "sudo"
-            )
-        }) {
+        for command in words.split(|word| COMMAND_SEPARATORS.contains(word)) {
             if let ["docker", noun, verb, arguments @ ..] = command {
                 changes.extend(Self::parse(noun, verb, arguments));
             }
@@ -76,17 +74,10 @@ impl SwarmChange {
                     .pop()
                     .map(|service| Self::UpdateService { service, options }),
             ),
-            ("service", "scale") => {
-                let scale = |(service, count): (&str, &str)| Self::UpdateService {
-                    service: service.into(),
-                    options: vec![("--replicas".into(), count.into())],
-                };
-                names
-                    .iter()
-                    .filter_map(|pair| pair.split_once('='))
-                    .map(scale)
-                    .collect()
-            }
+            ("service", "scale") => names
+                .iter()
+                .filter_map(|argument| Self::parse_scale(argument))
+                .collect(),
             ("service", "rollback" | "rm") => names
                 .into_iter()
                 .map(|service| Self::EndTasks { service })
@@ -104,6 +95,15 @@ impl SwarmChange {
             }],
             _ => Vec::new(),
         }
+    }
+
+    /// Parses `SERVICE=REPLICAS`.
+    fn parse_scale(argument: &str) -> Option<Self> {
+        let (service, replicas) = argument.split_once('=')?;
+        Some(Self::UpdateService {
+            service: service.into(),
+            options: vec![("--replicas".into(), replicas.into())],
+        })
     }
 }
 
