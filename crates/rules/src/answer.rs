@@ -1,4 +1,4 @@
-//! What a program that is a check answers: findings as JSON, or the exit status and text of a Nagios plugin.
+//! Parses the answer of a user's check program: findings as JSON, or the exit status and text of a Nagios plugin.
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -15,10 +15,10 @@ const UNKNOWN: i32 = 3;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Answer {
-    /// The problems that it found.
+    /// The problems that the program found.
     #[serde(default)]
     pub(super) findings: Vec<Found>,
-    /// Why it could not decide, if it could not.
+    /// The reason, if the program could not decide.
     #[serde(default)]
     pub(super) unknown: Option<String>,
 }
@@ -29,13 +29,13 @@ pub(super) struct Answer {
 pub(super) struct Found {
     /// The problem in one sentence, with its values.
     pub(super) summary: String,
-    /// The severity, at most that of the check. Without it, that of the check.
+    /// The severity. The check's own severity is both the default and the maximum.
     #[serde(default)]
     pub(super) severity: Option<Level>,
-    /// The service that has the problem; the node without one.
+    /// The service that has the problem. By default, the finding is about the node.
     #[serde(default)]
     pub(super) service: Option<String>,
-    /// What shows it, each in one line. Without any, the summary.
+    /// The evidence, one line for each piece. The default is the summary.
     #[serde(default)]
     pub(super) evidence: Vec<String>,
 }
@@ -74,7 +74,11 @@ impl Answer {
                 what: format!("the answer of the program is not valid: {error}"),
             });
         }
-        // After the bar are values for graphs.
+        Self::from_nagios_plugin(status, output, errors)
+    }
+
+    fn from_nagios_plugin(status: i32, output: &str, errors: &str) -> Result<Self, GapReason> {
+        // Performance data follows the `|`.
         let text = output
             .lines()
             .next()
@@ -86,6 +90,7 @@ impl Answer {
             .into_iter()
             .find(|text| !text.is_empty())
             .unwrap_or("it printed nothing");
+
         let severity = match status {
             OK => {
                 return Ok(Self {
@@ -105,6 +110,7 @@ impl Answer {
                 return Err(GapReason::Undecidable { what });
             }
         };
+
         let found = Found {
             summary: shown.to_owned(),
             severity: Some(severity),

@@ -1,21 +1,20 @@
-//! The stand-in for a rule that could not be loaded: its verdict is unknown, with what is wrong in the file.
+//! A stand-in for a rule that could not be loaded. Its verdict is unknown, and names the error in the file.
 
-use super::file::RuleError;
+use super::rule_error::RuleError;
 use std::borrow::Cow;
 use std::path::Path;
 use swarm_facts::{FactGroup, Gap, GapReason, Source};
 use swarm_model::{Check, CheckContext, Findings, Meta, Severity, Subject};
 
-/// A rule that could not be loaded.
 pub(super) struct Broken {
     meta: Meta,
     gap: Gap,
 }
 
 impl Broken {
-    /// The stand-in for the rule of a file: by its id where it has one, else by the name of the file.
-    pub(super) fn find(path: &Path, faults: &[RuleError]) -> Option<Self> {
-        let first = faults.first()?;
+    /// The stand-in takes the rule's ID if that could be read, and otherwise the name of the file.
+    pub(super) fn from_errors(path: &Path, errors: &[RuleError]) -> Option<Self> {
+        let first = errors.first()?;
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let id = first.id.clone().unwrap_or_else(|| format!("rules/{name}"));
         let source = Source {
@@ -24,6 +23,7 @@ impl Broken {
             origin: path.display().to_string(),
         };
         let what = format!("column {}: {}", first.column, first.what);
+
         Some(Self {
             meta: Meta {
                 id: Cow::Owned(id),
@@ -32,7 +32,7 @@ impl Broken {
                 severity: Severity::Error,
                 explain: Cow::Owned(format!(
                     "The rule is not valid:\n\n{}",
-                    RuleError::list(faults)
+                    RuleError::list(errors)
                 )),
                 needs: Cow::Borrowed(&[]),
                 caused_by: Cow::Borrowed(&[]),

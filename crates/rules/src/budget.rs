@@ -1,7 +1,9 @@
-//! Limits the time and the memory of a rule: its expressions get calls that count what they do. No name in an expression begins
-//! like these calls.
+//! Limits the time and memory that a rule can use.
+//!
+//! [`instrument`] rewrites an expression so that it calls counting functions, which fail once a limit is reached. Their names
+//! start with `@`, so they cannot clash with a name in a rule.
 
-use super::expression::children;
+use super::expression::{children, operands};
 use super::values;
 use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::common::types::{CelBool, CelBytes};
@@ -12,67 +14,99 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many elements all loops of one rule may visit, over all subjects. Tests are not optimised.
+/// How many elements all loops of one rule may visit, over all subjects. Test builds are slow, so they get a lower limit.
 const MAX_STEPS: u64 = if cfg!(test) { 20_000 } else { 2_000_000 };
-/// How many values it may put into lists and texts, and how many it may read.
+/// How many values a rule may put into lists and texts.
 const MAX_BUILT: u64 = 2 * MAX_STEPS;
 const MAX_READ: u64 = 25 * MAX_STEPS;
-/// So many bytes of a text count as one value.
-const BYTES_OF_VALUE: usize = 32;
-/// The sizes of compiled patterns in bytes, each with the number of values that compiling one counts as.
-const PATTERNS: [(usize, u64); 2] = [(256 << 10, MAX_READ / 10_000), (10 << 20, MAX_READ / 20)];
-/// How many compiled patterns are remembered.
-const REMEMBERED: usize = 64;
+/// This many bytes of a text count as one value.
+const BYTES_PER_VALUE: usize = 32;
+/// Size limits for a compiled pattern in bytes, each with its cost in values read. The cheaper one is tried first.
+const PATTERN_LIMITS: [(usize, u64); 2] =
+    [(256 << 10, MAX_READ / 10_000), (10 << 20, MAX_READ / 20)];
+const MAX_CACHED_PATTERNS: usize = 64;
 
 const STEP: &str = "@step";
 const BUILT: &str = "@built";
 const READ: &str = "@read";
-/// As [`READ`], and a value that a bundle withholds is an error.
+/// Like [`READ`], but fails on a value that the bundle withholds.
 const READ_STORED: &str = "@read_stored";
 const MATCHES: &str = "@matches";
 
-/// Puts the calls into an expression. `reads_values` tells that it reads values that a bundle may withhold.
-pub(super) fn count(node: &mut IdedExpr, reads_values: bool) {
-    children(node)
-        .into_iter()
-        .for_each(|child| count(child, reads_values));
+/// How to treat the placeholder that a bundle stores for a withheld value.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum OnWithheld {
+    Accept,
+    Fail,
+}
+
+/// Inserts the counting calls into an expression.
+pub(super) fn instrument(node: &mut IdedExpr, on_withheld: OnWithheld) {
+    for child in children(node) {
+        instrument(child, on_withheld);
+    }
+
     match &mut node.expr {
-        Expr::Comprehension(it) => {
-            wrap(READ, &mut it.iter_range);
-            let condition = std::mem::take(&mut it.loop_cond);
-            it.loop_cond = call(
+        Expr::Comprehension(comprehension) => {
+            wrap(READ, &mut comprehension.iter_range);
+            let condition = std::mem::take(&mut comprehension.loop_cond);
+            comprehension.loop_cond = call(
                 operators::LOGICAL_AND,
                 vec![call(STEP, Vec::new()), condition],
             );
         }
-        Expr::List(list) => list
-            .elements
-            .iter_mut()
-            .for_each(|element| wrap(BUILT, element)),
-        Expr::Call(it) if it.func_name == operators::ADD => {
-            // What `map` and `filter` have so far was counted before.
-            let is_counted = matches!(it.args.first().map(|it| &it.expr), Some(Expr::Ident(name)) if name.starts_with('@'));
-            if !is_counted {
-                it.args.iter_mut().for_each(|operand| wrap(BUILT, operand));
+        Expr::List(list) => {
+            for element in &mut list.elements {
+                wrap(BUILT, element);
             }
         }
-        Expr::Call(it) if looks_inside(&it.func_name) => {
-            if it.func_name == "matches" {
-                it.func_name = MATCHES.to_owned();
-                it.args.splice(0..0, it.target.take().map(|target| *target));
-            }
-            // A withheld value is not empty.
-            let is_empty = |ided_expr: &IdedExpr| matches!(&ided_expr.expr, Expr::Literal(LiteralValue::String(text)) if text.inner().is_empty());
-            let is_exact = reads_values && !it.args.iter().any(is_empty);
-            let operands = it.target.iter_mut().map(AsMut::as_mut).chain(&mut it.args);
-            operands.for_each(|operand| wrap(if is_exact { READ_STORED } else { READ }, operand));
+        Expr::Call(addition) if addition.func_name == operators::ADD => {
+            instrument_addition(addition)
+        }
+        Expr::Call(function) if reads_whole_operands(&function.func_name) => {
+            instrument_read(function, on_withheld)
         }
         _ => {}
     }
 }
 
+fn instrument_addition(addition: &mut CallExpr) {
+    // `map` and `filter` append to an accumulator, whose elements have been counted already.
+    if addition.args.first().is_some_and(is_accumulator) {
+        return;
+    }
+    for operand in &mut addition.args {
+        wrap(BUILT, operand);
+    }
+}
+
+fn instrument_read(function: &mut CallExpr, on_withheld: OnWithheld) {
+    if function.func_name == "matches" {
+        function.func_name = MATCHES.to_owned();
+        if let Some(text) = function.target.take() {
+            function.args.insert(0, *text);
+        }
+    }
+
+    // A withheld value is never empty, so a comparison with "" is right even without the value.
+    let needs_real_value =
+        on_withheld == OnWithheld::Fail && !function.args.iter().any(is_empty_string);
+    let counter = if needs_real_value { READ_STORED } else { READ };
+    for operand in operands(function) {
+        wrap(counter, operand);
+    }
+}
+
+fn is_accumulator(node: &IdedExpr) -> bool {
+    matches!(&node.expr, Expr::Ident(name) if name.starts_with('@'))
+}
+
+fn is_empty_string(node: &IdedExpr) -> bool {
+    matches!(&node.expr, Expr::Literal(LiteralValue::String(text)) if text.inner().is_empty())
+}
+
 /// Whether a function or an operator reads the whole of its operands.
-fn looks_inside(name: &str) -> bool {
+fn reads_whole_operands(name: &str) -> bool {
     use operators::{EQUALS, GREATER, GREATER_EQUALS, IN, LESS, LESS_EQUALS, NOT_EQUALS};
     let functions = [
         "bytes",
@@ -82,7 +116,7 @@ fn looks_inside(name: &str) -> bool {
         "startsWith",
         "string",
     ];
-    [
+    let comparisons = [
         EQUALS,
         NOT_EQUALS,
         IN,
@@ -90,9 +124,8 @@ fn looks_inside(name: &str) -> bool {
         LESS_EQUALS,
         GREATER,
         GREATER_EQUALS,
-    ]
-    .contains(&name)
-        || functions.contains(&name)
+    ];
+    comparisons.contains(&name) || functions.contains(&name)
 }
 
 pub(super) fn call(name: &str, args: Vec<IdedExpr>) -> IdedExpr {
@@ -106,7 +139,7 @@ pub(super) fn call(name: &str, args: Vec<IdedExpr>) -> IdedExpr {
     }
 }
 
-/// A literal is no larger than its expression.
+/// Passes a node through a counting function. A literal needs no counting, because it is no larger than the expression.
 fn wrap(name: &str, node: &mut IdedExpr) {
     if !matches!(node.expr, Expr::Literal(_)) {
         *node = call(name, vec![std::mem::take(node)]);
@@ -116,46 +149,50 @@ fn wrap(name: &str, node: &mut IdedExpr) {
 /// One limit, and how much of it is used.
 struct Counter {
     used: AtomicU64,
-    most: u64,
+    limit: u64,
     unit: &'static str,
 }
 
 impl Counter {
-    fn new(most: u64, unit: &'static str) -> Arc<Self> {
+    fn new(limit: u64, unit: &'static str) -> Arc<Self> {
         Arc::new(Self {
             used: AtomicU64::new(0),
-            most,
+            limit,
             unit,
         })
     }
 
     fn add(&self, amount: u64) -> Result<(), ExecutionError> {
-        if self.used.fetch_add(amount, Ordering::Relaxed) + amount <= self.most {
+        if self.used.fetch_add(amount, Ordering::Relaxed) + amount <= self.limit {
             Ok(())
         } else {
             Err(ExecutionError::function_error(
                 STEP,
-                format!("more than {} {}", self.most, self.unit),
+                format!("more than {} {}", self.limit, self.unit),
             ))
         }
     }
 
-    /// Counts a value with all in it. Maps are facts, which their copies share.
-    fn add_size(&self, value: &dyn Val, must_be_stored: bool) -> Result<(), ExecutionError> {
+    /// Counts a value and its elements. A map counts only once, because maps are facts and their copies share the data.
+    fn add_size(&self, value: &dyn Val, on_withheld: OnWithheld) -> Result<(), ExecutionError> {
         let text = values::text(value);
-        if must_be_stored && text.is_some_and(|text| text.contains(swarm_redaction::WITHHELD)) {
+        if on_withheld == OnWithheld::Fail
+            && text.is_some_and(|text| text.contains(swarm_redaction::WITHHELD))
+        {
             return Err(ExecutionError::function_error(
                 READ,
                 "the bundle does not store a value that may be a secret",
             ));
         }
+
         let bytes = text
             .map(str::len)
             .or_else(|| Some(value.downcast_ref::<CelBytes>()?.inner().len()));
-        self.add(1 + (bytes.unwrap_or(0) / BYTES_OF_VALUE) as u64)?;
-        values::elements(value)
-            .iter()
-            .try_for_each(|element| self.add_size(element.as_ref(), must_be_stored))
+        self.add(1 + (bytes.unwrap_or(0) / BYTES_PER_VALUE) as u64)?;
+        for element in values::elements(value) {
+            self.add_size(element.as_ref(), on_withheld)?;
+        }
+        Ok(())
     }
 }
 
@@ -165,33 +202,37 @@ type Function = Box<
         + Sync,
 >;
 
-/// Adds the functions that [`count`] calls, with one budget for all evaluations in the context.
+/// Adds the functions that [`instrument`] calls, with one budget for all evaluations in the context.
 pub(super) fn add_functions(context: &mut Context<'_, '_>) {
     let steps = Counter::new(MAX_STEPS, "loop steps");
     let built = Counter::new(MAX_BUILT, "values are put into lists and texts");
     let read = Counter::new(MAX_READ, "values are read");
-    // The standard library declares none of these names, which is all that adding one can fail for.
-    drop(context.add_function(STEP, move || steps.add(1).map(|()| true)));
-    drop(context.add_function(BUILT, measuring(built, false)));
-    drop(context.add_function(READ, measuring(read.clone(), false)));
-    drop(context.add_function(READ_STORED, measuring(read.clone(), true)));
-    drop(context.add_function(MATCHES, matching(read)));
+
+    // Adding a function only fails if its name is taken, and the standard library has none of these.
+    let _ = context.add_function(STEP, move || steps.add(1).map(|()| true));
+    let _ = context.add_function(BUILT, counting_function(built, OnWithheld::Accept));
+    let _ = context.add_function(READ, counting_function(read.clone(), OnWithheld::Accept));
+    let _ = context.add_function(
+        READ_STORED,
+        counting_function(read.clone(), OnWithheld::Fail),
+    );
+    let _ = context.add_function(MATCHES, caching_matches_function(read));
 }
 
-/// Returns its argument, and counts it.
-fn measuring(counter: Arc<Counter>, must_be_stored: bool) -> Function {
+/// Builds a function that counts its argument and returns it unchanged.
+fn counting_function(counter: Arc<Counter>, on_withheld: OnWithheld) -> Function {
     Box::new(move |call| {
         let value = call
             .args
             .pop()
             .ok_or_else(|| ExecutionError::function_error(call.name, "no value"))?;
-        counter.add_size(value.as_ref(), must_be_stored)?;
+        counter.add_size(value.as_ref(), on_withheld)?;
         Ok(value)
     })
 }
 
-/// `matches`, which compiles a pattern once and not for each text.
-fn matching(read: Arc<Counter>) -> Function {
+/// Builds a replacement for `matches` that caches its compiled patterns.
+fn caching_matches_function(read: Arc<Counter>) -> Function {
     let compiled: Mutex<BTreeMap<String, Regex>> = Mutex::default();
     Box::new(move |call| {
         let texts: Vec<_> = call
@@ -205,13 +246,15 @@ fn matching(read: Arc<Counter>) -> Function {
                 "matches takes a text and a pattern",
             ));
         };
+
         let mut compiled = compiled.lock().unwrap_or_else(PoisonError::into_inner);
         if !compiled.contains_key(pattern) {
-            if compiled.len() == REMEMBERED {
+            if compiled.len() == MAX_CACHED_PATTERNS {
                 compiled.clear();
             }
             compiled.insert(pattern.to_owned(), compile(pattern, &read)?);
         }
+
         let found = compiled
             .get(pattern)
             .is_some_and(|regex| regex.is_match(text));
@@ -220,14 +263,14 @@ fn matching(read: Arc<Counter>) -> Function {
 }
 
 fn compile(pattern: &str, read: &Counter) -> Result<Regex, ExecutionError> {
-    for (size, cost) in PATTERNS {
+    for (size, cost) in PATTERN_LIMITS {
         read.add(cost)?;
         match RegexBuilder::new(pattern).size_limit(size).build() {
+            Ok(regex) => return Ok(regex),
             Err(regex::Error::CompiledTooBig(_)) => {}
-            built => {
-                let invalid = |error| format!("'{pattern}' not a valid regex:\n{error}");
-                return built
-                    .map_err(|error| ExecutionError::function_error(MATCHES, invalid(error)));
+            Err(error) => {
+                let message = format!("'{pattern}' not a valid regex:\n{error}");
+                return Err(ExecutionError::function_error(MATCHES, message));
             }
         }
     }

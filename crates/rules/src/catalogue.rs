@@ -1,8 +1,9 @@
 //! All checks of a run: the built-in ones, then those of the user.
 
 use super::broken::Broken;
-use super::file::{self, Declared, RuleError};
+use super::file::{self, Declared};
 use super::program::ProgramCheck;
+use super::rule_error::RuleError;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io::ErrorKind;
@@ -22,22 +23,23 @@ const MAX_FILES: usize = 500;
 #[derive(Clone, Default)]
 pub struct Catalogue {
     rules: Vec<&'static dyn Check>,
-    /// Those of them that run a program.
+    /// The rules that run a program.
     programs: Vec<&'static ProgramCheck>,
-    /// The ids of those that could not be read.
+    /// The IDs of the rules that could not be read.
     unreadable: Vec<&'static str>,
-    /// What texts mean, with the rows of the user.
+    /// The known errors, including the user's rows.
     pub errors: KnownErrors,
-    /// What is wrong with the files of the rules that are broken.
+    /// The errors in the rule files.
     pub faults: Vec<RuleError>,
 }
 
 impl Catalogue {
-    /// The rules in `/etc/swarm-doctor/checks.d` and in these folders. A broken rule is replaced by a check that is unknown.
-    /// Only a named folder that cannot be read is an error.
+    /// Loads the rules in [`FOLDER`], which need not exist, and in `folders`.
+    ///
+    /// A broken rule is not an error. It is replaced by a check whose verdict is unknown.
     pub fn load(folders: &[PathBuf]) -> Result<Self, ExpectedError> {
         let mut catalogue = Self::default();
-        let mut read = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let default = PathBuf::from(FOLDER);
         for folder in std::iter::once(&default).chain(folders) {
             let files = match files_in(folder) {
@@ -51,35 +53,40 @@ impl Catalogue {
                     folder.display()
                 ));
             }
+
             for path in files {
-                if read.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
+                let canonical = path.canonicalize().unwrap_or_else(|_| path.clone());
+                if seen.insert(canonical) {
                     catalogue.add(&path);
                 }
             }
         }
+
         catalogue.check_causes();
         Ok(catalogue)
     }
 
-    /// The rules in these files alone, with what is wrong in them.
+    /// Loads only the rules in these files.
     pub fn of_files(paths: &[PathBuf]) -> Self {
         let mut catalogue = Self::without_others(paths);
         catalogue.check_causes();
         catalogue
     }
 
-    /// The same where the causes may be rules of other files.
+    /// Like [`Self::of_files`], but accepts unknown causes, which may be rules in other files.
     pub fn without_others(paths: &[PathBuf]) -> Self {
         let mut catalogue = Self::default();
-        paths.iter().for_each(|path| catalogue.add(path));
+        for path in paths {
+            catalogue.add(path);
+        }
         catalogue
     }
 
     fn add(&mut self, path: &Path) {
-        let taken = |id: &str| {
+        let is_taken = |id: &str| {
             self.metas().any(|meta| meta.id == id) || self.errors.own.iter().any(|row| row.id == id)
         };
-        match file::read(path, &taken) {
+        match file::read(path, &is_taken) {
             Ok(Declared::Rule(rule)) => self.rules.push(Box::leak(Box::new(rule))),
             Ok(Declared::Program(check)) => {
                 let check: &'static ProgramCheck = Box::leak(Box::new(check));
@@ -87,17 +94,12 @@ impl Catalogue {
                 self.programs.push(check);
             }
             Ok(Declared::Errors(rows)) => {
-                self.errors.own = self
-                    .errors
-                    .own
-                    .iter()
-                    .copied()
-                    .chain(rows)
-                    .collect::<Vec<_>>()
-                    .leak();
+                let mut own = self.errors.own.to_vec();
+                own.extend(rows);
+                self.errors.own = own.leak();
             }
             Err(faults) => {
-                if let Some(broken) = Broken::find(path, &faults) {
+                if let Some(broken) = Broken::from_errors(path, &faults) {
                     let broken: &'static Broken = Box::leak(Box::new(broken));
                     self.rules.push(broken);
                     self.unreadable.push(&broken.meta().id);
@@ -149,7 +151,7 @@ impl Catalogue {
         self.programs.iter().copied()
     }
 
-    /// What is known of every check.
+    /// The metadata of every check.
     pub fn metas(&self) -> impl Iterator<Item = &'static Meta> {
         self.checks().map(|check| check.meta())
     }
@@ -172,6 +174,7 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
             files.push(path);
         }
     }
+
     files.sort();
     if files.len() > MAX_FILES {
         Err(std::io::Error::other(format!(

@@ -16,9 +16,8 @@ const RECOVERIES: &[(&str, &str)] = &[("force-new-cluster", "swarm/lost-quorum")
 /// A check, with the old id if it was selected by that.
 #[derive(Clone, Copy)]
 pub struct Resolved {
-    /// The check.
     pub meta: &'static Meta,
-    /// The check was named by the id that it had before it was renamed.
+    /// The check's former ID, if the user typed that.
     pub old: Option<&'static str>,
 }
 
@@ -35,50 +34,54 @@ impl Resolved {
     }
 }
 
-/// The check of an id, or of an old id.
+/// Also finds the checks of planned changes and of fixes, which are not in the catalogue.
+fn find_by_id(id: &str, catalogue: &Catalogue) -> Option<&'static Meta> {
+    let fix_checks = [
+        &swarm_checks::interrupted_fix::META,
+        &swarm_checks::temporary_fix::META,
+    ];
+    catalogue
+        .metas()
+        .chain(swarm_checks::what_if::metas())
+        .chain(fix_checks)
+        .find(|meta| meta.id == id)
+}
+
+/// Finds a check by its whole ID, current or former.
 pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    let of_changes = || {
-        swarm_checks::what_if::metas().chain([
-            &swarm_checks::interrupted_fix::META,
-            &swarm_checks::temporary_fix::META,
-        ])
-    };
-    let by_id = |id: &str| {
-        catalogue
-            .metas()
-            .chain(of_changes())
-            .find(|meta| meta.id == id)
-    };
-    if let Some(meta) = by_id(text) {
+    if let Some(meta) = find_by_id(text, catalogue) {
         return Ok(Resolved { meta, old: None });
     }
-    if let Some(meta) = renamed(text).and_then(by_id) {
+    if let Some(meta) = renamed(text).and_then(|id| find_by_id(id, catalogue)) {
         let old = swarm_checks::RENAMED
             .iter()
             .find(|(old, _)| *old == text)
             .map(|(old, _)| *old);
         return Ok(Resolved { meta, old });
     }
+
     let hint = hint(text, catalogue.metas().map(|meta| meta.id.as_ref()));
     Err(format!("there is no check {text:?}{hint}"))
 }
 
-/// The checks in whose id or title a word begins like this one. A clustered program also has all checks of applications.
+/// Finds the checks whose ID or title has a word that starts with `topic`. A clustered program also gets all `apps/` checks.
 pub fn about(topic: &str, catalogue: &Catalogue) -> impl Iterator<Item = &'static Meta> {
     let topic = topic.to_ascii_lowercase();
     let is_program = Program::named(&topic).is_some();
     // With a slash, it was meant as an id.
     let is_word = topic.len() >= MIN_TOPIC && !topic.contains('/');
     catalogue.metas().filter(move |meta| {
-        let text = format!("{} {}", meta.id, meta.title).to_ascii_lowercase();
-        let has_word = text
-            .match_indices(&topic)
-            .any(|(at, _)| !text[..at].ends_with(char::is_alphanumeric));
-        is_word && has_word || is_program && meta.id.starts_with("apps/")
+        (is_word && mentions(meta, &topic)) || (is_program && meta.id.starts_with("apps/"))
     })
 }
 
-/// The check of an id, of an old id, or of a part that only one id has.
+fn mentions(meta: &Meta, topic: &str) -> bool {
+    let text = format!("{} {}", meta.id, meta.title).to_ascii_lowercase();
+    text.match_indices(topic)
+        .any(|(start, _)| !text[..start].ends_with(char::is_alphanumeric))
+}
+
+/// Like [`exact`], but also accepts a part that only one ID has.
 pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
     if let Some((_, id)) = RECOVERIES
         .iter()
@@ -90,34 +93,36 @@ pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
         Ok(found) => return Ok(found),
         Err(error) => error,
     };
+
     let name = |meta: &'static Meta| meta.id.rsplit('/').next().unwrap_or_default();
-    let whole: Vec<_> = catalogue
+    let same_name: Vec<_> = catalogue
         .metas()
         .filter(|meta| name(meta) == text)
         .collect();
-    let part: Vec<_> = catalogue
+    let partial_matches: Vec<_> = catalogue
         .metas()
         .filter(|meta| !text.is_empty() && meta.id.contains(text))
         .collect();
-    match (whole.as_slice(), part.as_slice()) {
+    match (same_name.as_slice(), partial_matches.as_slice()) {
         ([meta], _) | (_, [meta]) => Ok(Resolved { meta, old: None }),
         (_, []) => Err(error),
-        (_, several) => {
-            let mut ids: Vec<&str> = several
-                .iter()
-                .take(MAX_LISTED)
-                .map(|meta| meta.id.as_ref())
-                .collect();
-            let more = format!("{} more", several.len().saturating_sub(MAX_LISTED));
-            if several.len() > MAX_LISTED {
-                ids.push(&more);
-            }
-            Err(format!(
-                "{text:?} matches several checks: {}",
-                ids.join(", ")
-            ))
-        }
+        (_, several) => Err(format!(
+            "{text:?} matches several checks: {}",
+            list_ids(several)
+        )),
     }
+}
+
+fn list_ids(checks: &[&Meta]) -> String {
+    let mut ids: Vec<_> = checks
+        .iter()
+        .take(MAX_LISTED)
+        .map(|meta| meta.id.to_string())
+        .collect();
+    if checks.len() > MAX_LISTED {
+        ids.push(format!("{} more", checks.len() - MAX_LISTED));
+    }
+    ids.join(", ")
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
-//! A file with known errors of a user: rows as those of the built-in catalogue.
+//! Reads a user's file of known errors, whose rows have the format of the built-in catalogue.
 
-use super::file::RuleError;
+use super::rule_error::RuleError;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use swarm_catalogue::{ErrorSource, Kind, KnownErrors, Row};
 use swarm_checks::built_in;
 use swarm_terminal::spelling::hint;
-use swarm_terminal::toml_place::{place, wrong};
+use swarm_terminal::toml_place::wrong;
 use toml::Spanned;
 
 /// The places for which a user may add rows. The checks of the others need more than a row says.
@@ -28,7 +28,7 @@ const PLACES: [ErrorSource; 13] = [
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct ErrorsFile {
     error: Vec<Spanned<Row>>,
 }
 
@@ -45,43 +45,34 @@ pub(super) fn has_errors(text: &str) -> bool {
 pub(super) fn read(
     text: &str,
     file: &str,
-    taken: &dyn Fn(&str) -> bool,
+    is_taken: &dyn Fn(&str) -> bool,
 ) -> Result<&'static [Row], Vec<RuleError>> {
-    let fault = |(at, what): (usize, String)| {
-        let (line, column) = place(text, at);
-        RuleError {
-            file: file.to_owned(),
-            line,
-            column,
-            what,
-            id: None,
-        }
-    };
-    let written: Written =
-        toml::from_str(text).map_err(|error| vec![fault(wrong(text, &error))])?;
-    let (starts, rows): (Vec<_>, Vec<_>) = written
-        .error
-        .into_iter()
-        .map(|row| {
-            (
-                row.span().start,
-                Row {
-                    is_own: true,
-                    ..row.into_inner()
-                },
-            )
-        })
-        .unzip();
+    let written: ErrorsFile = toml::from_str(text).map_err(|error| {
+        let (offset, what) = wrong(text, &error);
+        vec![RuleError::at_offset(file, text, offset, what)]
+    })?;
+
+    let mut offsets = Vec::new();
+    let mut rows = Vec::new();
+    for row in written.error {
+        offsets.push(row.span().start);
+        rows.push(Row {
+            is_own: true,
+            ..row.into_inner()
+        });
+    }
     let rows: &'static [Row] = rows.leak();
-    let own: Vec<_> = rows.iter().collect();
-    let errors = KnownErrors { own: own.leak() };
-    let wrong = |(at, row): (usize, &'static Row)| {
-        let why = allowed(row, taken)
-            .and_then(|()| errors.verify(row))
-            .err()?;
-        Some(fault((at, format!("error {:?}: {why}", row.id))))
+    let known_errors = KnownErrors {
+        own: Vec::from_iter(rows).leak(),
     };
-    let faults: Vec<RuleError> = starts.into_iter().zip(rows).filter_map(wrong).collect();
+
+    let mut faults = Vec::new();
+    for (offset, row) in offsets.into_iter().zip(rows) {
+        if let Err(why) = validate_user_row(row, is_taken).and_then(|()| known_errors.verify(row)) {
+            let what = format!("error {:?}: {why}", row.id);
+            faults.push(RuleError::at_offset(file, text, offset, what));
+        }
+    }
     if faults.is_empty() {
         Ok(rows)
     } else {
@@ -89,8 +80,8 @@ pub(super) fn read(
     }
 }
 
-/// Whether a row has only what takes effect in the row of a user.
-fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
+/// Rejects unknown names, and anything that would have no effect in a user's row.
+fn validate_user_row(row: &Row, is_taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
     let Some(place) = row.place().filter(|place| PLACES.contains(place)) else {
         let names = PLACES.map(ErrorSource::name);
         let hint = hint(
@@ -102,42 +93,42 @@ fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
             names.join(", ")
         ));
     };
-    if taken(&row.id) {
+    if is_taken(&row.id) {
         return Err("another row has this id".to_owned());
     }
-    let is_explained = matches!(place, ErrorSource::Output | ErrorSource::Symptom);
-    if let Some(check) = row
-        .check
-        .as_ref()
-        .filter(|id| is_explained && built_in().all(|it| it.meta.id != **id))
+
+    let is_for_pasted_text = matches!(place, ErrorSource::Output | ErrorSource::Symptom);
+    if is_for_pasted_text
+        && let Some(check) = &row.check
+        && !built_in().any(|known| known.meta.id == *check)
     {
         return Err(format!("there is no built-in check {check:?}"));
     }
-    if let Some(name) = row
-        .condition
-        .as_ref()
-        .filter(|name| swarm_model::Condition::named(name).is_none())
+    if let Some(name) = &row.condition
+        && swarm_model::Condition::named(name).is_none()
     {
         return Err(format!("there is no condition {name:?}"));
     }
-    let of_checks = [
+
+    let ineffective_fields = [
         ("when", row.when.is_some()),
         ("instead-of", !row.instead_of.is_empty()),
         ("programs", !row.programs.is_empty()),
         ("over", !row.over.is_empty()),
-        ("check", !is_explained && row.check.is_some()),
-        ("severity", !is_explained && row.severity.is_some()),
-        ("meaning", !is_explained && !row.meanings.is_empty()),
+        ("check", !is_for_pasted_text && row.check.is_some()),
+        ("severity", !is_for_pasted_text && row.severity.is_some()),
+        ("meaning", !is_for_pasted_text && !row.meanings.is_empty()),
         (
             "commands",
             place == ErrorSource::Pull && !row.commands.is_empty(),
         ),
     ];
-    if let Some((field, _)) = of_checks.iter().find(|(_, is_set)| *is_set) {
+    if let Some((field, _)) = ineffective_fields.iter().find(|(_, is_set)| *is_set) {
         return Err(format!("`{field}` has no effect in this row"));
     }
-    let is_of_place = |kind: Kind| place.rows().iter().any(|row| row.kind == Some(kind));
-    if row.kind.is_none_or(is_of_place) {
+
+    let is_used_in_place = |kind: Kind| place.rows().iter().any(|row| row.kind == Some(kind));
+    if row.kind.is_none_or(is_used_in_place) {
         Ok(())
     } else {
         Err(format!("rows of {} do not have this `kind`", place.name()))

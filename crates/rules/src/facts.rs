@@ -6,56 +6,57 @@ use super::serializer::Serializer;
 use super::values::{self, Part};
 use cel::common::value::Val;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use swarm_facts::{Fact, FactVisitor, GAP_KEY, Gap, GapReason, Host, NodeName, Snapshot, Source};
 
 /// A fact as a value, with its source.
-type Valued = Result<(Part, Source), Gap>;
+type ConvertedFact = Result<(Part, Source), Gap>;
 
 /// The facts that a rule reads, of one snapshot.
 pub(super) struct Facts {
     /// The facts about the swarm.
-    pub(super) swarm: BTreeMap<&'static str, Valued>,
+    pub(super) swarm: BTreeMap<&'static str, ConvertedFact>,
     /// The facts of each host.
     pub(super) hosts: Vec<HostFacts>,
 }
 
 /// The facts of one host that a rule reads.
 pub(super) struct HostFacts {
-    /// Its hostname.
+    /// The hostname.
     pub(super) name: NodeName,
-    fields: BTreeMap<&'static str, Valued>,
-    /// All of them as one value, without the gaps.
+    fields: BTreeMap<&'static str, ConvertedFact>,
+    /// The value of the `host` variable: a map of the facts that have no gap.
     pub(super) value: Part,
 }
 
-/// Collects the facts with these names.
-struct Wanted<'a> {
+/// Converts the facts that have one of these names.
+struct Converter<'a> {
     names: &'a BTreeSet<String>,
-    /// For a list the fields that its elements need, where not all are read.
+    /// For each list, the fields of its elements that the rule reads. A list without an entry keeps all fields.
     fields: &'a BTreeMap<&'static str, BTreeSet<String>>,
     form: fn(&str) -> Option<&'static Form>,
-    found: BTreeMap<&'static str, Valued>,
+    found: BTreeMap<&'static str, ConvertedFact>,
 }
 
-impl FactVisitor for Wanted<'_> {
+impl FactVisitor for Converter<'_> {
     fn fact<T: Serialize>(&mut self, name: &'static str, fact: &Fact<T>) {
         if self.names.contains(name) {
-            let valued = match fact {
+            let converted = match fact {
                 Fact::Seen(seen) => {
-                    let (form, fields) = ((self.form)(name), self.fields.get(name));
-                    value_of(&seen.value, &seen.source, form, fields)
+                    let form = (self.form)(name);
+                    let fields = self.fields.get(name);
+                    to_cel_value(&seen.value, &seen.source, form, fields)
                         .map(|value| (value, seen.source.clone()))
                 }
                 Fact::Unseen(gap) => Err(gap.clone()),
             };
-            self.found.insert(name, valued);
+            self.found.insert(name, converted);
         }
     }
 }
 
-/// A fact as an expression reads it, of a known form, and with only these fields of its elements if they are named.
-pub(super) fn value_of<T: Serialize>(
+/// Converts a fact to a CEL value. If `fields` is given, the elements of a list keep only those fields.
+pub(super) fn to_cel_value<T: Serialize>(
     fact: &T,
     source: &Source,
     form: Option<&Form>,
@@ -76,35 +77,27 @@ pub(super) fn value_of<T: Serialize>(
 }
 
 impl Facts {
-    /// The facts with these names: of the swarm, and of each host. `fields` are those that the elements of a list about the
-    /// swarm need, where not all are read.
+    /// Converts the named facts of the swarm and of each host. `fields` limits the fields in the swarm's lists.
     pub(super) fn of(
         snapshot: &Snapshot,
-        swarm: &BTreeSet<String>,
+        swarm_facts: &BTreeSet<String>,
         fields: &BTreeMap<&'static str, BTreeSet<String>>,
-        host: &BTreeSet<String>,
+        host_facts: &BTreeSet<String>,
     ) -> Self {
-        let mut wanted = Wanted {
-            names: swarm,
+        let mut converter = Converter {
+            names: swarm_facts,
             fields,
             form: Form::of_swarm,
             found: BTreeMap::new(),
         };
-        snapshot.visit(&mut wanted);
-        let hosts = snapshot.hosts.iter().map(|it| {
-            let all = BTreeMap::new();
-            let mut wanted = Wanted {
-                names: host,
-                fields: &all,
-                form: Form::of_host,
-                found: BTreeMap::new(),
-            };
-            it.visit(&mut wanted);
-            HostFacts::new(it, wanted.found)
-        });
+        snapshot.visit(&mut converter);
         Self {
-            hosts: hosts.collect(),
-            swarm: wanted.found,
+            hosts: snapshot
+                .hosts
+                .iter()
+                .map(|host| HostFacts::new(host, host_facts))
+                .collect(),
+            swarm: converter.found,
         }
     }
 
@@ -113,11 +106,12 @@ impl Facts {
         values::list(self.hosts.iter().map(|host| host.value.clone()).collect())
     }
 
-    /// The first gap on a path that does not begin at the host of a subject, and the source of what it leads to.
+    /// Returns the source of the fact at a path from a swarm-wide variable, or the first gap on that path.
     pub(super) fn look_up(&self, root: &str, steps: &[Step]) -> Result<Option<&Source>, Gap> {
         if root != "hosts" {
             return source_of(self.swarm.get(root), &[]);
         }
+
         let mut source = None;
         if let Some((field, rest)) = leading_field(steps) {
             for host in &self.hosts {
@@ -129,20 +123,26 @@ impl Facts {
 }
 
 impl HostFacts {
-    fn new(host: &Host, fields: BTreeMap<&'static str, Valued>) -> Self {
-        let seen = fields
-            .iter()
-            .filter_map(|(name, valued)| Some((*name, valued.as_ref().ok()?.0.clone())));
-        let own = [
-            ("name", host.name.to_string()),
-            ("taken", host.taken.to_string()),
-        ];
-        let own = own.map(|(name, text)| (name, values::string(text)));
-        let value = values::map(
-            seen.chain(own)
-                .map(|(name, value)| (values::key(name), value))
-                .collect(),
-        );
+    fn new(host: &Host, names: &BTreeSet<String>) -> Self {
+        let mut converter = Converter {
+            names,
+            fields: &BTreeMap::new(),
+            form: Form::of_host,
+            found: BTreeMap::new(),
+        };
+        host.visit(&mut converter);
+        let fields = converter.found;
+
+        let mut entries = HashMap::new();
+        for (name, fact) in &fields {
+            if let Ok((value, _)) = fact {
+                entries.insert(values::key(name), value.clone());
+            }
+        }
+        entries.insert(values::key("name"), values::string(host.name.to_string()));
+        entries.insert(values::key("taken"), values::string(host.taken.to_string()));
+        let value = values::map(entries);
+
         Self {
             name: host.name.clone(),
             fields,
@@ -150,20 +150,20 @@ impl HostFacts {
         }
     }
 
-    /// One of its facts.
-    pub(super) fn get(&self, field: &str) -> Option<&Valued> {
+    pub(super) fn get(&self, field: &str) -> Option<&ConvertedFact> {
         self.fields.get(field)
     }
 
-    /// The first gap on a path that begins at this host, and the source of what it leads to.
+    /// Returns the source of the fact at a path from this host, or the first gap on that path.
     pub(super) fn look_up(&self, steps: &[Step]) -> Result<Option<&Source>, Gap> {
-        leading_field(steps).map_or(Ok(None), |(field, rest)| {
-            source_of(self.fields.get(field), rest)
-        })
+        match leading_field(steps) {
+            Some((field, rest)) => source_of(self.fields.get(field), rest),
+            None => Ok(None),
+        }
     }
 }
 
-/// The fact that a path from a host or from all hosts leads to: `[host][0]` is the host, and `hosts[0]` one of all hosts.
+/// Splits off the first field of a path. Leading indexes are skipped, because `[host][0]` and `hosts[0]` are both a host.
 fn leading_field(steps: &[Step]) -> Option<(&str, &[Step])> {
     match steps.split_first()? {
         (Step::Each, rest) => leading_field(rest),
@@ -171,26 +171,33 @@ fn leading_field(steps: &[Step]) -> Option<(&str, &[Step])> {
     }
 }
 
-fn source_of<'a>(valued: Option<&'a Valued>, rest: &[Step]) -> Result<Option<&'a Source>, Gap> {
-    match valued {
-        Some(Ok((value, source))) => gap_in(value.as_ref(), rest).map_or(Ok(Some(source)), Err),
+fn source_of<'a>(
+    converted: Option<&'a ConvertedFact>,
+    rest: &[Step],
+) -> Result<Option<&'a Source>, Gap> {
+    match converted {
+        Some(Ok((value, source))) => match find_gap(value.as_ref(), rest) {
+            Some(gap) => Err(gap),
+            None => Ok(Some(source)),
+        },
         Some(Err(gap)) => Err(gap.clone()),
         None => Ok(None),
     }
 }
 
-/// The first gap on the way that these steps lead.
-fn gap_in<'a>(value: &'a (dyn Val + 'a), steps: &'a [Step]) -> Option<Gap> {
+/// Follows the steps into a value, and returns the first nested fact that is a gap.
+fn find_gap<'a>(value: &'a (dyn Val + 'a), steps: &'a [Step]) -> Option<Gap> {
     if let Some(text) = values::field(value, GAP_KEY).and_then(values::text) {
         return serde_json::from_str(text).ok();
     }
+
     match steps.split_first()? {
         (Step::Each, rest) => {
             let elements = values::elements(value).iter().map(AsRef::as_ref);
             elements
                 .chain(values::values(value))
-                .find_map(|element| gap_in(element, rest))
+                .find_map(|element| find_gap(element, rest))
         }
-        (Step::Field(name), rest) => gap_in(values::field(value, name)?, rest),
+        (Step::Field(name), rest) => find_gap(values::field(value, name)?, rest),
     }
 }

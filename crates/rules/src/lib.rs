@@ -1,4 +1,8 @@
 //! Checks that users add: TOML files with conditions over the facts that built-in checks read.
+//!
+//! Start at [`Catalogue::load`], which reads the rule folders and lists their checks after the built-in ones. A file declares a
+//! [`Rule`] with a CEL condition, a [`ProgramCheck`] that runs a program, or more known errors. [`read`] validates one file,
+//! and [`check_id`] finds a check by what a user types.
 
 mod answer;
 mod broken;
@@ -14,8 +18,10 @@ mod message;
 mod never_equal;
 mod program;
 mod rule;
+mod rule_error;
 mod schema;
 mod serializer;
+mod subjects;
 mod unset_text;
 mod values;
 
@@ -25,14 +31,15 @@ mod tests;
 pub use answer::answer_schema;
 pub use catalogue::files_in;
 pub use catalogue::{Catalogue, FOLDER};
-pub use file::{Declared, RuleError, read};
+pub use file::{Declared, read};
 pub use program::ProgramCheck;
 pub use rule::Rule;
+pub use rule_error::RuleError;
 pub use schema::facts_schema;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
 pub use self::RuleError as Fault;
 
-/// A rule with comments.
+/// A commented rule for users to start from.
 pub const TEMPLATE: &str = include_str!("template.toml");

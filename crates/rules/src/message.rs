@@ -1,8 +1,7 @@
 //! Texts with expressions in braces.
 
-use super::expression::{Expression, Wrong};
+use super::expression::{Expression, ExpressionError};
 use super::schema::Shape;
-use cel::objects::Key;
 use cel::{Context, Value};
 use std::collections::BTreeMap;
 
@@ -24,12 +23,11 @@ impl Message {
     pub(super) fn parse(
         text: &str,
         variables: &BTreeMap<&'static str, Shape>,
-    ) -> Result<Self, Vec<Wrong>> {
+    ) -> Result<Self, Vec<ExpressionError>> {
         let mut parts = Vec::new();
         let mut plain = String::new();
         let mut rest = text;
         while let Some(at) = rest.find(['{', '}']) {
-            let here = text.len() - rest.len() + at;
             let (before, after) = rest.split_at(at);
             plain.push_str(before);
             if let Some(next) = after.strip_prefix("{{") {
@@ -39,29 +37,18 @@ impl Message {
                 plain.push('}');
                 rest = next;
             } else {
-                let inside = after
-                    .strip_prefix('{')
-                    .and_then(|inside| Some((inside, closing(inside)?)));
-                let Some((inside, end)) = inside else {
-                    let what = "a brace is not closed; write {{ or }} for a brace".to_owned();
-                    return Err(vec![Wrong { at: here, what }]);
-                };
-                let inner = inside.get(..end).unwrap_or_default();
-                let expression = Expression::parse(inner, variables).map_err(|mut wrong| {
-                    wrong.iter_mut().for_each(|wrong| wrong.at += here + 1);
-                    wrong
-                })?;
+                let (expression, next) = parse_braced(after, text.len() - after.len(), variables)?;
                 parts.push(Part::Text(std::mem::take(&mut plain)));
                 parts.push(Part::Value(expression));
-                rest = inside.get(end + 1..).unwrap_or_default();
+                rest = next;
             }
         }
+
         plain.push_str(rest);
         parts.push(Part::Text(plain));
         Ok(Self { parts })
     }
 
-    /// The expressions in it.
     pub(super) fn expressions(&self) -> impl Iterator<Item = &Expression> {
         self.parts.iter().filter_map(|part| match part {
             Part::Value(expression) => Some(expression),
@@ -69,28 +56,50 @@ impl Message {
         })
     }
 
-    /// The text with its values, each changed by `quote`; `?` stands for one that cannot be evaluated.
-    pub(super) fn rendered(
+    /// Fills in the values, each passed through `quote`. A value that cannot be evaluated becomes `?`.
+    pub(super) fn render(
         &self,
         context: &Context<'_, '_>,
         quote: impl Fn(&str) -> String,
     ) -> String {
-        self.parts
-            .iter()
-            .map(|part| match part {
-                Part::Text(text) => text.clone(),
-                Part::Value(expression) => quote(
-                    &expression
-                        .evaluate(context)
-                        .map_or_else(|_| "?".to_owned(), |value| shown(&value)),
-                ),
-            })
-            .collect()
+        let mut rendered = String::new();
+        for part in &self.parts {
+            match part {
+                Part::Text(text) => rendered += text,
+                Part::Value(expression) => match expression.evaluate(context) {
+                    Ok(value) => rendered += &quote(&format_value(&value)),
+                    Err(_) => rendered += &quote("?"),
+                },
+            }
+        }
+        rendered
     }
 }
 
-/// Where the brace is closed; braces in a text literal or in pairs do not count.
-fn closing(text: &str) -> Option<usize> {
+/// Parses the `{expression}` at the start of `text`, and returns the text after it. `offset` is where `text` starts in the message.
+fn parse_braced<'a>(
+    text: &'a str,
+    offset: usize,
+    variables: &BTreeMap<&'static str, Shape>,
+) -> Result<(Expression, &'a str), Vec<ExpressionError>> {
+    let Some((source, rest)) = text.strip_prefix('{').and_then(split_at_closing_brace) else {
+        let what = "a brace is not closed; write {{ or }} for a brace".to_owned();
+        return Err(vec![ExpressionError { at: offset, what }]);
+    };
+
+    match Expression::parse(source, variables) {
+        Ok(expression) => Ok((expression, rest)),
+        Err(mut errors) => {
+            for error in &mut errors {
+                error.at += offset + 1;
+            }
+            Err(errors)
+        }
+    }
+}
+
+/// Skips braces in string literals, and nested pairs of braces.
+fn split_at_closing_brace(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0_usize;
     let mut quote = None;
     for (at, char) in text.char_indices() {
@@ -99,7 +108,7 @@ fn closing(text: &str) -> Option<usize> {
             (Some(_), _) => {}
             (None, '\'' | '"') => quote = Some(char),
             (None, '{') => depth += 1,
-            (None, '}') if depth == 0 => return Some(at),
+            (None, '}') if depth == 0 => return Some((&text[..at], &text[at + 1..])),
             (None, '}') => depth -= 1,
             (None, _) => {}
         }
@@ -107,20 +116,22 @@ fn closing(text: &str) -> Option<usize> {
     None
 }
 
-/// A value as a person reads it.
-pub(super) fn shown(value: &Value) -> String {
+/// Formats a value for people, cut to [`MAX_VALUE_CHARS`].
+pub(super) fn format_value(value: &Value) -> String {
     let mut text = String::new();
-    write(value, &mut text);
+    write_value(value, &mut text);
     match text.char_indices().nth(MAX_VALUE_CHARS) {
         Some((at, _)) => format!("{}...", text.get(..at).unwrap_or_default()),
         None => text,
     }
 }
 
-fn write(value: &Value, out: &mut String) {
+fn write_value(value: &Value, out: &mut String) {
+    // A character has at most four bytes, so anything after this would be cut anyway.
     if out.len() > MAX_VALUE_CHARS * 4 {
         return;
     }
+
     match value {
         Value::Null => out.push_str("none"),
         Value::Bool(value) => out.push_str(&value.to_string()),
@@ -131,22 +142,21 @@ fn write(value: &Value, out: &mut String) {
         Value::List(elements) => {
             for (at, element) in elements.iter().enumerate() {
                 out.push_str(if at > 0 { ", " } else { "" });
-                write(element, out);
+                write_value(element, out);
             }
         }
         Value::Map(map) => {
-            let name = |key: &Key| key.to_string();
             let mut entries: Vec<(String, &Value)> = map
                 .map
                 .iter()
-                .map(|(key, value)| (name(key), value))
+                .map(|(key, value)| (key.to_string(), value))
                 .collect();
-            entries.sort_by(|one, other| one.0.cmp(&other.0));
+            entries.sort_by(|(left, _), (right, _)| left.cmp(right));
             for (at, (key, value)) in entries.into_iter().enumerate() {
                 out.push_str(if at > 0 { ", " } else { "" });
                 out.push_str(&key);
                 out.push('=');
-                write(value, out);
+                write_value(value, out);
             }
         }
         Value::Bytes(_) | Value::Function(..) | Value::Opaque(_) | Value::Struct(_) => {

@@ -1,31 +1,44 @@
-//! Comparisons with a constant whose result the schema of the facts already gives.
+//! Detects comparisons with a constant that can never be equal, according to the schema of the facts.
 
 use super::expression::{Path, Step};
-use super::schema::{Shape, resolved};
+use super::schema::{Shape, resolve_schema};
 use cel::common::ast::LiteralValue;
 use serde_json::Value;
 
-/// Why no value of this shape equals the constant, as it follows the name of the field.
+/// Says why the field can never equal the constant, as a phrase that follows the field's name.
 pub(super) fn reason(path: &Path, shape: Shape, constant: &LiteralValue) -> Option<String> {
-    let Shape::Of(written) = shape else {
+    let Shape::Of(unresolved) = shape else {
         return None;
     };
-    let schema = resolved(written);
-    if let (LiteralValue::String(text), Some(choices)) = (constant, choices(schema)) {
-        return (!choices.contains(&text.inner()))
-            .then(|| format!("is one of {}", choices.join(", ")));
+    let schema = resolve_schema(unresolved);
+
+    if let LiteralValue::String(text) = constant
+        && let Some(choices) = choices(schema)
+    {
+        if choices.contains(&text.inner()) {
+            return None;
+        }
+        return Some(format!("is one of {}", choices.join(", ")));
     }
+
     // The docker command prints these words with a capital, and the API does not.
-    if let (LiteralValue::String(text), [Step::Field(field)]) = (constant, &path.steps[..])
+    if let LiteralValue::String(text) = constant
+        && let [Step::Field(field)] = &path.steps[..]
         && ["state", "desired", "availability"].contains(&field.as_str())
         && text.inner().contains(char::is_uppercase)
     {
         return Some("is a word in lower case".to_owned());
     }
-    let is_optional = written.get("anyOf").is_some() || schema["type"].is_array();
+    describe_type_mismatch(unresolved, constant)
+}
+
+fn describe_type_mismatch(unresolved: &'static Value, constant: &LiteralValue) -> Option<String> {
+    let schema = resolve_schema(unresolved);
+    let is_optional = unresolved.get("anyOf").is_some() || schema["type"].is_array();
     let kind = schema["type"]
         .as_str()
         .or_else(|| schema["type"][0].as_str())?;
+
     let reason = match (kind, constant) {
         ("array", LiteralValue::Null) if !is_optional => "is a list; compare its size() with 0",
         ("string", LiteralValue::Null) if !is_optional => {
@@ -49,24 +62,24 @@ pub(super) fn reason(path: &Path, shape: Shape, constant: &LiteralValue) -> Opti
     Some(reason.to_owned())
 }
 
-/// The words of an enumeration.
+/// The allowed values, if the schema is an enumeration.
 fn choices(schema: &Value) -> Option<Vec<&str>> {
     if let Some(alternatives) = schema["oneOf"].as_array() {
-        return Some(
-            alternatives
-                .iter()
-                .map(choices)
-                .collect::<Option<Vec<_>>>()?
-                .concat(),
-        );
+        let mut words = Vec::new();
+        for alternative in alternatives {
+            words.extend(choices(alternative)?);
+        }
+        return Some(words);
     }
-    // An open one also takes words of a future engine, which a rule is unlikely to mean.
+
+    // An open enumeration also accepts the words of a future engine, but a rule is unlikely to mean those.
     if let Some(alternatives) = schema["anyOf"].as_array() {
         return alternatives
             .iter()
             .filter_map(choices)
             .reduce(|known, more| [known, more].concat());
     }
+
     match schema["enum"].as_array() {
         Some(words) => words.iter().map(Value::as_str).collect(),
         None => Some(vec![schema["const"].as_str()?]),

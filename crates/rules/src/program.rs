@@ -1,7 +1,7 @@
-//! A program as a check.
+//! A check that runs a user's program.
 
 use super::answer::{Answer, Found};
-use super::rule::by_hand;
+use super::rule::manual_remedy;
 use serde::Deserialize;
 use swarm_facts::program::Program;
 use swarm_facts::program::{ProgramEnd, ProgramRun};
@@ -13,7 +13,7 @@ const MAX_FINDINGS: usize = 20;
 /// The most pieces of evidence of one finding.
 const MAX_EVIDENCE: usize = 8;
 
-/// A check that a program makes. It runs while facts are collected; its answer is judged here.
+/// The program runs while the facts are collected, and this check turns its answer into findings.
 pub struct ProgramCheck {
     pub(super) meta: Meta,
     /// The program, and how it is run.
@@ -21,7 +21,7 @@ pub struct ProgramCheck {
     pub(super) remedy: Option<Remedy>,
 }
 
-/// What to do, as the file says it.
+/// The `[remedy]` table of the file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Remedy {
@@ -59,6 +59,7 @@ impl ProgramCheck {
             let reason = "the program is not installed on this node".to_owned();
             return Err(gap(GapReason::NotApplicable { reason }));
         };
+
         let answer = match &run.end {
             ProgramEnd::Exited {
                 status,
@@ -68,12 +69,14 @@ impl ProgramCheck {
             ProgramEnd::Failed { why } => Err(why.clone()),
         };
         let answer = answer.map_err(gap)?;
+
         for found in answer.findings.into_iter().take(MAX_FINDINGS) {
             self.report(found, host, runs, out);
         }
-        answer
-            .unknown
-            .map_or(Ok(()), |what| Err(gap(GapReason::Undecidable { what })))
+        match answer.unknown {
+            Some(what) => Err(gap(GapReason::Undecidable { what })),
+            None => Ok(()),
+        }
     }
 
     fn report(
@@ -90,19 +93,24 @@ impl ProgramCheck {
             evidence,
         } = found;
         let subject = service.map_or_else(|| Subject::Node(host.name.clone()), Subject::Service);
-        let mut shown = evidence.into_iter().take(MAX_EVIDENCE);
-        let first = shown.next().unwrap_or_else(|| summary.clone());
+        let mut pieces = evidence.into_iter().take(MAX_EVIDENCE);
+        let first = pieces.next().unwrap_or_else(|| summary.clone());
+
         let finding = out.report(subject, summary, Evidence::value(runs, first));
         finding.on_nodes([host.name.clone()]);
         if let Some(severity) = severity {
             finding.severity = finding.severity.min(severity.into());
         }
-        for text in shown {
+        for text in pieces {
             finding.with(Evidence::value(runs, text));
         }
         if let Some(remedy) = &self.remedy {
             let node = Target::Node(host.name.clone());
-            finding.remedy(by_hand(remedy.text.clone(), remedy.commands.clone(), node));
+            finding.remedy(manual_remedy(
+                remedy.text.clone(),
+                remedy.commands.clone(),
+                node,
+            ));
         }
     }
 }

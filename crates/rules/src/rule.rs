@@ -1,54 +1,35 @@
-//! A rule as a check.
+//! Evaluates a user's rule for each of its subjects, and reports the findings.
+
+mod cases;
+mod needs;
 
 use super::expression::{self, Expression, Path, Step};
-use super::facts::{Facts, HostFacts, value_of};
+use super::facts::{Facts, HostFacts};
 use super::log_lines::LogLines;
-use super::message::{Message, shown};
-use super::values::{self, Part};
-use cel::common::value::Val;
+use super::message::{Message, format_value};
+use super::subjects::Subjects;
+use cases::Case;
 use cel::{Context, Value};
-use std::collections::{BTreeMap, BTreeSet};
-use swarm_facts::{FactGroup, Gap, GapReason, Host, NodeName, Snapshot, Source};
-use swarm_model::{
-    Check, CheckContext, Effect, Evidence, Findings, Meta, Subject, Target, shell_quote,
-};
+use swarm_facts::{FactGroup, Gap, GapReason, Source};
+use swarm_model::{Check, CheckContext, Effect, Evidence, Findings, Meta, Target, shell_quote};
 
 /// The most findings of one rule; the last one says how many more there are.
 const MAX_FINDINGS: usize = 100;
 /// The most pieces of evidence of one finding.
 const MAX_EVIDENCE: usize = 8;
-/// The last lines of the log that a finding shows.
-const LINES_SHOWN: usize = 3;
 
-/// What a rule is judged on, and so how often.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Subjects {
-    /// Once for the whole swarm.
-    Swarm,
-    /// Each host that was examined.
-    Host,
-    /// Each entry of the node list.
-    Node,
-    /// Each service.
-    Service,
-    /// Each task.
-    Task,
-    /// Each network that the engine of a host lists.
-    Network,
-    /// Each probe from a host to another one.
-    Link,
-    /// The matching lines in the log of each host.
-    Log,
-}
-
-/// What to do, with values.
+/// The templates of a rule's remedy.
 pub(super) struct Remedy {
     pub(super) text: Message,
     pub(super) commands: Vec<Message>,
 }
 
-/// What a user wrote as the remedy. It is shown and never carried out.
-pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> swarm_model::Remedy {
+/// Builds the remedy that a user wrote. It is only shown, and never carried out.
+pub(super) fn manual_remedy(
+    title: String,
+    commands: Vec<String>,
+    node: Target,
+) -> swarm_model::Remedy {
     let text = if commands.is_empty() {
         title.clone()
     } else {
@@ -72,18 +53,6 @@ pub struct Rule {
     pub(super) log: Option<LogLines>,
 }
 
-/// One thing that the rule is judged on.
-struct Case<'a> {
-    subject: Subject,
-    host: Option<&'a HostFacts>,
-    /// The variables of this subject.
-    variables: Vec<(&'static str, Part)>,
-    /// Evidence that is there before the condition is evaluated.
-    lines: Vec<Evidence>,
-    /// The nodes on which it shows.
-    on: Vec<NodeName>,
-}
-
 impl Check for Rule {
     fn meta(&self) -> &Meta {
         &self.meta
@@ -97,29 +66,19 @@ impl Check for Rule {
     }
 
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-        let (swarm, host) = self.fields();
-        let lists = [Subjects::Node, Subjects::Service, Subjects::Task];
-        let fields = lists
-            .into_iter()
-            .filter_map(|list| Some((list.root()?, self.fields_of(list)?)))
-            .collect::<BTreeMap<_, _>>();
-        let facts = Facts::of(ctx.snapshot, &swarm, &fields, &host);
+        let facts = self.convert_facts(ctx.snapshot);
         let mut context = expression::context(ctx.snapshot.taken);
-        for (name, valued) in &facts.swarm {
-            if let Ok((value, _)) = valued
-                && self
-                    .expressions()
-                    .any(|it| it.facts.iter().any(|path| path.root == *name))
+        for (name, fact) in &facts.swarm {
+            if let Ok((value, _)) = fact
+                && self.reads_variable(name)
             {
                 context.add_variable_as_val(*name, value.clone());
             }
         }
-        if self
-            .expressions()
-            .any(|it| it.facts.iter().any(|path| path.root == "hosts"))
-        {
+        if self.reads_variable("hosts") {
             context.add_variable_as_val("hosts", facts.host_list());
         }
+
         let mut more = 0_usize;
         for case in self.cases(ctx.snapshot, &facts, out) {
             self.judge_case(case, &facts, &context, out, &mut more);
@@ -134,7 +93,7 @@ impl Check for Rule {
 }
 
 impl Rule {
-    /// What is valid in its condition, but cannot be meant.
+    /// Warnings about parts of the condition that are valid, but cannot be intended.
     pub fn warnings(&self) -> &[String] {
         self.when.as_ref().map_or(&[], |when| &when.warnings)
     }
@@ -150,172 +109,13 @@ impl Rule {
         self.when.iter().chain(&self.evidence).chain(messages)
     }
 
-    /// The names of the facts that it reads: of the swarm, and of hosts.
-    fn fields(&self) -> (BTreeSet<String>, BTreeSet<String>) {
-        let mut swarm: BTreeSet<String> = self
-            .subjects
-            .root()
-            .map(str::to_owned)
-            .into_iter()
-            .collect();
-        let mut host: BTreeSet<String> = self
-            .subjects
-            .host_field()
-            .map(str::to_owned)
-            .into_iter()
-            .collect();
-        for path in self.expressions().flat_map(|it| &it.facts) {
-            let mut fields = path.steps.iter().filter_map(|step| match step {
-                Step::Field(name) => Some(name.clone()),
-                Step::Each => None,
-            });
-            match path.root.as_str() {
-                "host" | "hosts" => host.extend(fields.next()),
-                root => drop(swarm.insert(root.to_owned())),
-            }
-        }
-        (swarm, host)
+    fn reads_variable(&self, name: &str) -> bool {
+        self.expressions()
+            .flat_map(|expression| &expression.facts)
+            .any(|path| path.root == name)
     }
 
-    /// The fields of nodes, services or tasks that it reads; none where it reads one as a whole.
-    fn fields_of(&self, list: Subjects) -> Option<BTreeSet<String>> {
-        // The subject of a finding is made of these.
-        let mut fields = BTreeSet::from(["name", "node", "service"].map(str::to_owned));
-        for (path, as_a_whole) in self.expressions().flat_map(|it| &it.parts) {
-            let steps = match path.steps.split_first() {
-                Some((Step::Each, rest)) if Some(path.root.as_str()) == list.root() => rest,
-                None if Some(path.root.as_str()) == list.root() && *as_a_whole == 0 => continue,
-                None if Some(path.root.as_str()) == list.root() => return None,
-                _ if self.subjects == list && path.root == list.variable() => path.steps.as_slice(),
-                _ => continue,
-            };
-            match steps.first() {
-                Some(Step::Field(name)) => drop(fields.insert(name.clone())),
-                None if *as_a_whole == 0 => {}
-                Some(Step::Each) | None => return None,
-            }
-        }
-        Some(fields)
-    }
-
-    /// The kinds of artifacts that it reads.
-    pub(super) fn needs(&self) -> BTreeSet<FactGroup> {
-        let (mut swarm, host) = self.fields();
-        if self.subjects == Subjects::Task {
-            // A finding names the service and the node of the task.
-            swarm.extend(["services", "nodes"].map(str::to_owned));
-        }
-        let known = |names: BTreeSet<String>, facts: &'static [(&'static str, FactGroup)]| {
-            let read = move |(name, _): &&(&'static str, FactGroup)| names.contains(*name);
-            facts.iter().filter(read).map(|(_, need)| *need)
-        };
-        let log = self.log.iter().map(|_| FactGroup::EngineLog);
-        known(swarm, Snapshot::FACTS)
-            .chain(known(host, Host::FACTS))
-            .chain(log)
-            .collect::<BTreeSet<_>>()
-    }
-
-    fn cases<'a>(
-        &self,
-        snapshot: &Snapshot,
-        facts: &'a Facts,
-        out: &mut Findings<'_>,
-    ) -> Vec<Case<'a>> {
-        let case = |subject: Subject, host, variables| Case {
-            subject,
-            host,
-            variables,
-            lines: Vec::new(),
-            on: Vec::new(),
-        };
-        let mut cases = Vec::new();
-        match self.subjects {
-            Subjects::Swarm => cases.push(case(Subject::Cluster, None, Vec::new())),
-            Subjects::Node | Subjects::Service | Subjects::Task => {
-                let root = self.subjects.root().unwrap_or_default();
-                let variable = self.subjects.variable();
-                match facts.swarm.get(root) {
-                    Some(Ok((value, _))) => {
-                        let names = Names::of(snapshot);
-                        for element in values::elements(value.as_ref()) {
-                            let (subject, on) = names.subject(self.subjects, element.as_ref());
-                            let one = case(subject, None, vec![(variable, element.clone())]);
-                            cases.push(Case { on, ..one });
-                        }
-                    }
-                    Some(Err(gap)) => out.inconclusive(Subject::Cluster, gap.clone()),
-                    None => {}
-                }
-            }
-            Subjects::Host | Subjects::Network | Subjects::Link | Subjects::Log => {
-                for (host, known) in snapshot.hosts.iter().zip(&facts.hosts) {
-                    match self.host_cases(host, known) {
-                        Ok(more) => cases.extend(more),
-                        Err(gap) => out.inconclusive(Subject::Node(known.name.clone()), gap),
-                    }
-                }
-            }
-        }
-        cases
-    }
-
-    fn host_cases<'a>(&self, host: &Host, known: &'a HostFacts) -> Result<Vec<Case<'a>>, Gap> {
-        let node = Subject::Node(known.name.clone());
-        let own = ("host", known.value.clone());
-        let case = |subject, variables, lines| Case {
-            subject,
-            host: Some(known),
-            variables,
-            lines,
-            on: vec![known.name.clone()],
-        };
-        if let Some(pattern) = &self.log {
-            let log = host.log.get()?;
-            let Some((lines, count)) = pattern.find(log, host.taken)? else {
-                return Ok(Vec::new());
-            };
-            let variables = vec![
-                own,
-                (
-                    "count",
-                    values::int(i64::try_from(count).unwrap_or(i64::MAX)),
-                ),
-                ("line", value_of(&lines.last(), &log.source, None, None)?),
-            ];
-            let shown = lines.iter().rev().take(LINES_SHOWN).rev();
-            return Ok(vec![case(
-                node,
-                variables,
-                shown.map(|line| Evidence::log(log, line)).collect(),
-            )]);
-        }
-        let Some(field) = self.subjects.host_field() else {
-            return Ok(vec![case(node, vec![own], Vec::new())]);
-        };
-        match known.get(field) {
-            Some(Ok((value, _))) => Ok(values::elements(value.as_ref())
-                .iter()
-                .map(|element| {
-                    let subject = match self.subjects {
-                        Subjects::Link => Subject::Link {
-                            from: known.name.clone(),
-                            to: peer(element.as_ref()),
-                        },
-                        _ => Subject::Network(text(element.as_ref(), &["name"])),
-                    };
-                    case(
-                        subject,
-                        vec![own.clone(), (self.subjects.variable(), element.clone())],
-                        Vec::new(),
-                    )
-                })
-                .collect()),
-            Some(Err(gap)) => Err(gap.clone()),
-            None => Ok(Vec::new()),
-        }
-    }
-
+    /// Counts the case in `more` instead of reporting it, once there are [`MAX_FINDINGS`].
     fn judge_case(
         &self,
         case: Case<'_>,
@@ -329,76 +129,90 @@ impl Rule {
             context.add_variable_as_val(name, value);
         }
         if let Some(when) = &self.when {
-            let fires = self.source(when, facts, case.host).and_then(|source| {
-                let undecided = |what: String| Gap {
-                    source: self.or_own(source),
-                    why: GapReason::Undecidable { what },
-                };
-                match when.evaluate(&context) {
-                    Ok(Value::Bool(fires)) => Ok(fires),
-                    Ok(_) => Err(undecided(
-                        "the condition of the rule is neither true nor false".to_owned(),
-                    )),
-                    Err(what) => Err(undecided(format!(
-                        "the condition of the rule has no value: {what}"
-                    ))),
-                }
-            });
-            match fires {
+            match self.evaluate_condition(when, facts, case.host, &context) {
                 Ok(true) => {}
                 Ok(false) => return,
                 Err(gap) => return out.inconclusive(case.subject, gap),
             }
         }
+
         let mut evidence = case.lines;
-        evidence.extend(self.evidence(facts, case.host, &context));
+        evidence.extend(self.gather_evidence(facts, case.host, &context));
         evidence.truncate(MAX_EVIDENCE);
+
         // Several probes of one link are one finding.
-        if let Some(same) = out
+        if let Some(existing) = out
             .found
             .iter_mut()
             .find(|finding| finding.subject == case.subject)
         {
-            let room = MAX_EVIDENCE.saturating_sub(same.evidence().len());
+            let room = MAX_EVIDENCE.saturating_sub(existing.evidence().len());
             for piece in evidence.into_iter().take(room) {
-                same.with(piece);
+                existing.with(piece);
             }
             return;
         }
+
         if out.found.len() >= MAX_FINDINGS {
             *more += 1;
             return;
         }
         let mut evidence = evidence.into_iter();
         let Some(first) = evidence.next() else { return };
-        // What the managers list is changed on a manager.
-        let node = match (self.subjects, case.host) {
+
+        let summary = self.message.render(&context, str::to_owned);
+        let finding = out.report(case.subject, summary, first);
+        finding.on_nodes(case.nodes);
+        for piece in evidence {
+            finding.with(piece);
+        }
+        if let Some(remedy) = &self.remedy {
+            finding.remedy(self.render_remedy(remedy, case.host, &context));
+        }
+    }
+
+    fn evaluate_condition(
+        &self,
+        when: &Expression,
+        facts: &Facts,
+        host: Option<&HostFacts>,
+        context: &Context<'_, '_>,
+    ) -> Result<bool, Gap> {
+        let source = self.find_source(when, facts, host)?;
+        let what = match when.evaluate(context) {
+            Ok(Value::Bool(holds)) => return Ok(holds),
+            Ok(_) => "the condition of the rule is neither true nor false".to_owned(),
+            Err(what) => format!("the condition of the rule has no value: {what}"),
+        };
+        Err(Gap {
+            source: self.source_or_rule(source),
+            why: GapReason::Undecidable { what },
+        })
+    }
+
+    fn render_remedy(
+        &self,
+        remedy: &Remedy,
+        host: Option<&HostFacts>,
+        context: &Context<'_, '_>,
+    ) -> swarm_model::Remedy {
+        // Nodes, services, tasks and networks are changed on a manager.
+        let node = match (self.subjects, host) {
             (Subjects::Host | Subjects::Link | Subjects::Log, Some(host)) => {
                 Target::Node(host.name.clone())
             }
             _ => Target::AnyManager,
         };
-        let summary = self.message.rendered(&context, str::to_owned);
-        let finding = out.report(case.subject, summary, first);
-        finding.on_nodes(case.on);
-        for piece in evidence {
-            finding.with(piece);
-        }
-        if let Some(remedy) = &self.remedy {
-            let commands = remedy
-                .commands
-                .iter()
-                .map(|command| command.rendered(&context, shell_quote));
-            finding.remedy(by_hand(
-                remedy.text.rendered(&context, str::to_owned),
-                commands.collect(),
-                node,
-            ));
-        }
+        let title = remedy.text.render(context, str::to_owned);
+        let commands = remedy
+            .commands
+            .iter()
+            .map(|command| command.render(context, shell_quote));
+        manual_remedy(title, commands.collect(), node)
     }
 
-    /// The source of what an expression reads, or the first gap in it.
-    fn source<'a>(
+    /// Returns the source of the first fact that an expression reads, or the first gap in any of its facts.
+    fn find_source<'a>(
         &self,
         expression: &Expression,
         facts: &'a Facts,
@@ -411,7 +225,7 @@ impl Rule {
         Ok(source)
     }
 
-    /// The first gap on a path, and the source of what it leads to. `host` is the host of the subject.
+    /// Returns the source of the fact at a path, or the first gap on that path. `host` is the host of the subject.
     fn look_up<'a>(
         &self,
         path: &Path,
@@ -433,8 +247,8 @@ impl Rule {
         }
     }
 
-    /// The source; the rule itself where it reads no fact.
-    fn or_own(&self, source: Option<&Source>) -> Source {
+    /// An expression that reads no fact has the rule itself as its source.
+    fn source_or_rule(&self, source: Option<&Source>) -> Source {
         source.cloned().unwrap_or_else(|| Source {
             need: FactGroup::Info,
             artifact: self.meta.id.to_string(),
@@ -442,41 +256,41 @@ impl Rule {
         })
     }
 
-    /// The values that the rule names as evidence, else those that its condition reads.
-    fn evidence(
+    /// Shows the values that the rule names as evidence, or else those that its condition reads.
+    fn gather_evidence(
         &self,
         facts: &Facts,
         host: Option<&HostFacts>,
         context: &Context<'_, '_>,
     ) -> Vec<Evidence> {
-        let named = self.evidence.iter().filter_map(|it| {
-            let value = it.evaluate(context).ok()?;
-            let source = self.or_own(self.source(it, facts, host).ok()?);
-            Some(Evidence::Value {
-                source,
-                shown: format!("{} = {}", it.text, shown(&value)),
-            })
-        });
-        let mut evidence: Vec<Evidence> = named.collect();
+        let mut evidence = Vec::new();
+        for expression in &self.evidence {
+            if let Ok(value) = expression.evaluate(context)
+                && let Ok(source) = self.find_source(expression, facts, host)
+            {
+                evidence.push(value_evidence(
+                    expression,
+                    &value,
+                    self.source_or_rule(source),
+                ));
+            }
+        }
         if !evidence.is_empty() {
             return evidence;
         }
+
         let Some(when) = self.when.as_ref() else {
             return evidence;
         };
         let Ok(source) = self
-            .source(when, facts, host)
-            .map(|source| self.or_own(source))
+            .find_source(when, facts, host)
+            .map(|source| self.source_or_rule(source))
         else {
             return evidence;
         };
-        for read in &self.values {
-            if let Ok(value) = read.evaluate(context) {
-                let shown = format!("{} = {}", read.text, shown(&value));
-                evidence.push(Evidence::Value {
-                    source: source.clone(),
-                    shown,
-                });
+        for expression in &self.values {
+            if let Ok(value) = expression.evaluate(context) {
+                evidence.push(value_evidence(expression, &value, source.clone()));
             }
         }
         if evidence.is_empty() {
@@ -489,97 +303,9 @@ impl Rule {
     }
 }
 
-impl Subjects {
-    /// The fact about the swarm that lists the subjects.
-    fn root(self) -> Option<&'static str> {
-        match self {
-            Self::Node => Some("nodes"),
-            Self::Service => Some("services"),
-            Self::Task => Some("tasks"),
-            Self::Swarm | Self::Host | Self::Network | Self::Link | Self::Log => None,
-        }
-    }
-
-    /// The fact of a host that lists the subjects.
-    fn host_field(self) -> Option<&'static str> {
-        match self {
-            Self::Network => Some("networks"),
-            Self::Link => Some("probes"),
-            Self::Swarm | Self::Host | Self::Node | Self::Service | Self::Task | Self::Log => None,
-        }
-    }
-
-    /// The variable that holds the subject.
-    fn variable(self) -> &'static str {
-        match self {
-            Self::Node => "node",
-            Self::Service => "service",
-            Self::Task => "task",
-            Self::Network => "network",
-            Self::Link => "link",
-            Self::Swarm | Self::Host | Self::Log => "host",
-        }
-    }
-}
-
-/// A text inside a value; empty where it is not there.
-fn text(value: &dyn Val, path: &[&str]) -> String {
-    match path.split_first() {
-        Some((name, rest)) => values::field(value, name)
-            .map(|inside| text(inside, rest))
-            .unwrap_or_default(),
-        None => values::text(value).unwrap_or_default().to_owned(),
-    }
-}
-
-/// The other end of a probe: its hostname, else its address.
-fn peer(probe: &dyn Val) -> NodeName {
-    let name = text(probe, &["peer", "name"]);
-    NodeName(if name.is_empty() {
-        text(probe, &["peer", "addr"])
-    } else {
-        name
-    })
-}
-
-/// The names of services and nodes by their ids.
-struct Names<'a> {
-    services: BTreeMap<&'a str, &'a str>,
-    nodes: BTreeMap<&'a str, &'a NodeName>,
-}
-
-impl<'a> Names<'a> {
-    fn of(snapshot: &'a Snapshot) -> Self {
-        let services = snapshot.services.items().iter();
-        let nodes = snapshot.nodes.items().iter();
-        Self {
-            services: services
-                .map(|service| (service.id.as_str(), service.name.as_str()))
-                .collect(),
-            nodes: nodes.map(|node| (node.id.as_str(), &node.name)).collect(),
-        }
-    }
-
-    /// What a finding about an element is about, and the nodes on which it shows.
-    fn subject(&self, subjects: Subjects, element: &dyn Val) -> (Subject, Vec<NodeName>) {
-        match subjects {
-            Subjects::Node => (
-                Subject::Node(NodeName(text(element, &["name"]))),
-                Vec::new(),
-            ),
-            Subjects::Task => {
-                let id = text(element, &["service"]);
-                let name = self
-                    .services
-                    .get(id.as_str())
-                    .map_or(id.clone(), |name| (*name).to_owned());
-                let node = self
-                    .nodes
-                    .get(text(element, &["node"]).as_str())
-                    .map(|name| (*name).clone());
-                (Subject::Service(name), node.into_iter().collect())
-            }
-            _ => (Subject::Service(text(element, &["name"])), Vec::new()),
-        }
+fn value_evidence(expression: &Expression, value: &Value, source: Source) -> Evidence {
+    Evidence::Value {
+        source,
+        shown: format!("{} = {}", expression.text, format_value(value)),
     }
 }

@@ -15,12 +15,12 @@ pub fn facts_schema() -> String {
     format!("{:#}\n", *SCHEMA)
 }
 
-/// What a value in an expression is.
+/// The type of a value in an expression.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Shape {
-    /// Nothing is known of it.
+    /// The type is unknown.
     Any,
-    /// It has this schema.
+    /// A value with this schema.
     Of(&'static Value),
     /// A list of values with this schema.
     ListOf(&'static Value),
@@ -28,11 +28,10 @@ pub(super) enum Shape {
 
 /// The fields of a value.
 pub(super) enum Fields {
-    /// It may have any field.
+    /// Any field may exist.
     Any,
-    /// It has these.
     Known(BTreeMap<&'static str, &'static Value>),
-    /// It has none: a text or a number.
+    /// A text or a number has no fields.
     None,
 }
 
@@ -51,12 +50,12 @@ impl Shape {
             .map_or(Self::Any, Self::Of)
     }
 
-    /// What its elements are, where it is a list or a map; itself where its schema leaves them open.
+    /// The shape of the elements of a list or a map. If the schema does not describe them, the shape stays the same.
     pub(super) fn element(self) -> Self {
         match self {
             Self::ListOf(schema) => Self::Of(schema),
             Self::Of(schema) => {
-                let schema = resolved(schema);
+                let schema = resolve_schema(schema);
                 let element = schema
                     .get("items")
                     .or_else(|| schema.get("additionalProperties"));
@@ -66,12 +65,11 @@ impl Shape {
         }
     }
 
-    /// Whether it is a list.
     pub(super) fn is_list(self) -> bool {
         match self {
             Self::Any => false,
             Self::ListOf(_) => true,
-            Self::Of(schema) => resolved(schema).get("items").is_some(),
+            Self::Of(schema) => resolve_schema(schema).get("items").is_some(),
         }
     }
 
@@ -83,23 +81,22 @@ impl Shape {
         }
     }
 
-    /// The fields that it may have.
     pub(super) fn fields(self) -> Fields {
         match self {
             Self::Any => Fields::Any,
             Self::ListOf(_) => Fields::None,
-            Self::Of(schema) => fields(resolved(schema)),
+            Self::Of(schema) => fields(resolve_schema(schema)),
         }
     }
 
-    /// Whether it is a fact, which may be a gap.
+    /// Whether the value is a fact, and so may be a gap.
     pub(super) fn is_fact(self) -> bool {
         matches!(self, Self::Of(schema) if schema.get(FACT_KEYWORD).is_some())
     }
 }
 
 /// The schema without references, and without the null of an optional value.
-pub(super) fn resolved(schema: &'static Value) -> &'static Value {
+pub(super) fn resolve_schema(schema: &'static Value) -> &'static Value {
     let mut schema = schema;
     // A chain of references is short; the limit keeps a cycle from being endless.
     for _ in 0..16 {
@@ -109,7 +106,7 @@ pub(super) fn resolved(schema: &'static Value) -> &'static Value {
             .and_then(|name| name.strip_prefix('#'));
         let next = match reference {
             Some(pointer) => SCHEMA.pointer(pointer),
-            None => optional(schema),
+            None => unwrap_optional(schema),
         };
         let Some(next) = next else { break };
         schema = next;
@@ -117,55 +114,56 @@ pub(super) fn resolved(schema: &'static Value) -> &'static Value {
     schema
 }
 
-/// The only other alternative than null.
-fn optional(schema: &'static Value) -> Option<&'static Value> {
+/// Returns `T` for a schema that means "`T` or null".
+fn unwrap_optional(schema: &'static Value) -> Option<&'static Value> {
     let alternatives = schema.get("anyOf")?.as_array()?;
     let values = alternatives
         .iter()
-        .filter(|it| it.get("type").and_then(Value::as_str) != Some("null"));
+        .filter(|alternative| alternative["type"] != "null");
     only(values)
 }
 
 fn fields(schema: &'static Value) -> Fields {
-    let mut known: BTreeMap<&'static str, &'static Value> = BTreeMap::new();
-    let properties = schema.get("properties").and_then(Value::as_object);
-    known.extend(
-        properties
-            .into_iter()
-            .flatten()
-            .map(|(name, schema)| (name.as_str(), schema)),
-    );
-    for alternative in ["oneOf", "anyOf"]
+    let mut known: BTreeMap<_, _> = properties(schema).collect();
+    let alternatives = ["oneOf", "anyOf"]
         .into_iter()
         .filter_map(|key| schema.get(key)?.as_array())
-        .flatten()
-    {
-        match fields(resolved(alternative)) {
+        .flatten();
+    for alternative in alternatives {
+        match fields(resolve_schema(alternative)) {
             Fields::Known(more) => known.extend(more),
             Fields::Any => return Fields::Any,
             Fields::None => {}
         }
     }
-    let is = |name: &str| {
-        let types = schema.get("type");
-        types.is_some_and(|it| {
-            it == name
-                || it
-                    .as_array()
-                    .is_some_and(|all| all.iter().any(|it| it == name))
-        })
-    };
+
     if !known.is_empty() {
         Fields::Known(known)
-    } else if is("object") || schema.as_object().is_none_or(serde_json::Map::is_empty) {
+    } else if allows_type(schema, "object")
+        || schema.as_object().is_none_or(serde_json::Map::is_empty)
+    {
         Fields::Any
     } else {
         Fields::None
     }
 }
 
-/// The form of a value: which fields it has, and what their values are. Resolved once, because a fact may have thousands of
-/// elements.
+fn properties(schema: &Value) -> impl Iterator<Item = (&str, &Value)> {
+    let properties = schema.get("properties").and_then(Value::as_object);
+    properties
+        .into_iter()
+        .flatten()
+        .map(|(name, schema)| (name.as_str(), schema))
+}
+
+fn allows_type(schema: &Value, name: &str) -> bool {
+    match &schema["type"] {
+        Value::Array(types) => types.iter().any(|allowed| allowed == name),
+        single => single == name,
+    }
+}
+
+/// A schema that caches its resolved fields and elements, because a fact may have thousands of elements to convert.
 pub(super) struct Form {
     schema: &'static Value,
     fields: OnceLock<BTreeMap<&'static str, Form>>,
@@ -181,7 +179,7 @@ static HOST: LazyLock<Form> =
 impl Form {
     fn of(schema: &'static Value) -> Self {
         Self {
-            schema: resolved(schema),
+            schema: resolve_schema(schema),
             fields: OnceLock::new(),
             element: OnceLock::new(),
         }
@@ -200,29 +198,26 @@ impl Form {
     /// The fields of an object.
     pub(super) fn fields(&self) -> &BTreeMap<&'static str, Self> {
         self.fields.get_or_init(|| {
-            let properties = self.schema.get("properties").and_then(Value::as_object);
-            properties
-                .into_iter()
-                .flatten()
-                .map(|(name, schema)| (name.as_str(), Self::of(schema)))
-                .collect::<BTreeMap<_, _>>()
+            properties(self.schema)
+                .map(|(name, schema)| (name, Self::of(schema)))
+                .collect()
         })
     }
 
     /// The form of the elements of a list, or of the values of a map.
     pub(super) fn element(&self) -> Option<&Self> {
-        let element = || {
-            let values = || {
-                self.schema
-                    .get("additionalProperties")
-                    .filter(|values| values.is_object())
-            };
-            self.schema
-                .get("items")
-                .or_else(values)
-                .map(|schema| Box::new(Self::of(schema)))
-        };
-        self.element.get_or_init(element).as_deref()
+        self.element
+            .get_or_init(|| self.resolve_element())
+            .as_deref()
+    }
+
+    fn resolve_element(&self) -> Option<Box<Self>> {
+        let map_values = self
+            .schema
+            .get("additionalProperties")
+            .filter(|values| values.is_object());
+        let schema = self.schema.get("items").or(map_values)?;
+        Some(Box::new(Self::of(schema)))
     }
 
     /// The value of a field that is left out: an empty list, an empty text or null.

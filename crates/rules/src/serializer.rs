@@ -1,4 +1,5 @@
-//! Writes a fact as a value of an expression, with only those fields that a rule reads: a swarm may have thousands of tasks.
+//! A serde serializer that turns a fact into a CEL value. It skips the fields that a rule does not read, because a swarm may have
+//! thousands of tasks.
 
 use super::schema::Form;
 use super::values::{self, Part};
@@ -7,20 +8,18 @@ use serde::ser::{self, Impossible, Serialize, SerializeMap, SerializeSeq, Serial
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 
-/// How a fact is written.
 #[derive(Clone, Copy)]
 pub(super) struct Serializer<'a> {
-    /// A field that is left out is null, an empty text or an empty list where the form is known, so that an expression may
-    /// read each field.
+    /// If the form is known, omitted fields get an empty value, so that an expression can read every field.
     pub(super) form: Option<&'a Form>,
-    /// The fields that the elements of a list need; without it all.
+    /// The fields to keep in the elements of a list. `None` keeps all.
     pub(super) fields: Option<&'a BTreeSet<String>>,
-    /// Whether this is an element of that list.
+    /// Whether the value is an element of that list.
     pub(super) is_element: bool,
 }
 
 impl<'a> Serializer<'a> {
-    /// A whole value of this form.
+    /// A serializer that keeps all fields.
     fn whole(form: Option<&'a Form>) -> Self {
         Self {
             form,
@@ -29,36 +28,35 @@ impl<'a> Serializer<'a> {
         }
     }
 
-    /// One of the named variants of an enum that has a value: a map with the name.
+    /// An enum variant with a value becomes a map with one entry.
     fn variant(name: &'static str, value: Part) -> Part {
         values::map(HashMap::from([(values::key(name), value)]))
     }
 }
 
-/// Why a fact cannot be written.
 #[derive(Debug)]
-pub(super) struct Unwritable(String);
+pub(super) struct SerializeError(String);
 
-impl fmt::Display for Unwritable {
+impl fmt::Display for SerializeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl std::error::Error for Unwritable {}
+impl std::error::Error for SerializeError {}
 
-impl ser::Error for Unwritable {
+impl ser::Error for SerializeError {
     fn custom<T: fmt::Display>(what: T) -> Self {
         Self(what.to_string())
     }
 }
 
-type Written = Result<Part, Unwritable>;
+type Serialized = Result<Part, SerializeError>;
 
-/// Numbers are signed, because an expression does not calculate with numbers of both kinds.
-macro_rules! whole_numbers {
+/// All integers become signed, because CEL cannot mix signed and unsigned numbers in arithmetic.
+macro_rules! serialize_integers {
     ($($name:ident: $kind:ty),*) => {
-        $(fn $name(self, value: $kind) -> Written {
+        $(fn $name(self, value: $kind) -> Serialized {
             Ok(values::int(value.into()))
         })*
     };
@@ -66,68 +64,68 @@ macro_rules! whole_numbers {
 
 impl<'a> ser::Serializer for Serializer<'a> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
     type SerializeSeq = List<'a>;
     type SerializeTuple = List<'a>;
     type SerializeTupleStruct = List<'a>;
-    type SerializeTupleVariant = Impossible<Part, Unwritable>;
+    type SerializeTupleVariant = Impossible<Part, SerializeError>;
     type SerializeMap = Map<'a>;
     type SerializeStruct = Map<'a>;
     type SerializeStructVariant = Variant<'a>;
 
-    whole_numbers!(
+    serialize_integers!(
         serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64, serialize_u8: u8, serialize_u16: u16,
         serialize_u32: u32
     );
 
-    fn serialize_u64(self, value: u64) -> Written {
+    fn serialize_u64(self, value: u64) -> Serialized {
         match i64::try_from(value) {
             Ok(value) => Ok(values::int(value)),
             Err(_) => self.serialize_f64(value as f64),
         }
     }
 
-    fn serialize_bool(self, value: bool) -> Written {
+    fn serialize_bool(self, value: bool) -> Serialized {
         Ok(Box::new(CelBool::from(value)))
     }
 
-    fn serialize_f32(self, value: f32) -> Written {
+    fn serialize_f32(self, value: f32) -> Serialized {
         self.serialize_f64(value.into())
     }
 
-    fn serialize_f64(self, value: f64) -> Written {
+    fn serialize_f64(self, value: f64) -> Serialized {
         Ok(Box::new(CelDouble::from(value)))
     }
 
-    fn serialize_char(self, value: char) -> Written {
+    fn serialize_char(self, value: char) -> Serialized {
         Ok(values::string(value.to_string()))
     }
 
-    fn serialize_str(self, value: &str) -> Written {
+    fn serialize_str(self, value: &str) -> Serialized {
         Ok(values::string(value.to_owned()))
     }
 
-    fn serialize_bytes(self, value: &[u8]) -> Written {
+    fn serialize_bytes(self, value: &[u8]) -> Serialized {
         value.serialize(self)
     }
 
-    fn serialize_none(self) -> Written {
+    fn serialize_none(self) -> Serialized {
         self.serialize_unit()
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Written {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Serialized {
         value.serialize(self)
     }
 
-    fn serialize_unit(self) -> Written {
+    fn serialize_unit(self) -> Serialized {
         Ok(Box::new(CelNull))
     }
 
-    fn serialize_unit_struct(self, _: &'static str) -> Written {
+    fn serialize_unit_struct(self, _: &'static str) -> Serialized {
         self.serialize_unit()
     }
 
-    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Written {
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Serialized {
         Ok(Box::new(CelString::from(variant)))
     }
 
@@ -135,7 +133,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         self,
         _: &'static str,
         value: &T,
-    ) -> Written {
+    ) -> Serialized {
         value.serialize(self)
     }
 
@@ -145,14 +143,14 @@ impl<'a> ser::Serializer for Serializer<'a> {
         _: u32,
         variant: &'static str,
         value: &T,
-    ) -> Written {
+    ) -> Serialized {
         Ok(Self::variant(
             variant,
             value.serialize(Serializer::whole(None))?,
         ))
     }
 
-    fn serialize_seq(self, length: Option<usize>) -> Result<List<'a>, Unwritable> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<List<'a>, SerializeError> {
         let form = self.form.and_then(Form::element);
         let element = Serializer {
             form,
@@ -165,7 +163,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         })
     }
 
-    fn serialize_tuple(self, length: usize) -> Result<List<'a>, Unwritable> {
+    fn serialize_tuple(self, length: usize) -> Result<List<'a>, SerializeError> {
         self.serialize_seq(Some(length))
     }
 
@@ -173,7 +171,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         self,
         _: &'static str,
         length: usize,
-    ) -> Result<List<'a>, Unwritable> {
+    ) -> Result<List<'a>, SerializeError> {
         self.serialize_seq(Some(length))
     }
 
@@ -183,13 +181,13 @@ impl<'a> ser::Serializer for Serializer<'a> {
         _: u32,
         _: &'static str,
         _: usize,
-    ) -> Result<Self::SerializeTupleVariant, Unwritable> {
+    ) -> Result<Self::SerializeTupleVariant, SerializeError> {
         Err(ser::Error::custom(
             "a variant with several values has no names for them",
         ))
     }
 
-    fn serialize_map(self, length: Option<usize>) -> Result<Map<'a>, Unwritable> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Map<'a>, SerializeError> {
         let fields = if self.is_element { self.fields } else { None };
         let size = fields.map_or(length.unwrap_or_default(), BTreeSet::len);
         Ok(Map {
@@ -200,7 +198,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         })
     }
 
-    fn serialize_struct(self, _: &'static str, length: usize) -> Result<Map<'a>, Unwritable> {
+    fn serialize_struct(self, _: &'static str, length: usize) -> Result<Map<'a>, SerializeError> {
         self.serialize_map(Some(length))
     }
 
@@ -210,7 +208,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         _: u32,
         variant: &'static str,
         length: usize,
-    ) -> Result<Variant<'a>, Unwritable> {
+    ) -> Result<Variant<'a>, SerializeError> {
         Ok(Variant {
             name: variant,
             map: Serializer::whole(None).serialize_map(Some(length))?,
@@ -226,40 +224,46 @@ pub(super) struct List<'a> {
 
 impl SerializeSeq for List<'_> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
 
-    fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Unwritable> {
+    fn serialize_element<T: Serialize + ?Sized>(
+        &mut self,
+        value: &T,
+    ) -> Result<(), SerializeError> {
         self.elements.push(value.serialize(self.element)?);
         Ok(())
     }
 
-    fn end(self) -> Written {
+    fn end(self) -> Serialized {
         Ok(values::list(self.elements))
     }
 }
 
 impl ser::SerializeTuple for List<'_> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
 
-    fn serialize_element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Unwritable> {
+    fn serialize_element<T: Serialize + ?Sized>(
+        &mut self,
+        value: &T,
+    ) -> Result<(), SerializeError> {
         SerializeSeq::serialize_element(self, value)
     }
 
-    fn end(self) -> Written {
+    fn end(self) -> Serialized {
         SerializeSeq::end(self)
     }
 }
 
 impl ser::SerializeTupleStruct for List<'_> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
 
-    fn serialize_field<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Unwritable> {
+    fn serialize_field<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), SerializeError> {
         SerializeSeq::serialize_element(self, value)
     }
 
-    fn end(self) -> Written {
+    fn end(self) -> Serialized {
         SerializeSeq::end(self)
     }
 }
@@ -285,15 +289,15 @@ impl Map<'_> {
 
 impl SerializeMap for Map<'_> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
 
-    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Unwritable> {
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), SerializeError> {
         let key = serde_json::to_value(key).map_err(ser::Error::custom)?;
         self.key = Some(key.as_str().map_or_else(|| key.to_string(), str::to_owned));
         Ok(())
     }
 
-    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Unwritable> {
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), SerializeError> {
         let name = self.key.take().unwrap_or_default();
         if self.wants(&name) {
             let value = value.serialize(Serializer::whole(self.form_of(&name)))?;
@@ -303,21 +307,18 @@ impl SerializeMap for Map<'_> {
         Ok(())
     }
 
-    fn end(mut self) -> Written {
-        // A gap is no value with fields.
-        let form = if self
+    fn end(mut self) -> Serialized {
+        // A gap stands for the whole value, so it gets no empty fields.
+        let is_gap = self
             .entries
-            .contains_key(&values::key(swarm_facts::GAP_KEY))
-        {
-            None
-        } else {
-            self.form
-        };
-        for (name, form) in form.into_iter().flat_map(Form::fields) {
-            if self.wants(name) {
-                self.entries
-                    .entry(values::key(name))
-                    .or_insert_with(|| form.absent());
+            .contains_key(&values::key(swarm_facts::GAP_KEY));
+        if !is_gap && let Some(form) = self.form {
+            for (name, field) in form.fields() {
+                if self.wants(name) {
+                    self.entries
+                        .entry(values::key(name))
+                        .or_insert_with(|| field.absent());
+                }
             }
         }
         Ok(values::map(self.entries))
@@ -326,13 +327,13 @@ impl SerializeMap for Map<'_> {
 
 impl SerializeStruct for Map<'_> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
 
     fn serialize_field<T: Serialize + ?Sized>(
         &mut self,
         name: &'static str,
         value: &T,
-    ) -> Result<(), Unwritable> {
+    ) -> Result<(), SerializeError> {
         if self.wants(name) {
             let value = value.serialize(Serializer::whole(self.form_of(name)))?;
             self.entries.insert(values::key(name), value);
@@ -340,7 +341,7 @@ impl SerializeStruct for Map<'_> {
         Ok(())
     }
 
-    fn end(self) -> Written {
+    fn end(self) -> Serialized {
         SerializeMap::end(self)
     }
 }
@@ -353,17 +354,17 @@ pub(super) struct Variant<'a> {
 
 impl ser::SerializeStructVariant for Variant<'_> {
     type Ok = Part;
-    type Error = Unwritable;
+    type Error = SerializeError;
 
     fn serialize_field<T: Serialize + ?Sized>(
         &mut self,
         name: &'static str,
         value: &T,
-    ) -> Result<(), Unwritable> {
+    ) -> Result<(), SerializeError> {
         SerializeStruct::serialize_field(&mut self.map, name, value)
     }
 
-    fn end(self) -> Written {
+    fn end(self) -> Serialized {
         Ok(Serializer::variant(self.name, SerializeMap::end(self.map)?))
     }
 }

@@ -1,4 +1,4 @@
-use super::facts::value_of;
+use super::facts::to_cel_value;
 use super::file::parse;
 use super::schema::Form;
 use super::*;
@@ -389,9 +389,13 @@ fn a_fact_has_the_same_value_as_its_json() {
             let Fact::Seen(seen) = fact else { return };
             let form = Form::of_swarm(name).or(Form::of_host(name));
             let json = serde_json::to_value(&seen.value).unwrap();
-            let own = value_of(&seen.value, &seen.source, form, None).unwrap();
+            let own = to_cel_value(&seen.value, &seen.source, form, None).unwrap();
             assert!(
-                own.equals(value_of(&json, &seen.source, form, None).unwrap().as_ref()),
+                own.equals(
+                    to_cel_value(&json, &seen.source, form, None)
+                        .unwrap()
+                        .as_ref()
+                ),
                 "{name}"
             );
             self.0 += 1;

@@ -1,42 +1,34 @@
 //! A text that is not set counts as empty. It still equals `null`, which released rules test for.
 
 use super::budget::call;
-use super::expression::children;
+use super::expression::{children, operands};
 use super::schema::Shape;
 use cel::common::ast::{Expr, IdedExpr, LiteralValue, operators};
 use serde_json::json;
 
 /// Whether a value of this shape is a plain text or null. A time or an address has no empty form.
 pub(super) fn is_optional(shape: Shape) -> bool {
-    matches!(shape, Shape::Of(schema) if schema["type"] == json!(["string", "null"]) && schema.get("format").is_none())
+    let Shape::Of(schema) = shape else {
+        return false;
+    };
+    schema["type"] == json!(["string", "null"]) && schema.get("format").is_none()
 }
 
 /// Replaces each of these fields by `FIELD == null ? "" : FIELD`, unless it is compared with `null`.
-pub(super) fn make_empty(node: &mut IdedExpr, fields: &[u64]) {
-    children(node)
-        .into_iter()
-        .for_each(|child| make_empty(child, fields));
+pub(super) fn default_to_empty(node: &mut IdedExpr, field_ids: &[u64]) {
+    for child in children(node) {
+        default_to_empty(child, field_ids);
+    }
+
     let Expr::Call(function) = &mut node.expr else {
         return;
     };
-    if function
-        .args
-        .iter()
-        .any(|operand| matches!(operand.expr, Expr::Literal(LiteralValue::Null)))
-    {
+    if function.args.iter().any(is_null) {
         return;
     }
-    let literal = |value| IdedExpr {
-        id: 0,
-        expr: Expr::Literal(value),
-    };
-    for operand in function
-        .target
-        .iter_mut()
-        .map(AsMut::as_mut)
-        .chain(&mut function.args)
-    {
-        if fields.contains(&operand.id) {
+
+    for operand in operands(function) {
+        if field_ids.contains(&operand.id) {
             let is_unset = call(
                 operators::EQUALS,
                 vec![operand.clone(), literal(LiteralValue::Null)],
@@ -47,5 +39,16 @@ pub(super) fn make_empty(node: &mut IdedExpr, fields: &[u64]) {
                 vec![is_unset, empty, operand.clone()],
             );
         }
+    }
+}
+
+fn is_null(node: &IdedExpr) -> bool {
+    matches!(node.expr, Expr::Literal(LiteralValue::Null))
+}
+
+fn literal(value: LiteralValue) -> IdedExpr {
+    IdedExpr {
+        id: 0,
+        expr: Expr::Literal(value),
     }
 }

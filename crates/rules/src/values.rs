@@ -70,21 +70,19 @@ impl<T: Val + Indexer + Clone + 'static> Val for Shared<T> {
 }
 
 impl<T: Indexer + 'static> Indexer for Shared<T> {
-    fn get<'b, 'v>(&'b self, at: &dyn Val) -> Result<CowVal<'b, 'v>, ExecutionError> {
-        self.0.get(at)
+    fn get<'b, 'v>(&'b self, index: &dyn Val) -> Result<CowVal<'b, 'v>, ExecutionError> {
+        self.0.get(index)
     }
 
-    fn steal<'v>(self: Box<Self>, at: &dyn Val) -> Result<Box<dyn Val + 'v>, ExecutionError> {
-        self.0.get(at).map(CowVal::into_owned)
+    fn steal<'v>(self: Box<Self>, index: &dyn Val) -> Result<Box<dyn Val + 'v>, ExecutionError> {
+        self.0.get(index).map(CowVal::into_owned)
     }
 }
 
-/// A list of values.
 pub(super) fn list(elements: Vec<Part>) -> Part {
     Box::new(Shared(Arc::new(CelList::from(elements))))
 }
 
-/// A map of values by their names.
 pub(super) fn map(entries: HashMap<CelMapKey<'static>, Part>) -> Part {
     Box::new(Shared(Arc::new(CelMap::from(entries))))
 }
@@ -94,12 +92,10 @@ pub(super) fn key(name: &'static str) -> CelMapKey<'static> {
     CelMapKey::String(CelString::from(name))
 }
 
-/// A text.
 pub(super) fn string(text: String) -> Part {
     Box::new(CelString::from(text))
 }
 
-/// A whole number.
 pub(super) fn int(number: i64) -> Part {
     Box::new(CelInt::from(number))
 }
@@ -128,7 +124,7 @@ pub(super) fn field<'a>(value: &'a (dyn Val + 'a), name: &'a str) -> Option<&'a 
         .map(AsRef::as_ref)
 }
 
-/// The text that a value is.
+/// Returns the value's content if it is a string.
 pub(super) fn text<'a>(value: &'a (dyn Val + 'a)) -> Option<&'a str> {
     value.downcast_ref::<CelString>().map(CelString::inner)
 }
