@@ -14,15 +14,27 @@ pub(super) enum Tristate {
 }
 
 impl Tristate {
+    pub(super) fn any(results: impl Iterator<Item = Self>) -> Self {
+        results.fold(Self::No, Self::or)
+    }
+
+    pub(super) fn all(results: impl Iterator<Item = Self>) -> Self {
+        results.fold(Self::Yes, Self::and)
+    }
+
     pub(super) fn new(yes: bool) -> Self {
         if yes { Self::Yes } else { Self::No }
     }
 
-    pub(super) fn negated(self, negated: bool) -> Self {
-        match (self, negated) {
-            (Self::Yes, true) => Self::No,
-            (Self::No, true) => Self::Yes,
-            (other, _) => other,
+    pub(super) fn negated_if(self, condition: bool) -> Self {
+        if condition { self.negated() } else { self }
+    }
+
+    pub(super) fn negated(self) -> Self {
+        match self {
+            Self::Yes => Self::No,
+            Self::No => Self::Yes,
+            Self::Unknown => Self::Unknown,
         }
     }
 
@@ -35,7 +47,11 @@ impl Tristate {
     }
 
     pub(super) fn or(self, other: Self) -> Self {
-        self.negated(true).and(other.negated(true)).negated(true)
+        match (self, other) {
+            (Self::Yes, _) | (_, Self::Yes) => Self::Yes,
+            (Self::No, Self::No) => Self::No,
+            _ => Self::Unknown,
+        }
     }
 }
 
@@ -63,73 +79,58 @@ impl Bits {
     }
 
     /// Only the bits that are set in `mask` are known.
-    pub(super) fn partly(value: impl AsRef<[u8]>, mask: impl AsRef<[u8]>) -> Self {
-        let (mut value, known) = (
-            Bytes::from_slice(value.as_ref()),
-            Bytes::from_slice(mask.as_ref()),
-        );
-        value
-            .iter_mut()
-            .zip(&known)
-            .for_each(|(byte, known)| *byte &= known);
+    pub(super) fn partly_known(value: impl AsRef<[u8]>, mask: impl AsRef<[u8]>) -> Self {
+        let mut value = Bytes::from_slice(value.as_ref());
+        let known = Bytes::from_slice(mask.as_ref());
+        for (byte, known) in value.iter_mut().zip(&known) {
+            *byte &= known;
+        }
         Self { value, known }
     }
 
-    /// `length` bytes from an offset; bytes beyond the end are unknown. The registers of the kernel have 64 bytes in all, and
-    /// rules from a damaged bundle any length.
+    /// Returns `length` bytes from an offset. Bytes beyond the end are unknown.
     pub(super) fn part(&self, offset: usize, length: usize) -> Self {
+        // The kernel's registers have 64 bytes in all, but a rule from a damaged bundle can ask for any length.
         let length = length.min(64);
-        let take = |from: &[u8]| {
-            let rest = from.get(offset..).unwrap_or_default();
-            let mut part = Bytes::from_slice(&rest[..length.min(rest.len())]);
-            part.resize(length, 0);
-            part
-        };
         Self {
-            value: take(&self.value),
-            known: take(&self.known),
+            value: padded_slice(&self.value, offset, length),
+            known: padded_slice(&self.known, offset, length),
         }
     }
 
     pub(super) fn put(&mut self, offset: usize, part: &Self) {
-        for (at, (value, known)) in part.value.iter().zip(&part.known).enumerate() {
-            if let (Some(to), Some(is)) = (
-                self.value.get_mut(offset + at),
-                self.known.get_mut(offset + at),
-            ) {
-                (*to, *is) = (*value, *known);
+        for (index, (value, known)) in part.value.iter().zip(&part.known).enumerate() {
+            if let Some(target_value) = self.value.get_mut(offset + index)
+                && let Some(target_known) = self.known.get_mut(offset + index)
+            {
+                *target_value = *value;
+                *target_known = *known;
             }
         }
     }
 
     /// `value & mask ^ xor`: a bit that the mask clears becomes known.
     pub(super) fn masked(&self, mask: &[u8], xor: &[u8]) -> Self {
-        let at = |from: &[u8], at: usize| from.get(at).copied().unwrap_or(0);
-        let bytes = 0..self.value.len();
-        let known = bytes
-            .clone()
-            .map(|i| self.known[i] | !at(mask, i))
-            .collect::<Bytes>();
-        let value = bytes
-            .map(|i| (self.value[i] & at(mask, i)) ^ at(xor, i))
-            .collect::<Bytes>();
-        Self::partly(value, known)
+        let mut value = Bytes::new();
+        let mut known = Bytes::new();
+        for index in 0..self.value.len() {
+            let mask = mask.get(index).copied().unwrap_or(0);
+            let xor = xor.get(index).copied().unwrap_or(0);
+            value.push((self.value[index] & mask) ^ xor);
+            known.push(self.known[index] | !mask);
+        }
+        Self::partly_known(value, known)
     }
 
     /// The bytes of each unit of this size in reverse order.
-    pub(super) fn turned(&self, size: usize) -> Self {
-        let turn = |from: &[u8]| {
-            from.chunks(size.max(1))
-                .flat_map(|unit| unit.iter().rev().copied())
-                .collect()
-        };
+    pub(super) fn swap_bytes(&self, size: usize) -> Self {
         Self {
-            value: turn(&self.value),
-            known: turn(&self.known),
+            value: reverse_units(&self.value, size),
+            known: reverse_units(&self.known, size),
         }
     }
 
-    /// Whether it starts with these bytes.
+    /// Whether the value starts with these bytes.
     pub(super) fn equals(&self, other: &[u8]) -> Tristate {
         let part = self.part(0, other.len());
         let differs = part
@@ -138,14 +139,17 @@ impl Bits {
             .zip(&part.known)
             .zip(other)
             .any(|((value, known), other)| (value ^ other) & known != 0);
-        match (differs, part.known.iter().all(|known| *known == 0xff)) {
-            (true, _) => Tristate::No,
-            (false, true) => Tristate::Yes,
-            (false, false) => Tristate::Unknown,
+
+        if differs {
+            Tristate::No
+        } else if part.known.iter().all(|known| *known == 0xff) {
+            Tristate::Yes
+        } else {
+            Tristate::Unknown
         }
     }
 
-    /// Whether it lies between two values, both included, as a big-endian number.
+    /// Whether the value, as a big-endian number, lies in `from..=to`.
     pub(super) fn within(&self, from: &[u8], to: &[u8]) -> Tristate {
         let part = self.part(0, from.len());
         let lowest = part.value.clone();
@@ -155,6 +159,7 @@ impl Bits {
             .zip(&part.known)
             .map(|(value, known)| value | !known)
             .collect();
+
         if lowest.as_slice() >= from && highest.as_slice() <= to {
             Tristate::Yes
         } else if highest.as_slice() < from || lowest.as_slice() > to {
@@ -164,29 +169,46 @@ impl Bits {
         }
     }
 
-    /// `length` bytes as a big-endian number; none where it is shorter.
+    /// Reads `length` bytes as a big-endian number. Returns `None` if they reach beyond the end.
     pub(super) fn word(&self, offset: usize, length: usize) -> Option<Word> {
-        (offset.checked_add(length)? <= self.value.len()).then(|| {
-            let part = self.part(offset, length);
-            let number = |bytes: &[u8]| {
-                bytes
-                    .iter()
-                    .fold(0, |sum: u32, byte| sum << 8 | u32::from(*byte))
-            };
-            let above = u32::MAX
-                .checked_shl(8 * u32::try_from(length).unwrap_or(4))
-                .unwrap_or(0);
-            Word {
-                value: number(&part.value),
-                known: number(&part.known) | above,
-            }
+        if offset.checked_add(length)? > self.value.len() {
+            return None;
+        }
+
+        let part = self.part(offset, length);
+        // The bits above a short number are known to be zero.
+        let high_bits = u32::MAX
+            .checked_shl(8 * u32::try_from(length).unwrap_or(4))
+            .unwrap_or(0);
+        Some(Word {
+            value: big_endian(&part.value),
+            known: big_endian(&part.known) | high_bits,
         })
     }
 
-    /// The length in bytes.
     pub(super) fn length(&self) -> usize {
         self.value.len()
     }
+}
+
+fn padded_slice(bytes: &[u8], offset: usize, length: usize) -> Bytes {
+    let rest = bytes.get(offset..).unwrap_or_default();
+    let mut slice = Bytes::from_slice(&rest[..length.min(rest.len())]);
+    slice.resize(length, 0);
+    slice
+}
+
+fn reverse_units(bytes: &[u8], size: usize) -> Bytes {
+    bytes
+        .chunks(size.max(1))
+        .flat_map(|unit| unit.iter().rev().copied())
+        .collect()
+}
+
+fn big_endian(bytes: &[u8]) -> u32 {
+    bytes
+        .iter()
+        .fold(0, |number, byte| (number << 8) | u32::from(*byte))
 }
 
 /// A number with some unknown bits. An unknown bit is 0 in the value.
@@ -215,25 +237,26 @@ impl Word {
         }
     }
 
-    pub(super) fn up(self, bits: u32) -> Self {
-        let moved = |number: u32| number.checked_shl(bits).unwrap_or(0);
+    pub(super) fn shift_left(self, bits: u32) -> Self {
+        let shift = |number: u32| number.checked_shl(bits).unwrap_or(0);
         Self {
-            value: moved(self.value),
-            known: moved(self.known) | !moved(u32::MAX),
+            value: shift(self.value),
+            known: shift(self.known) | !shift(u32::MAX),
         }
     }
 
-    pub(super) fn down(self, bits: u32) -> Self {
-        let moved = |number: u32| number.checked_shr(bits).unwrap_or(0);
+    pub(super) fn shift_right(self, bits: u32) -> Self {
+        let shift = |number: u32| number.checked_shr(bits).unwrap_or(0);
         Self {
-            value: moved(self.value),
-            known: moved(self.known) | !moved(u32::MAX),
+            value: shift(self.value),
+            known: shift(self.known) | !shift(u32::MAX),
         }
     }
 
-    /// Whether it lies between two numbers, both included.
+    /// Whether the number lies in `from..=to`.
     pub(super) fn within(self, from: u32, to: u32) -> Tristate {
-        let (lowest, highest) = (self.value, self.value | !self.known);
+        let lowest = self.value;
+        let highest = self.value | !self.known;
         if lowest >= from && highest <= to {
             Tristate::Yes
         } else if highest < from || lowest > to {
@@ -250,7 +273,7 @@ mod tests {
 
     #[test]
     fn an_unknown_bit_leaves_open_only_what_depends_on_it() {
-        let bits = Bits::partly([0x12, 0x30], [0xff, 0xf0]);
+        let bits = Bits::partly_known([0x12, 0x30], [0xff, 0xf0]);
         assert_eq!(bits.equals(&[0x12, 0x35]), Tristate::Unknown);
         assert_eq!(bits.equals(&[0x12, 0x45]), Tristate::No);
         assert_eq!(bits.equals(&[0x12]), Tristate::Yes);
@@ -261,7 +284,7 @@ mod tests {
             bits.masked(&[0xff, 0xf0], &[0, 1]).equals(&[0x12, 0x31]),
             Tristate::Yes
         );
-        assert_eq!(bits.turned(2).equals(&[0x30, 0x12]), Tristate::Unknown);
+        assert_eq!(bits.swap_bytes(2).equals(&[0x30, 0x12]), Tristate::Unknown);
         assert_eq!(Bits::unknown(1).equals(&[0]), Tristate::Unknown);
     }
 
@@ -270,6 +293,6 @@ mod tests {
         assert_eq!(Tristate::Unknown.and(Tristate::No), Tristate::No);
         assert_eq!(Tristate::Unknown.and(Tristate::Yes), Tristate::Unknown);
         assert_eq!(Tristate::Unknown.or(Tristate::Yes), Tristate::Yes);
-        assert_eq!(Tristate::Unknown.negated(true), Tristate::Unknown);
+        assert_eq!(Tristate::Unknown.negated(), Tristate::Unknown);
     }
 }

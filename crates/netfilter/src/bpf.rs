@@ -41,99 +41,120 @@ pub struct Instruction {
 }
 
 impl Number {
-    pub(super) fn asked(&self, packet: &Packet) -> Tristate {
+    pub(super) fn matches(&self, packet: &Packet) -> Tristate {
+        let Some(number) = self.compute(packet) else {
+            return Tristate::Unknown;
+        };
+        Tristate::any(
+            self.ranges
+                .iter()
+                .map(|(from, to)| number.within(*from, *to)),
+        )
+    }
+
+    /// Returns `None` if an offset is unknown, or lies beyond the known part of the packet.
+    fn compute(&self, packet: &Packet) -> Option<Word> {
         let bytes = packet.bytes();
-        let mut place = 0_usize;
-        let mut number: Option<Word> = None;
-        for (step, k) in &self.way {
-            number = match (step, number) {
-                (_, None) => bytes.word(*k as usize, 4),
-                (Step::And, Some(number)) => Some(number.and(*k)),
-                (Step::Up, Some(number)) => Some(number.up(*k)),
-                (Step::Down, Some(number)) => Some(number.down(*k)),
-                (Step::At, Some(number)) => {
-                    let Some(more) = number.exact() else {
-                        return Tristate::Unknown;
-                    };
-                    place = place.saturating_add(more as usize);
-                    bytes.word(place.saturating_add(*k as usize), 4)
+        let ((_, first_offset), steps) = self.way.split_first()?;
+
+        let mut number = bytes.word(*first_offset as usize, 4)?;
+        let mut base = 0_usize;
+        for &(step, operand) in steps {
+            number = match step {
+                Step::And => number.and(operand),
+                Step::Up => number.shift_left(operand),
+                Step::Down => number.shift_right(operand),
+                Step::At => {
+                    base = base.saturating_add(number.exact()? as usize);
+                    bytes.word(base.saturating_add(operand as usize), 4)?
                 }
             };
-            // The packet length is unknown.
-            if number.is_none() {
-                return Tristate::Unknown;
-            }
         }
-        let within = |number: Word| {
-            self.ranges.iter().fold(Tristate::No, |any, (from, to)| {
-                any.or(number.within(*from, *to))
-            })
-        };
-        number.map_or(Tristate::Unknown, within)
+        Some(number)
     }
 }
 
+// The opcodes of classic BPF, from `linux/bpf_common.h`.
+const LOAD_CONSTANT: u16 = 0x00;
+const LOAD_WORD: u16 = 0x20;
+const LOAD_HALF: u16 = 0x28;
+const LOAD_BYTE: u16 = 0x30;
+const LOAD_INDEXED_WORD: u16 = 0x40;
+const LOAD_INDEXED_HALF: u16 = 0x48;
+const LOAD_INDEXED_BYTE: u16 = 0x50;
+const AND: u16 = 0x54;
+const SHIFT_LEFT: u16 = 0x64;
+const SHIFT_RIGHT: u16 = 0x74;
+const JUMP: u16 = 0x05;
+const JUMP_IF_EQUAL: u16 = 0x15;
+const JUMP_IF_GREATER: u16 = 0x25;
+const JUMP_IF_AT_LEAST: u16 = 0x35;
+const JUMP_IF_SET: u16 = 0x45;
+const RETURN: u16 = 0x06;
+const COPY_TO_INDEX: u16 = 0x07;
+
+/// `SKF_AD_OFF + SKF_AD_PAY_OFFSET`: a load from this address gives the offset of the payload.
+const PAYLOAD_OFFSET: u32 = 0xffff_f034;
+
 /// Whether a program accepts a packet; unknown if it uses operations that are not implemented.
 pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
-    const LOAD: u16 = 0x00;
-    const ALU: u16 = 0x04;
-    const JUMP: u16 = 0x05;
-    const RETURN: u16 = 0x06;
-    const TO_INDEX: u16 = 0x07;
-    /// `SKF_AD_OFF + SKF_AD_PAY_OFFSET`: the offset of the payload.
-    const CONTENT: u32 = 0xffff_f034;
     let bytes = packet.bytes();
-    let (mut number, mut index) = (None::<Word>, None::<Word>);
-    let mut at = 0;
-    while let Some(Instruction {
-        code,
-        holds,
-        fails,
-        k,
-    }) = program.get(at).copied()
-    {
-        at += 1;
-        let size = match code & 0x18 {
-            0x00 => 4,
-            0x08 => 2,
-            _ => 1,
-        };
-        match (code & 0x07, code & 0xf8) {
-            (LOAD, 0x20) if k == CONTENT => number = packet.content().map(Word::of),
-            (LOAD, 0x20 | 0x28 | 0x30) => number = bytes.word(k as usize, size),
-            (LOAD, 0x40 | 0x48 | 0x50) => {
-                let place = index
-                    .and_then(Word::exact)
-                    .and_then(|index| index.checked_add(k));
-                number = place.and_then(|place| bytes.word(place as usize, size));
+    let mut accumulator: Option<Word> = None;
+    let mut index: Option<Word> = None;
+    let mut next = 0;
+
+    while let Some(instruction) = program.get(next) {
+        next += 1;
+        let opcode = instruction.code & 0xff;
+        let k = instruction.k;
+        match opcode {
+            LOAD_CONSTANT => accumulator = Some(Word::of(k)),
+            LOAD_WORD if k == PAYLOAD_OFFSET => accumulator = packet.payload_offset().map(Word::of),
+            LOAD_WORD | LOAD_HALF | LOAD_BYTE => {
+                accumulator = bytes.word(k as usize, load_size(opcode))
             }
-            (LOAD, 0x00) => number = Some(Word::of(k)),
-            (ALU, 0x50) => number = number.map(|number| number.and(k)),
-            (ALU, 0x60) => number = number.map(|number| number.up(k)),
-            (ALU, 0x70) => number = number.map(|number| number.down(k)),
-            (JUMP, 0x00) => at = at.saturating_add(k as usize),
-            (JUMP, question @ (0x10 | 0x20 | 0x30 | 0x40)) => {
-                let Some(number) = number else {
-                    return Tristate::Unknown;
-                };
-                let answer = match question {
-                    0x10 => number.within(k, k),
-                    0x20 => number.within(0, k).negated(true),
-                    0x30 => number.within(k, u32::MAX),
-                    _ => number.and(k).within(0, 0).negated(true),
-                };
-                at += usize::from(match answer {
-                    Tristate::Yes => holds,
-                    Tristate::No => fails,
+            LOAD_INDEXED_WORD | LOAD_INDEXED_HALF | LOAD_INDEXED_BYTE => {
+                let offset = index.and_then(|index| index.exact()?.checked_add(k));
+                accumulator =
+                    offset.and_then(|offset| bytes.word(offset as usize, load_size(opcode)));
+            }
+            AND => accumulator = accumulator.map(|value| value.and(k)),
+            SHIFT_LEFT => accumulator = accumulator.map(|value| value.shift_left(k)),
+            SHIFT_RIGHT => accumulator = accumulator.map(|value| value.shift_right(k)),
+            JUMP => next = next.saturating_add(k as usize),
+            JUMP_IF_EQUAL | JUMP_IF_GREATER | JUMP_IF_AT_LEAST | JUMP_IF_SET => {
+                match jump_condition(opcode, accumulator, k) {
+                    Tristate::Yes => next += usize::from(instruction.holds),
+                    Tristate::No => next += usize::from(instruction.fails),
                     Tristate::Unknown => return Tristate::Unknown,
-                });
+                }
             }
-            (RETURN, 0x00) => return Tristate::new(k != 0),
-            (TO_INDEX, 0x00) => index = number,
+            RETURN => return Tristate::new(k != 0),
+            COPY_TO_INDEX => index = accumulator,
             _ => return Tristate::Unknown,
         }
     }
     Tristate::Unknown
+}
+
+fn load_size(opcode: u16) -> usize {
+    match opcode {
+        LOAD_WORD | LOAD_INDEXED_WORD => 4,
+        LOAD_HALF | LOAD_INDEXED_HALF => 2,
+        _ => 1,
+    }
+}
+
+fn jump_condition(opcode: u16, accumulator: Option<Word>, k: u32) -> Tristate {
+    let Some(value) = accumulator else {
+        return Tristate::Unknown;
+    };
+    match opcode {
+        JUMP_IF_EQUAL => value.within(k, k),
+        JUMP_IF_GREATER => value.within(0, k).negated(),
+        JUMP_IF_AT_LEAST => value.within(k, u32::MAX),
+        _ => value.and(k).within(0, 0).negated(),
+    }
 }
 
 #[cfg(test)]
@@ -201,7 +222,7 @@ mod tests {
             (Some(4096), 4097, Tristate::No),
             (None, 4097, Tristate::Unknown),
         ] {
-            assert_eq!(by_u32(asked).asked(&overlay(vni)), answer, "{vni:?}");
+            assert_eq!(by_u32(asked).matches(&overlay(vni)), answer, "{vni:?}");
             assert_eq!(run(&by_bpf(asked), &overlay(vni)), answer, "{vni:?}");
         }
         let tcp = Packet {

@@ -7,25 +7,25 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Bytes(pub Vec<u8>);
 
 impl Serialize for Bytes {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let digits: String = self.0.iter().map(|byte| format!("{byte:02x}")).collect();
-        to.serialize_str(&digits)
+        serializer.serialize_str(&digits)
     }
 }
 
 impl<'de> Deserialize<'de> for Bytes {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let digits = String::deserialize(from)?;
-        let malformed = || serde::de::Error::custom("hexadecimal digits are wanted in pairs");
-        let pairs = digits.as_bytes().chunks(2).map(|pair| {
-            let pair = std::str::from_utf8(pair)
-                .ok()
-                .filter(|pair| pair.len() == 2)?;
-            u8::from_str_radix(pair, 16).ok()
-        });
-        pairs
-            .collect::<Option<Vec<u8>>>()
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let digits = String::deserialize(deserializer)?;
+        let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).map(parse_hex_pair).collect();
+        bytes
             .map(Self)
-            .ok_or_else(malformed)
+            .ok_or_else(|| serde::de::Error::custom("hexadecimal digits are wanted in pairs"))
     }
+}
+
+fn parse_hex_pair(pair: &[u8]) -> Option<u8> {
+    if pair.len() != 2 {
+        return None;
+    }
+    u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()
 }

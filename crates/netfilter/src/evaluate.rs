@@ -1,15 +1,18 @@
 //! The path of a packet through the chains.
 
+mod walk;
+
 use super::header::{Direction, Flow, Packet};
-use super::rule::{Act, PacketState};
-use super::{Base, Chain, Expr, Family, Hook, Rule, Ruleset, Table, Verdict};
+use super::rule::PacketState;
+use super::{Base, Chain, Expr, Family, Hook, Rule, Ruleset, Table};
+use walk::{End, Ending, PossibleEnd, Walk};
 
 /// The effect of the rules on a packet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome<'a> {
-    /// It is accepted by all chains.
+    /// All chains accept the packet.
     Passes,
-    /// It is dropped or rejected.
+    /// The packet is dropped or rejected.
     Blocked {
         /// The rule or policy.
         location: Location<'a>,
@@ -18,16 +21,16 @@ pub enum Outcome<'a> {
         /// A rule before this one may have blocked it already.
         maybe_dropped_earlier: bool,
     },
-    /// It depends on something unknown.
+    /// The outcome depends on something unknown.
     Undetermined {
         /// The rule or policy.
         location: Location<'a>,
-        /// What it depends on.
+        /// The unknown thing, in words.
         depends_on: String,
-        /// The rule or policy that blocks it, if it is blocked; none where that is unknown.
+        /// The rule or policy that would block the packet, if one is known.
         blocked_at: Option<Location<'a>>,
     },
-    /// A rule changes its destination.
+    /// A rule changes the packet's destination.
     Redirected {
         /// The rule.
         location: Location<'a>,
@@ -51,8 +54,6 @@ pub struct Location<'a> {
 
 /// The maximum number of rules that are evaluated for one packet.
 const RULE_LIMIT: usize = 200_000;
-/// The maximum jump depth of the kernel.
-const JUMP_LIMIT: usize = 16;
 
 /// Evaluates all chains that a packet passes between the wire and a program.
 pub fn evaluate<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
@@ -76,18 +77,19 @@ fn follow_connection<'a>(
     let mut packet_state = PacketState::new(packet, &ruleset.ipsets);
     packet_state.original_port = original_port;
 
-    for before in packet.before() {
+    // A rule may have excluded an earlier packet from connection tracking, which changes the state of this one.
+    for before in packet.earlier_packets() {
         let mut past = PacketState::new(&before, &ruleset.ipsets);
         past.original_port = original_port;
-        go(ruleset, &mut past, Layer::Ip);
+        traverse_hooks(ruleset, &mut past, Layer::Ip);
         packet_state.continue_from(&past);
     }
-    go(ruleset, &mut packet_state, Layer::Ip)
+    traverse_hooks(ruleset, &mut packet_state, Layer::Ip)
 }
 
 /// Evaluates the chains that a received packet passes until it is routed, or until a rule changes its destination.
 pub fn evaluate_before_routing<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
-    go(
+    traverse_hooks(
         ruleset,
         &mut PacketState::new(packet, &ruleset.ipsets),
         Layer::BeforeRouting,
@@ -107,7 +109,7 @@ pub fn evaluate_on_bridge<'a>(
         onward: None,
         ..packet.clone()
     };
-    go(
+    traverse_hooks(
         ruleset,
         &mut PacketState::new(&frame, &ruleset.ipsets),
         Layer::Bridge,
@@ -123,92 +125,85 @@ enum Layer {
     BeforeRouting,
 }
 
-fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer) -> Outcome<'a> {
+fn traverse_hooks<'a>(
+    ruleset: &'a Ruleset,
+    packet_state: &mut PacketState<'_>,
+    layer: Layer,
+) -> Outcome<'a> {
     let packet = packet_state.packet;
-    let mut open = None;
-    let mut left = RULE_LIMIT;
-    for hook in hooks(packet)
+    let stops = hooks(packet)
         .iter()
         .filter(|hook| layer != Layer::BeforeRouting || **hook <= Hook::Prerouting)
-    {
-        for Stop {
-            table,
-            chain,
-            base,
-            unordered,
-        } in at(ruleset, packet, *hook, layer)
-        {
-            packet_state.enter(base);
-            if unordered && ruleset.tables.iter().any(marks) {
-                packet_state.may_be_marked();
-            }
-            let mut walk = Walk {
-                packet_state: &mut *packet_state,
-                table,
-                path: Vec::new(),
-                may: Vec::new(),
-                left: &mut left,
-            };
-            if after_snat(packet, base) && (base.drops || !chain.rules.is_empty()) {
-                let (location, on) = (
-                    walk.location(chain, None),
-                    "its source address after SNAT".to_owned(),
-                );
-                open.get_or_insert(Outcome::Undetermined {
-                    location,
-                    depends_on: on,
-                    blocked_at: None,
-                });
-                continue;
-            }
-            let end = walk.base(chain, base);
-            let may = std::mem::take(&mut walk.may);
-            let ends = |end: &End<'_>| matches!(end.kind, Ending::Drop | Ending::Reject(_));
-            if ends(&end) && may.iter().all(|(other, _)| ends(other)) {
-                let before = open.is_some() || unordered || !may.is_empty();
-                return end.outcome(before);
-            }
-            // Later chains see another packet.
-            if layer == Layer::BeforeRouting
-                && matches!(end.kind, Ending::Redirect(_))
-                && may.is_empty()
-            {
-                return open.unwrap_or_else(|| end.outcome(false));
-            }
-            // A packet that certainly passes is not undetermined, whichever rule accepts it.
-            let passes = |end: &End<'_>| end.kind == Ending::Accept;
-            if passes(&end) && may.iter().all(|(other, _)| passes(other)) {
-                continue;
-            }
-            open = open.or_else(|| {
-                let blocks = may
-                    .iter()
-                    .map(|(other, _)| other)
-                    .chain([&end])
-                    .find(|end| ends(end));
-                let blocked_at = blocks.map(|end| end.location.clone());
-                let odd = may
-                    .into_iter()
-                    .find(|(other, _)| other.kind != end.kind || !passes(other));
-                Some(match odd {
-                    Some((odd, on)) => Outcome::Undetermined {
-                        location: odd.location,
-                        depends_on: on,
-                        blocked_at,
-                    },
-                    None => end.outcome(false),
-                })
-            });
+        .flat_map(|hook| base_chains_at(ruleset, packet, *hook, layer));
+
+    // The first outcome other than a certain pass. It stands unless a later chain certainly blocks the packet.
+    let mut tentative = None;
+    let mut rules_left = RULE_LIMIT;
+    for stop in stops {
+        packet_state.enter(stop.base);
+        if stop.unordered && ruleset.tables.iter().any(sets_marks) {
+            packet_state.forget_mark();
+        }
+
+        let can_filter = stop.base.drops || !stop.chain.rules.is_empty();
+        if can_filter && is_after_snat(packet, stop.base) {
+            // The rules cannot be evaluated without the new source address.
+            tentative.get_or_insert_with(|| stop.undetermined_after_snat());
+            continue;
+        }
+
+        let walk = Walk::new(packet_state, stop.table, &mut rules_left);
+        let (end, earlier_ends) = walk.run(stop.chain, stop.base);
+        if end.blocks() && earlier_ends.iter().all(|earlier| earlier.end.blocks()) {
+            let maybe_dropped_earlier =
+                tentative.is_some() || stop.unordered || !earlier_ends.is_empty();
+            return end.outcome(maybe_dropped_earlier);
+        }
+
+        // After a redirect, the later chains see a different packet.
+        let certainly_redirects =
+            matches!(end.kind, Ending::Redirect(_)) && earlier_ends.is_empty();
+        if layer == Layer::BeforeRouting && certainly_redirects {
+            return tentative.unwrap_or_else(|| end.outcome(false));
+        }
+
+        // If every possible end accepts the packet, it does not matter which one is reached.
+        let certainly_passes =
+            end.accepts() && earlier_ends.iter().all(|earlier| earlier.end.accepts());
+        if !certainly_passes && tentative.is_none() {
+            tentative = Some(combine_ends(end, earlier_ends));
         }
     }
-    open.unwrap_or(Outcome::Passes)
+    tentative.unwrap_or(Outcome::Passes)
+}
+
+/// The outcome of a chain that neither certainly accepts nor certainly blocks the packet.
+fn combine_ends<'a>(end: End<'a>, earlier_ends: Vec<PossibleEnd<'a>>) -> Outcome<'a> {
+    let blocked_at = earlier_ends
+        .iter()
+        .map(|earlier| &earlier.end)
+        .chain([&end])
+        .find(|end| end.blocks())
+        .map(|end| end.location.clone());
+
+    for earlier in earlier_ends {
+        let both_accept = earlier.end.accepts() && end.accepts();
+        if !both_accept {
+            return Outcome::Undetermined {
+                location: earlier.end.location,
+                depends_on: earlier.depends_on,
+                blocked_at,
+            };
+        }
+    }
+    end.outcome(false)
 }
 
 fn hooks(packet: &Packet) -> &'static [Hook] {
     match (packet.direction, packet.flow) {
         (Direction::In, _) => &[Hook::Ingress, Hook::Prerouting, Hook::Input],
         (Direction::Out, _) => &[Hook::Output, Hook::Postrouting, Hook::Egress],
-        // Both may have another address before routing.
+        // A reply or a redirected packet may have had another address before routing, so the earlier hooks are left out.
         (Direction::Forward, flow) if flow == Flow::Answer || packet.redirected => {
             &[Hook::Forward, Hook::Postrouting, Hook::Egress]
         }
@@ -224,7 +219,7 @@ fn hooks(packet: &Packet) -> &'static [Hook] {
 
 /// Whether a forwarded packet may have another source address in this chain, because SNAT (`NF_IP_PRI_NAT_SRC`) comes
 /// before it.
-fn after_snat(packet: &Packet, base: &Base) -> bool {
+fn is_after_snat(packet: &Packet, base: &Base) -> bool {
     const NAT_SRC: i32 = 100;
     let past =
         base.hook == Hook::Egress || (base.hook == Hook::Postrouting && base.priority >= NAT_SRC);
@@ -240,229 +235,98 @@ struct Stop<'a> {
     unordered: bool,
 }
 
+impl<'a> Stop<'a> {
+    fn undetermined_after_snat(&self) -> Outcome<'a> {
+        Outcome::Undetermined {
+            location: Location {
+                table: self.table,
+                chain: self.chain,
+                rule: None,
+                path: Vec::new(),
+            },
+            depends_on: "its source address after SNAT".to_owned(),
+            blocked_at: None,
+        }
+    }
+}
+
 /// The base chains that a packet passes at a hook, in order.
-fn at<'a>(ruleset: &'a Ruleset, packet: &Packet, hook: Hook, layer: Layer) -> Vec<Stop<'a>> {
-    let v4 = packet.source.is_ipv4();
-    let sees = |table: &&Table| match table.family {
-        _ if table.dormant => false,
-        family if layer == Layer::Bridge => family == Family::Bridge,
+fn base_chains_at<'a>(
+    ruleset: &'a Ruleset,
+    packet: &Packet,
+    hook: Hook,
+    layer: Layer,
+) -> Vec<Stop<'a>> {
+    let mut chains = Vec::new();
+    for table in ruleset
+        .tables
+        .iter()
+        .filter(|table| table_sees(table, packet, layer))
+    {
+        for chain in &table.chains {
+            if let Some(base) = &chain.base
+                && base.hook == hook
+                && chain_sees(base, packet)
+            {
+                chains.push((table, chain, base));
+            }
+        }
+    }
+
+    // Of two with the same priority, the kernel evaluates the newer one first.
+    chains.reverse();
+    chains.sort_by_key(|(_, _, base)| base.priority);
+
+    let mut stops = Vec::new();
+    for &(table, chain, base) in &chains {
+        let unordered = chains.iter().any(|(other_table, _, other_base)| {
+            other_base.priority == base.priority && other_table.legacy != table.legacy
+        });
+        stops.push(Stop {
+            table,
+            chain,
+            base,
+            unordered,
+        });
+    }
+    stops
+}
+
+fn table_sees(table: &Table, packet: &Packet, layer: Layer) -> bool {
+    if table.dormant {
+        return false;
+    }
+    if layer == Layer::Bridge {
+        return table.family == Family::Bridge;
+    }
+    match table.family {
         Family::Arp | Family::Bridge => false,
         Family::Inet | Family::Netdev => true,
-        Family::Ip => v4,
-        Family::Ip6 => !v4,
-    };
-    let side = if hook == Hook::Egress {
+        Family::Ip => packet.source.is_ipv4(),
+        Family::Ip6 => packet.source.is_ipv6(),
+    }
+}
+
+fn chain_sees(base: &Base, packet: &Packet) -> bool {
+    // A NAT chain sees only the first packet of a connection.
+    if base.nat && packet.flow != Flow::New {
+        return false;
+    }
+
+    let side = if base.hook == Hook::Egress {
         Direction::Out
     } else {
         Direction::In
     };
-    let on_device = |base: &Base| match packet.link(side) {
+    match packet.link(side) {
         Some(link) => base.devices.is_empty() || base.devices.contains(&link.name),
         None => true,
-    };
-    let mut chains: Vec<_> = ruleset
-        .tables
-        .iter()
-        .filter(sees)
-        .flat_map(|table| table.chains.iter().map(move |chain| (table, chain)))
-        .filter_map(|(table, chain)| Some((table, chain, chain.base.as_ref()?)))
-        .filter(|(_, _, base)| base.hook == hook && on_device(base))
-        .filter(|(_, _, base)| !base.nat || packet.flow == Flow::New)
-        .collect();
-    // Of two with the same priority, the kernel evaluates the newer one first.
-    chains.reverse();
-    chains.sort_by_key(|(_, _, base)| base.priority);
-    let unordered = |table: &Table, base: &Base| {
-        chains
-            .iter()
-            .any(|(other, _, at)| at.priority == base.priority && other.legacy != table.legacy)
-    };
-    let stop = |&(table, chain, base): &(_, _, _)| Stop {
-        table,
-        chain,
-        base,
-        unordered: unordered(table, base),
-    };
-    chains.iter().map(stop).collect()
+    }
 }
 
-/// Whether rules of a table set packet marks.
-fn marks(table: &Table) -> bool {
+fn sets_marks(table: &Table) -> bool {
     let rules = table.chains.iter().flat_map(|chain| &chain.rules);
     rules
         .flat_map(|rule| &rule.exprs)
         .any(|expr| matches!(expr, Expr::SetMark { .. }))
-}
-
-/// The end of the path through a base chain.
-struct End<'a> {
-    kind: Ending<'a>,
-    location: Location<'a>,
-}
-
-#[derive(Clone, PartialEq, Eq)]
-enum Ending<'a> {
-    Accept,
-    Drop,
-    Reject(&'a str),
-    /// The destination changes.
-    Redirect(&'a str),
-    /// Unknown; what it depends on.
-    Other(String),
-}
-
-impl<'a> End<'a> {
-    fn outcome(self, maybe_dropped_earlier: bool) -> Outcome<'a> {
-        match self.kind {
-            Ending::Accept => Outcome::Passes,
-            Ending::Drop => Outcome::Blocked {
-                location: self.location,
-                rejected: None,
-                maybe_dropped_earlier,
-            },
-            Ending::Reject(with) => Outcome::Blocked {
-                location: self.location,
-                rejected: Some(with),
-                maybe_dropped_earlier,
-            },
-            Ending::Redirect(how) => Outcome::Redirected {
-                location: self.location,
-                how,
-            },
-            Ending::Other(on) => Outcome::Undetermined {
-                location: self.location,
-                depends_on: on,
-                blocked_at: None,
-            },
-        }
-    }
-}
-
-/// The path through one base chain.
-struct Walk<'a, 'j, 'p> {
-    packet_state: &'j mut PacketState<'p>,
-    table: &'a Table,
-    path: Vec<&'a str>,
-    /// Possible earlier ends, and what each depends on.
-    may: Vec<(End<'a>, String)>,
-    left: &'j mut usize,
-}
-
-impl<'a> Walk<'a, '_, '_> {
-    fn base(&mut self, chain: &'a Chain, base: &'a Base) -> End<'a> {
-        self.chain(chain, true, 0).unwrap_or_else(|| {
-            let kind = if base.drops {
-                Ending::Drop
-            } else {
-                Ending::Accept
-            };
-            End {
-                kind,
-                location: self.location(chain, None),
-            }
-        })
-    }
-
-    fn location(&self, chain: &'a Chain, rule: Option<(usize, &'a Rule)>) -> Location<'a> {
-        Location {
-            table: self.table,
-            chain,
-            rule,
-            path: self.path.clone(),
-        }
-    }
-
-    /// Evaluates a chain that the packet reaches, certainly if `sure`. Returns the certain end in it; none if the packet
-    /// returns from it.
-    fn chain(&mut self, chain: &'a Chain, sure: bool, depth: usize) -> Option<End<'a>> {
-        // What it depends on whether the packet has left this chain already.
-        let mut gone: Option<String> = None;
-        if !self.path.contains(&chain.name.as_str()) {
-            self.path.push(&chain.name);
-        }
-        for (number, rule) in (1..).zip(&chain.rules) {
-            *self.left = self.left.saturating_sub(1);
-            if depth > JUMP_LIMIT || *self.left == 0 {
-                let kind = Ending::Other("rules beyond the evaluation limit".to_owned());
-                return Some(End {
-                    kind,
-                    location: self.location(chain, Some((number, rule))),
-                });
-            }
-            // A packet that an earlier rule may have accepted may not reach this rule.
-            let passed = self
-                .may
-                .iter()
-                .any(|(end, _)| !matches!(end.kind, Ending::Drop | Ending::Reject(_)));
-            let step = self
-                .packet_state
-                .ask(self.table, rule, sure && gone.is_none() && !passed);
-            for act in step.acts {
-                let here = sure && gone.is_none() && step.doubt.is_none();
-                let end = match self.act(act, here, depth) {
-                    Out::Next => continue,
-                    Out::Leaves => None,
-                    Out::Ends(kind) => Some(End {
-                        kind,
-                        location: self.location(chain, Some((number, rule))),
-                    }),
-                    Out::EndsAt(end) => Some(*end),
-                };
-                match (&step.doubt, &gone, end) {
-                    (None, None, end) => return end,
-                    (None, Some(on), end) => {
-                        let on = on.clone();
-                        self.may.extend(end.map(|end| (end, on)));
-                        return None;
-                    }
-                    (Some(on), _, Some(end)) => self.may.push((end, on.clone())),
-                    (Some(on), _, None) => drop(gone.get_or_insert_with(|| on.clone())),
-                }
-            }
-        }
-        None
-    }
-
-    fn act(&mut self, act: Act<'a>, here: bool, depth: usize) -> Out<'a> {
-        let (name, goes) = match act {
-            Act::Verdict(Verdict::Continue) => return Out::Next,
-            Act::Verdict(Verdict::Return) => return Out::Leaves,
-            Act::Verdict(Verdict::Accept) => return Out::Ends(Ending::Accept),
-            Act::Verdict(Verdict::Drop) => return Out::Ends(Ending::Drop),
-            Act::Reject(with) => return Out::Ends(Ending::Reject(with)),
-            Act::Verdict(Verdict::Queue) => {
-                return Out::Ends(Ending::Other("a userspace program (NFQUEUE)".to_owned()));
-            }
-            Act::Redirect(name @ ("dnat" | "redirect" | "netmap")) => {
-                return Out::Ends(Ending::Redirect(name));
-            }
-            // A proxy may still deliver it.
-            Act::Redirect(name) => {
-                return Out::Ends(Ending::Other(format!("`{name}`, which redirects it")));
-            }
-            Act::Unknown(name) => return Out::Ends(Ending::Other(format!("`{name}`"))),
-            Act::Verdict(Verdict::Jump(name)) => (name, false),
-            Act::Verdict(Verdict::Goto(name)) => (name, true),
-        };
-        let Some(target) = self.table.chains.iter().find(|chain| chain.name == *name) else {
-            return Out::Ends(Ending::Other(format!("the chain {name}, which is missing")));
-        };
-        match self.chain(target, here, depth + 1) {
-            Some(end) => Out::EndsAt(Box::new(end)),
-            None if goes => Out::Leaves,
-            None => Out::Next,
-        }
-    }
-}
-
-/// The effect of one action.
-enum Out<'a> {
-    /// The next rule.
-    Next,
-    /// The packet leaves the chain.
-    Leaves,
-    /// The path ends at the rule.
-    Ends(Ending<'a>),
-    /// The path ends in a chain that it jumps to.
-    EndsAt(Box<End<'a>>),
 }

@@ -5,7 +5,7 @@ use super::{Bytes, Verdict};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// One expression of a rule. Those of nftables work on registers; an unknown one is kept by name.
+/// One expression of a rule. nftables expressions work on registers. An unknown expression is kept by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Expr {
@@ -114,22 +114,22 @@ pub enum Expr {
     Notrack,
     /// Counts or logs; has no effect on the packet.
     Aside {
-        /// Its name, such as `counter`.
+        /// The name, such as `counter`.
         name: String,
     },
     /// Accepts the packet and changes its source address.
     Masquerade {
-        /// Its name, such as `masquerade`.
+        /// The name, such as `masquerade`.
         name: String,
     },
     /// Changes the destination of the packet.
     Redirect {
-        /// Its name, such as `dnat`.
+        /// The name, such as `dnat`.
         name: String,
     },
     /// An unknown expression: it may be a match or a verdict.
     Unknown {
-        /// Its name in the kernel.
+        /// The name in the kernel.
         name: String,
         /// The register that it writes, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -227,7 +227,7 @@ pub enum Fib {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Xt {
-    /// The header part of a legacy iptables rule; each of its tests is a separate match here.
+    /// `-s`. Each test in the header of a legacy iptables rule is a separate match here.
     Source(Net),
     /// `-d`
     Destination(Net),
@@ -313,7 +313,7 @@ pub enum Xt {
     Set {
         /// The index of the set in the kernel.
         index: u16,
-        /// The name of the set, where it could be read.
+        /// The name of the set, if it could be read.
         name: String,
         /// For each part of the key, whether it is taken from the source.
         sources: Vec<bool>,

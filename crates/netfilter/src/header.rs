@@ -35,7 +35,7 @@ impl std::fmt::Display for Protocol {
 pub struct Packet {
     /// The direction.
     pub direction: Direction,
-    /// Its position in the connection.
+    /// The position of the packet in its connection.
     pub flow: Flow,
     /// The protocol.
     pub protocol: Protocol,
@@ -47,7 +47,7 @@ pub struct Packet {
     pub source_port: Option<u16>,
     /// The destination port; none for an ephemeral port of the other end.
     pub destination_port: Option<u16>,
-    /// The input or output interface, where it is known.
+    /// The input or output interface, if it is known.
     pub link: Option<Link>,
     /// The output interface of a forwarded packet.
     pub onward: Option<Link>,
@@ -55,9 +55,9 @@ pub struct Packet {
     pub source_mac: Option<[u8; 6]>,
     /// The VNI, if it is a VXLAN packet.
     pub vni: Option<u32>,
-    /// The user that owns the local socket, where it is known.
+    /// The user that owns the local socket, if it is known.
     pub owner: Option<u32>,
-    /// DNAT changed its destination, which was a local address before.
+    /// Whether DNAT changed the destination, which was a local address before.
     pub redirected: bool,
 }
 
@@ -86,9 +86,9 @@ pub enum Flow {
 /// An interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// Its name.
+    /// The name.
     pub name: String,
-    /// Its index.
+    /// The index.
     pub index: u32,
 }
 
@@ -97,9 +97,12 @@ pub(super) const INVALID: u32 = 1;
 const ESTABLISHED: u32 = 2;
 const NEW: u32 = 8;
 pub(super) const UNTRACKED: u32 = 64;
-/// `ct status` bits: SNAT and DNAT.
-pub(super) const OTHER_SOURCE: u32 = 0x10;
-pub(super) const OTHER_DESTINATION: u32 = 0x20;
+// `ct status` bits.
+const EXPECTED: u32 = 0x01;
+const SEEN_REPLY: u32 = 0x02;
+const ASSURED: u32 = 0x04;
+pub(super) const SOURCE_NAT: u32 = 0x10;
+pub(super) const DESTINATION_NAT: u32 = 0x20;
 /// Route type numbers.
 const UNICAST: u32 = 1;
 const LOCAL: u32 = 2;
@@ -140,8 +143,23 @@ impl Packet {
     }
 
     /// The earlier packets of its connection.
-    pub(super) fn before(&self) -> Vec<Self> {
-        let turned = |flow| Self {
+    pub(super) fn earlier_packets(&self) -> Vec<Self> {
+        match self.flow {
+            Flow::New => Vec::new(),
+            Flow::Answer => vec![self.reversed(Flow::New)],
+            Flow::Further => {
+                let first = Self {
+                    flow: Flow::New,
+                    ..self.clone()
+                };
+                vec![first, self.reversed(Flow::Answer)]
+            }
+        }
+    }
+
+    /// A packet of the same connection in the opposite direction.
+    fn reversed(&self, flow: Flow) -> Self {
+        Self {
             direction: match self.direction {
                 Direction::In => Direction::Out,
                 Direction::Out => Direction::In,
@@ -167,28 +185,17 @@ impl Packet {
             vni: self.vni,
             owner: self.owner,
             redirected: self.redirected,
-        };
-        match self.flow {
-            Flow::New => Vec::new(),
-            Flow::Answer => vec![turned(Flow::New)],
-            Flow::Further => vec![
-                Self {
-                    flow: Flow::New,
-                    ..self.clone()
-                },
-                turned(Flow::Answer),
-            ],
         }
     }
 
-    /// The IP header, as far as it is equal for all such packets.
-    pub(super) fn network(&self) -> Bits {
+    /// The IP header. Fields that vary between packets are unknown.
+    pub(super) fn network_header(&self) -> Bits {
         match (self.source, self.destination) {
             (IpAddr::V4(source), IpAddr::V4(destination)) => {
                 let mut header = Bits::unknown(20);
                 header.put(0, &Bits::known([0x45]));
-                // Don't fragment may be set; the packet is no fragment.
-                header.put(6, &Bits::partly([0, 0], [0xbf, 0xff]));
+                // The "don't fragment" flag may be set, but the packet is not a fragment.
+                header.put(6, &Bits::partly_known([0, 0], [0xbf, 0xff]));
                 header.put(9, &Bits::known([self.number()]));
                 header.put(12, &Bits::known(source.octets()));
                 header.put(16, &Bits::known(destination.octets()));
@@ -196,7 +203,7 @@ impl Packet {
             }
             (source, destination) => {
                 let mut header = Bits::unknown(40);
-                header.put(0, &Bits::partly([0x60], [0xf0]));
+                header.put(0, &Bits::partly_known([0x60], [0xf0]));
                 header.put(6, &Bits::known([self.number()]));
                 for (offset, addr) in [(8, source), (24, destination)] {
                     if let IpAddr::V6(addr) = addr {
@@ -210,7 +217,8 @@ impl Packet {
 
     /// The packet from its IP header, as far as it is known.
     pub(super) fn bytes(&self) -> Bits {
-        let (network, transport) = (self.network(), self.transport());
+        let network = self.network_header();
+        let transport = self.transport_header();
         let mut bytes = Bits::unknown(network.length() + transport.length());
         bytes.put(0, &network);
         bytes.put(network.length(), &transport);
@@ -218,16 +226,17 @@ impl Packet {
     }
 
     /// The offset of the payload, if it is the same for all such packets.
-    pub(super) fn content(&self) -> Option<u32> {
+    pub(super) fn payload_offset(&self) -> Option<u32> {
         let header = if self.source.is_ipv4() { 20 } else { 40 };
         (self.protocol == Protocol::Udp).then_some(header + 8)
     }
 
     /// The TCP or UDP header and the VXLAN header, as far as they are known.
-    pub(super) fn transport(&self) -> Bits {
+    pub(super) fn transport_header(&self) -> Bits {
         if self.protocol == Protocol::Esp {
             return Bits::unknown(8);
         }
+
         let mut header = Bits::unknown(match (self.protocol, self.vni) {
             (Protocol::Tcp, _) => 20,
             (_, None) => 8,
@@ -236,92 +245,74 @@ impl Packet {
         if let (Protocol::Udp, Some(vni)) = (self.protocol, self.vni) {
             header.put(12, &Bits::known((vni << 8).to_be_bytes()));
         }
+
         for (offset, port) in [(0, self.source_port), (2, self.destination_port)] {
-            header.put(
-                offset,
-                &match port {
-                    Some(port) => Bits::known(port.to_be_bytes()),
-                    None => Bits::partly([0x80, 0], [0x80, 0]),
-                },
-            );
+            let port = match port {
+                Some(port) => Bits::known(port.to_be_bytes()),
+                // An ephemeral port has its highest bit set.
+                None => Bits::partly_known([0x80, 0], [0x80, 0]),
+            };
+            header.put(offset, &port);
         }
+
         if self.protocol == Protocol::Tcp {
             const SYN: u8 = 0x02;
             const ACK: u8 = 0x10;
-            header.put(
-                13,
-                &match self.flow {
-                    // The bits of congestion control may be set.
-                    Flow::New => Bits::partly([SYN], [0x3f]),
-                    Flow::Answer => Bits::partly([ACK], [ACK]),
-                    Flow::Further => Bits::partly([ACK], [ACK | SYN]),
-                },
-            );
+            let flags = match self.flow {
+                // The bits of congestion control may be set.
+                Flow::New => Bits::partly_known([SYN], [0x3f]),
+                Flow::Answer => Bits::partly_known([ACK], [ACK]),
+                Flow::Further => Bits::partly_known([ACK], [ACK | SYN]),
+            };
+            header.put(13, &flags);
         }
         header
     }
 
     /// The value that is loaded into a register, except for properties that rules change.
     pub(super) fn load(&self, what: Load) -> Bits {
-        let four = |number: u32| Bits::known(number.to_le_bytes());
-        let v4 = self.source.is_ipv4();
+        let known_u32 = |number: u32| Bits::known(number.to_le_bytes());
+        let is_ipv4 = self.source.is_ipv4();
         match what {
             Load::Network { offset, length } => {
-                self.network().part(offset as usize, length as usize)
+                self.network_header().part(offset as usize, length as usize)
             }
-            Load::Transport { offset, length } => {
-                self.transport().part(offset as usize, length as usize)
-            }
-            // Only packets that arrive have a header of the link.
+            Load::Transport { offset, length } => self
+                .transport_header()
+                .part(offset as usize, length as usize),
+            // Only received packets have a link-layer header.
             Load::SourceMac => match self.source_mac {
                 Some(mac) if self.direction != Direction::Out => Bits::known(mac),
                 _ => Bits::unknown(6),
             },
             Load::LinkType if self.source_mac.is_some() => Bits::known([1, 0]),
             Load::LinkType => Bits::unknown(2),
-            Load::EtherType => Bits::known(if v4 { [0x08, 0x00] } else { [0x86, 0xdd] }),
-            Load::NfProto => Bits::known([if v4 { 2 } else { 10 }]),
+            Load::EtherType => Bits::known(if is_ipv4 { [0x08, 0x00] } else { [0x86, 0xdd] }),
+            Load::NfProto => Bits::known([if is_ipv4 { 2 } else { 10 }]),
             Load::L4Proto => Bits::known([self.number()]),
-            Load::Iif => self.index(Direction::In),
-            Load::Oif => self.index(Direction::Out),
-            Load::IifName => self.name(Direction::In),
-            Load::OifName => self.name(Direction::Out),
+            Load::Iif => self.interface_index(Direction::In),
+            Load::Oif => self.interface_index(Direction::Out),
+            Load::IifName => self.interface_name(Direction::In),
+            Load::OifName => self.interface_name(Direction::Out),
             Load::PacketType => Bits::known([0]),
-            Load::CtState => four(match self.flow {
+            Load::CtState => known_u32(match self.flow {
                 Flow::New => NEW,
                 Flow::Answer | Flow::Further => ESTABLISHED,
             }),
-            // Neither expected nor translated; a reply has been seen or not.
-            Load::CtStatus => {
-                let (value, mask) = if self.flow == Flow::New {
-                    (0, 0x37_u32)
-                } else {
-                    (2, 0x33)
-                };
-                // A forwarded packet may leave with an address of this host.
-                let mask = if self.direction == Direction::Forward {
-                    mask & !OTHER_SOURCE
-                } else {
-                    mask
-                };
-                let (value, mask) = if self.redirected {
-                    (value | OTHER_DESTINATION, mask | OTHER_DESTINATION)
-                } else {
-                    (value, mask)
-                };
-                Bits::partly(u32::to_le_bytes(value), mask.to_le_bytes())
-            }
+            Load::CtStatus => self.connection_status(),
             Load::CtDirection => Bits::known([u8::from(self.flow == Flow::Answer)]),
             Load::CtMark if self.flow != Flow::New => Bits::unknown(4),
-            Load::Mark | Load::CtMark => four(0),
-            Load::AddressType(which) => four(self.kind(which)),
+            Load::Mark | Load::CtMark => known_u32(0),
+            Load::AddressType(which) => known_u32(self.address_type(which)),
             // The interface of the packet is the one that the route to the other host uses.
             Load::ComesBack if self.direction != Direction::Out && self.link.is_some() => {
                 Bits::known([1])
             }
-            Load::WayBack if self.direction != Direction::Out => self.index(Direction::In),
+            Load::WayBack if self.direction != Direction::Out => {
+                self.interface_index(Direction::In)
+            }
             Load::SocketUser => match self.owner {
-                Some(user) if self.direction == Direction::Out => four(user),
+                Some(user) if self.direction == Direction::Out => known_u32(user),
                 _ => Bits::unknown(4),
             },
             Load::ComesBack => Bits::unknown(1),
@@ -329,8 +320,27 @@ impl Packet {
         }
     }
 
-    /// The type of an address, by route type number: one end is local.
-    pub(super) fn kind(&self, which: Fib) -> u32 {
+    fn connection_status(&self) -> Bits {
+        let mut value = 0;
+        let mut known = EXPECTED | SEEN_REPLY | DESTINATION_NAT;
+        if self.flow == Flow::New {
+            known |= ASSURED;
+        } else {
+            value |= SEEN_REPLY;
+        }
+
+        // A forwarded packet may leave with an address of this host, so only the others are known to have no SNAT.
+        if self.direction != Direction::Forward {
+            known |= SOURCE_NAT;
+        }
+        if self.redirected {
+            value |= DESTINATION_NAT;
+        }
+        Bits::partly_known(u32::to_le_bytes(value), known.to_le_bytes())
+    }
+
+    /// The route type of the source or destination address.
+    pub(super) fn address_type(&self, which: Fib) -> u32 {
         match (which, self.direction) {
             (Fib::Source, Direction::In)
             | (Fib::Destination, Direction::Out)
@@ -343,22 +353,17 @@ impl Packet {
     pub(super) fn link(&self, direction: Direction) -> Option<&Link> {
         match (self.direction, direction) {
             (Direction::Forward, Direction::Out) => self.onward.as_ref(),
-            _ => {
-                if self.goes(direction) {
-                    self.link.as_ref()
-                } else {
-                    None
-                }
-            }
+            _ if self.has_interface(direction) => self.link.as_ref(),
+            _ => None,
         }
     }
 
-    fn goes(&self, direction: Direction) -> bool {
+    fn has_interface(&self, direction: Direction) -> bool {
         self.direction == direction || self.direction == Direction::Forward
     }
 
-    fn index(&self, direction: Direction) -> Bits {
-        if !self.goes(direction) {
+    fn interface_index(&self, direction: Direction) -> Bits {
+        if !self.has_interface(direction) {
             return Bits::known([0; 4]);
         }
         self.link(direction).map_or_else(
@@ -368,16 +373,15 @@ impl Packet {
     }
 
     /// The name, padded as in the kernel; empty for the direction in which the packet has no interface.
-    pub(super) fn name(&self, direction: Direction) -> Bits {
+    pub(super) fn interface_name(&self, direction: Direction) -> Bits {
         let mut padded = [0; 16];
-        if self.goes(direction) {
+        if self.has_interface(direction) {
             let Some(link) = self.link(direction) else {
                 return Bits::unknown(16);
             };
-            padded
-                .iter_mut()
-                .zip(link.name.bytes())
-                .for_each(|(to, byte)| *to = byte);
+            for (target, byte) in padded.iter_mut().zip(link.name.bytes()) {
+                *target = byte;
+            }
         }
         Bits::known(padded)
     }

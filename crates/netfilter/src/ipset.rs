@@ -1,27 +1,27 @@
 //! ipsets, which iptables rules refer to by index.
 
-use super::bits::{Bits, Tristate};
-use super::header::{Direction, Packet};
-use super::xt::{DESTINATION, SOURCE, named};
+use super::bits::Tristate;
+use super::header::{Direction, Packet, Protocol};
+use super::xt::{DESTINATION_PORT, SOURCE_PORT, matches_interface};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// An ipset.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IpSet {
-    /// Its index in the kernel.
+    /// The index in the kernel.
     pub index: u16,
-    /// Its name.
+    /// The name.
     pub name: String,
-    /// It holds IPv6 addresses; none where it holds no addresses.
+    /// Whether the set holds IPv6 addresses. `None` if it holds no addresses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub v6: Option<bool>,
     /// The parts of its keys.
     pub parts: Vec<Part>,
-    /// It has more members than were read, or some could not be read.
+    /// Whether the set has more members than were read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
-    /// Its members.
+    /// The members.
     pub members: Vec<Member>,
 }
 
@@ -59,7 +59,7 @@ pub struct Member {
 pub enum Reach {
     /// A range of addresses.
     Addrs(IpAddr, IpAddr),
-    /// A port, with the number of its protocol where it has one.
+    /// A port, with the number of its protocol if it has one.
     Port(u16, Option<u8>),
     /// An interface, with a `+` at the end for a prefix.
     Link(String),
@@ -80,30 +80,13 @@ pub(super) fn find(sets: &[IpSet], index: u16, sources: &[bool], packet: &Packet
 impl IpSet {
     fn holds(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
         if self.parts == [Part::Set] {
-            let mut of = self
-                .members
-                .iter()
-                .filter_map(|member| match member.reach.as_slice() {
-                    [Reach::Set(name)] => sets
-                        .iter()
-                        .find(|set| set.name == *name && set.parts != [Part::Set]),
-                    _ => None,
-                });
-            let any = of.try_fold(Tristate::No, |any, set| {
-                Some(any.or(set.holds(sets, sources, packet)))
-            });
-            let whole = !self.cut && !self.members.iter().any(|member| member.except);
-            return if whole {
-                any.unwrap_or(Tristate::Unknown)
-            } else {
-                Tristate::Unknown
-            };
+            return self.any_member_set_holds(sets, sources, packet);
         }
-        if self.v6.is_some_and(|v6| v6 == packet.source.is_ipv4())
-            || sources.len() < self.parts.len()
-        {
+        let is_other_family = self.v6 == Some(packet.source.is_ipv4());
+        if is_other_family || sources.len() < self.parts.len() {
             return Tristate::No;
         }
+
         let hits = self
             .members
             .iter()
@@ -112,7 +95,8 @@ impl IpSet {
         if hits.iter().any(|(member, _)| member.except) {
             return self.narrowest(&hits);
         }
-        let found = hits.iter().fold(Tristate::No, |any, (_, hit)| any.or(*hit));
+
+        let found = Tristate::any(hits.iter().map(|(_, hit)| *hit));
         if self.cut && found == Tristate::No {
             Tristate::Unknown
         } else {
@@ -120,17 +104,33 @@ impl IpSet {
         }
     }
 
-    /// If there are exceptions, the smallest network decides.
-    fn narrowest(&self, hits: &[(&Member, Tristate)]) -> Tristate {
-        let several = self
-            .parts
-            .iter()
-            .filter(|part| **part == Part::Addr)
-            .count()
-            > 1;
-        if several || self.cut || hits.iter().any(|(_, hit)| *hit == Tristate::Unknown) {
+    /// Evaluates a `list:set`, whose members are other sets.
+    fn any_member_set_holds(&self, sets: &[IpSet], sources: &[bool], packet: &Packet) -> Tristate {
+        if self.cut || self.members.iter().any(|member| member.except) {
             return Tristate::Unknown;
         }
+
+        let mut found = Tristate::No;
+        for member in &self.members {
+            if let [Reach::Set(name)] = member.reach.as_slice()
+                && let Some(set) = sets
+                    .iter()
+                    .find(|set| set.name == *name && set.parts != [Part::Set])
+            {
+                found = found.or(set.holds(sets, sources, packet));
+            }
+        }
+        found
+    }
+
+    /// If there are exceptions, the smallest network decides.
+    fn narrowest(&self, hits: &[(&Member, Tristate)]) -> Tristate {
+        let address_parts = self.parts.iter().filter(|part| **part == Part::Addr);
+        let has_unknown_hit = hits.iter().any(|(_, hit)| *hit == Tristate::Unknown);
+        if address_parts.count() > 1 || self.cut || has_unknown_hit {
+            return Tristate::Unknown;
+        }
+
         let smallest = hits.iter().min_by_key(|(member, _)| member.size());
         smallest.map_or(Tristate::No, |(member, _)| Tristate::new(!member.except))
     }
@@ -139,27 +139,28 @@ impl IpSet {
 impl Member {
     fn holds(&self, sources: &[bool], packet: &Packet) -> Tristate {
         let parts = self.reach.iter().zip(sources);
-        parts.fold(Tristate::Yes, |all, (reach, source)| {
-            all.and(reach.holds(*source, packet))
-        })
+        Tristate::all(parts.map(|(reach, source)| reach.holds(*source, packet)))
     }
 
-    /// The number of addresses that it covers.
+    /// The width of the member's address range.
     fn size(&self) -> u128 {
-        let size = |reach: &Reach| match reach {
-            Reach::Addrs(IpAddr::V4(from), IpAddr::V4(to)) => {
-                Some(u128::from(to.to_bits() - from.to_bits().min(to.to_bits())))
-            }
-            Reach::Addrs(IpAddr::V6(from), IpAddr::V6(to)) => {
-                Some(to.to_bits() - from.to_bits().min(to.to_bits()))
-            }
-            _ => None,
-        };
-        self.reach.iter().find_map(size).unwrap_or_default()
+        self.reach.iter().find_map(Reach::width).unwrap_or_default()
     }
 }
 
 impl Reach {
+    fn width(&self) -> Option<u128> {
+        match self {
+            Self::Addrs(IpAddr::V4(from), IpAddr::V4(to)) => {
+                Some(to.to_bits().saturating_sub(from.to_bits()).into())
+            }
+            Self::Addrs(IpAddr::V6(from), IpAddr::V6(to)) => {
+                Some(to.to_bits().saturating_sub(from.to_bits()))
+            }
+            _ => None,
+        }
+    }
+
     fn holds(&self, source: bool, packet: &Packet) -> Tristate {
         match self {
             Self::Addrs(from, to) => {
@@ -170,21 +171,27 @@ impl Reach {
                 };
                 Tristate::new(*from <= addr && addr <= *to && from.is_ipv4() == addr.is_ipv4())
             }
-            // A protocol without ports is in no such set.
-            Self::Port(..) if packet.content().is_none() && packet.number() == 50 => Tristate::No,
+            // ESP has no ports.
+            Self::Port(..) if packet.protocol == Protocol::Esp => Tristate::No,
             Self::Port(port, protocol) => {
-                let held: Bits = packet.load(if source { SOURCE } else { DESTINATION });
-                let same = protocol.is_none_or(|number| number == packet.number());
-                held.equals(&port.to_be_bytes()).and(Tristate::new(same))
+                let actual = packet.load(if source {
+                    SOURCE_PORT
+                } else {
+                    DESTINATION_PORT
+                });
+                let is_same_protocol = protocol.is_none_or(|number| number == packet.number());
+                actual
+                    .equals(&port.to_be_bytes())
+                    .and(Tristate::new(is_same_protocol))
             }
-            Self::Link(name) => named(
-                name,
-                &packet.name(if source {
+            Self::Link(name) => {
+                let side = if source {
                     Direction::In
                 } else {
                     Direction::Out
-                }),
-            ),
+                };
+                matches_interface(name, &packet.interface_name(side))
+            }
             Self::Set(_) | Self::Other => Tristate::Unknown,
         }
     }

@@ -2,6 +2,10 @@
 //!
 //! nftables (written by nft, firewalld, ufw or `iptables-nft`) and legacy iptables use one model. Values are kept as in the
 //! kernel: as bytes, little-endian where the kernel uses host byte order.
+//!
+//! A [`Ruleset`] has [`Table`]s of [`Chain`]s of [`Rule`]s. Start at [`evaluate()`], which follows a [`Packet`] through them and
+//! returns an [`Outcome`]. Parts of a packet may be unknown, so the outcome can be undetermined. [`Rule::as_nft`] and
+//! [`Rule::as_iptables`] print a rule.
 
 #![warn(missing_docs)]
 
@@ -12,6 +16,7 @@ mod evaluate;
 mod expr;
 mod header;
 mod ipset;
+mod registers;
 mod rule;
 mod set;
 mod text;
@@ -46,13 +51,8 @@ impl Ruleset {
     /// The tables that may drop a packet: those with a base chain that is not for NAT and has a rule or the policy drop.
     #[must_use]
     pub fn filters(mut self) -> Option<Self> {
-        let filters = |chain: &Chain| {
-            chain
-                .base
-                .as_ref()
-                .is_some_and(|base| !base.nat && (base.drops || !chain.rules.is_empty()))
-        };
-        self.tables.retain(|table| table.chains.iter().any(filters));
+        self.tables
+            .retain(|table| table.chains.iter().any(Chain::can_drop));
         (!self.tables.is_empty()).then_some(self)
     }
 }
@@ -62,17 +62,17 @@ impl Ruleset {
 pub struct Table {
     /// The address family.
     pub family: Family,
-    /// Its name.
+    /// The name.
     pub name: String,
-    /// It belongs to legacy iptables.
+    /// Whether the table belongs to legacy iptables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub legacy: bool,
-    /// It is disabled (`flags dormant`).
+    /// Whether the table is disabled (`flags dormant`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dormant: bool,
-    /// Its chains.
+    /// The chains.
     pub chains: Vec<Chain>,
-    /// Its sets and maps.
+    /// The sets and maps.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sets: Vec<Set>,
 }
@@ -111,13 +111,22 @@ impl fmt::Display for Family {
 /// A chain of rules.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chain {
-    /// Its name.
+    /// The name.
     pub name: String,
-    /// Its hook; a chain without one is only reached by jumps.
+    /// The hook; a chain without one is only reached by jumps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base: Option<Base>,
-    /// Its rules, in order.
+    /// The rules, in order.
     pub rules: Vec<Rule>,
+}
+
+impl Chain {
+    fn can_drop(&self) -> bool {
+        let Some(base) = &self.base else {
+            return false;
+        };
+        !base.nat && (base.drops || !self.rules.is_empty())
+    }
 }
 
 /// The hook of a base chain.
@@ -158,7 +167,7 @@ pub enum Hook {
 }
 
 impl Hook {
-    /// Its nft keyword.
+    /// The nft keyword.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ingress => "ingress",
@@ -175,23 +184,25 @@ impl Hook {
 /// A rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
-    /// Its nft handle; 0 in legacy iptables.
+    /// The nft handle; 0 in legacy iptables.
     #[serde(default)]
     pub handle: u64,
-    /// Its comment.
+    /// The comment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comment: Option<String>,
-    /// Its expressions, in order.
+    /// The expressions, in order.
     pub exprs: Vec<Expr>,
 }
 
 impl Rule {
-    /// The IPv4 address to which it redirects packets, if it has one fixed address. DNAT takes that from a register.
+    /// The IPv4 address to which the rule redirects packets, if it has one fixed address.
     pub fn new_destination(&self) -> Option<IpAddr> {
         let dnat = self
             .exprs
             .iter()
             .position(|expr| matches!(expr, Expr::Redirect { name } if name == "dnat"))?;
+
+        // DNAT takes the address from a register, which is loaded right before it.
         let constants = self.exprs[..dnat]
             .iter()
             .rev()

@@ -3,7 +3,9 @@
 use super::bits::{Bits, Tristate};
 use super::expr::{Expr, Load, Op};
 use super::header::{INVALID, Packet, UNTRACKED};
+use super::registers::{Registers, VERDICT_REGISTER};
 use super::{Base, Bytes, Element, Hook, IpSet, Rule, Set, Table, Verdict, xt};
+use std::ops::ControlFlow::{self, Break, Continue};
 
 /// A packet, with the properties that rules have changed.
 pub(super) struct PacketState<'a> {
@@ -13,17 +15,17 @@ pub(super) struct PacketState<'a> {
     pub(super) original_port: Option<u16>,
     mark: Bits,
     ct_mark: Bits,
-    /// Whether connection tracking has seen it.
+    /// Whether connection tracking has seen the packet yet.
     looked_up: bool,
-    /// Whether a rule excluded it from connection tracking.
+    /// Whether a rule excluded the packet from connection tracking.
     untracked: Tristate,
-    /// Whether its connection is known: not if its first packets were excluded from tracking.
-    known: bool,
+    /// Whether the earlier packets of the connection were tracked.
+    has_tracked_history: bool,
 }
 
 /// The action of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Act<'a> {
+pub(super) enum Action<'a> {
     Verdict(&'a Verdict),
     Reject(&'a str),
     /// The destination changes.
@@ -33,12 +35,11 @@ pub(super) enum Act<'a> {
 }
 
 /// The result of a rule: its possible actions, and what they depend on, if they are not certain.
-pub(super) struct Step<'a> {
-    pub(super) acts: Vec<Act<'a>>,
+#[derive(Default)]
+pub(super) struct RuleResult<'a> {
+    pub(super) actions: Vec<Action<'a>>,
     pub(super) doubt: Option<String>,
 }
-
-const REGISTERS: usize = 80;
 
 impl<'a> PacketState<'a> {
     pub(super) fn new(packet: &'a Packet, ipsets: &'a [IpSet]) -> Self {
@@ -50,13 +51,13 @@ impl<'a> PacketState<'a> {
             ct_mark: packet.load(Load::CtMark),
             looked_up: false,
             untracked: Tristate::No,
-            known: true,
+            has_tracked_history: true,
         }
     }
 
     /// Takes over the connection state of an earlier packet.
     pub(super) fn continue_from(&mut self, earlier: &PacketState<'_>) {
-        self.known &= earlier.untracked == Tristate::No;
+        self.has_tracked_history &= earlier.untracked == Tristate::No;
     }
 
     /// Enters a base chain.
@@ -68,14 +69,13 @@ impl<'a> PacketState<'a> {
         self.looked_up = base.hook != Hook::Ingress && !early;
     }
 
-    /// Its mark becomes unknown, because rules that set marks may have run before.
-    pub(super) fn may_be_marked(&mut self) {
+    /// Makes the mark unknown, because rules that set marks may have run before.
+    pub(super) fn forget_mark(&mut self) {
         self.mark = Bits::unknown(4);
     }
 
-    /// Whether its connection is known.
     pub(super) fn is_tracked(&self) -> bool {
-        self.looked_up && self.known && self.untracked == Tristate::No
+        self.looked_up && self.has_tracked_history && self.untracked == Tristate::No
     }
 
     pub(super) fn load(&self, what: Load) -> Bits {
@@ -97,207 +97,232 @@ impl<'a> PacketState<'a> {
     }
 
     /// Evaluates a rule. Changes to the packet are known only if the packet certainly reaches the rule.
-    pub(super) fn ask<'r>(&mut self, table: &'r Table, rule: &'r Rule, sure: bool) -> Step<'r> {
-        let mut registers = Bits::unknown(REGISTERS);
-        let mut doubt: Option<String> = None;
-        let nothing = || Step {
-            acts: Vec::new(),
+    pub(super) fn evaluate_rule<'r>(
+        &mut self,
+        table: &'r Table,
+        rule: &'r Rule,
+        certainly_reached: bool,
+    ) -> RuleResult<'r> {
+        let mut evaluation = Evaluation {
+            state: self,
+            table,
+            rule,
+            certainly_reached,
+            registers: Registers::new(),
             doubt: None,
         };
-        let act = |act: Act<'r>, doubt: Option<String>| Step {
-            acts: vec![act],
-            doubt,
-        };
         for expr in &rule.exprs {
-            let answer = match expr {
-                Expr::Load { what, to } => {
-                    put(&mut registers, *to, &self.load(*what));
-                    Tristate::Yes
+            if let Break(result) = evaluation.execute(expr) {
+                return result;
+            }
+        }
+        RuleResult::default()
+    }
+}
+
+/// A rule while its expressions run. Methods return `Break` when the rule ends.
+struct Evaluation<'r, 'state, 'packet> {
+    state: &'state mut PacketState<'packet>,
+    table: &'r Table,
+    rule: &'r Rule,
+    certainly_reached: bool,
+    registers: Registers,
+    /// The first thing that makes it uncertain whether the rule matches.
+    doubt: Option<String>,
+}
+
+impl<'r> Evaluation<'r, '_, '_> {
+    fn execute(&mut self, expr: &'r Expr) -> ControlFlow<RuleResult<'r>> {
+        match expr {
+            // Register operations.
+            Expr::Load { what, to } => self.registers.write(*to, &self.state.load(*what)),
+            Expr::Constant { to, data } => self.registers.write(*to, &Bits::known(&data.0)),
+            Expr::Bitwise {
+                from,
+                to,
+                mask,
+                xor,
+            } => {
+                let value = self.registers.read(*from, mask.0.len());
+                self.registers.write(*to, &value.masked(&mask.0, &xor.0));
+            }
+            Expr::Byteorder {
+                from,
+                to,
+                size,
+                length,
+            } => {
+                let value = self.registers.read(*from, *length as usize);
+                self.registers.write(*to, &value.swap_bytes(*size as usize));
+            }
+
+            // Conditions.
+            Expr::Compare { op, reg, data } => {
+                let value = self.registers.read(*reg, data.0.len());
+                self.require(compare(&value, *op, data))?;
+            }
+            Expr::Range {
+                negated,
+                reg,
+                from,
+                to,
+            } => {
+                let value = self.registers.read(*reg, from.0.len());
+                self.require(value.within(&from.0, &to.0).negated_if(*negated))?;
+            }
+            Expr::Lookup {
+                set,
+                reg,
+                to,
+                negated,
+            } => self.execute_lookup(set, *reg, *to, *negated)?,
+            Expr::Match { ask, negated } => {
+                let answer = xt::evaluate_match(ask, self.state).negated_if(*negated);
+                if answer == Tristate::Unknown && self.doubt.is_none() {
+                    self.doubt = xt::doubt(ask);
                 }
-                Expr::Constant { to, data } => {
-                    put(&mut registers, *to, &Bits::known(&data.0));
-                    Tristate::Yes
-                }
-                Expr::Compare { op, reg, data } => {
-                    compare(&get(&registers, *reg, data.0.len()), *op, data)
-                }
-                Expr::Range {
-                    negated,
-                    reg,
-                    from,
-                    to,
-                } => get(&registers, *reg, from.0.len())
-                    .within(&from.0, &to.0)
-                    .negated(*negated),
-                Expr::Bitwise {
-                    from,
-                    to,
-                    mask,
-                    xor,
-                } => {
-                    let value = get(&registers, *from, mask.0.len()).masked(&mask.0, &xor.0);
-                    put(&mut registers, *to, &value);
-                    Tristate::Yes
-                }
-                Expr::Byteorder {
-                    from,
-                    to,
-                    size,
-                    length,
-                } => {
-                    let value = get(&registers, *from, *length as usize).turned(*size as usize);
-                    put(&mut registers, *to, &value);
-                    Tristate::Yes
-                }
-                Expr::Lookup {
-                    set,
-                    reg,
-                    to,
-                    negated,
-                } => {
-                    let Some(set) = table.sets.iter().find(|known| known.name == *set) else {
-                        doubt.get_or_insert_with(|| {
-                            format!("the set {set}, which could not be read")
-                        });
-                        continue;
-                    };
-                    let (found, candidates) = look_up(set, &registers, *reg);
-                    let found = found.negated(*negated);
-                    if *to == Some(0) && found != Tristate::No {
-                        if (found == Tristate::Unknown || candidates.len() > 1) && doubt.is_none() {
-                            doubt = Some(format!("what the map {} holds for the packet", set.name));
-                        }
-                        let verdicts = candidates
-                            .iter()
-                            .filter_map(|element| element.verdict.as_ref());
-                        return Step {
-                            acts: verdicts.map(Act::Verdict).collect(),
-                            doubt,
-                        };
-                    }
-                    if let Some(to) = to {
-                        put(&mut registers, *to, &mapped(&candidates));
-                    }
-                    found
-                }
-                Expr::Match { ask, negated } => {
-                    let answer = xt::ask(ask, self).negated(*negated);
-                    if answer == Tristate::Unknown {
-                        doubt = doubt.or_else(|| xt::doubt(ask));
-                    }
-                    answer
-                }
-                Expr::Verdict { verdict } => return act(Act::Verdict(verdict), doubt),
-                Expr::Reject { with } => return act(Act::Reject(with), doubt),
-                Expr::Masquerade { .. } => return act(Act::Verdict(&Verdict::Accept), doubt),
-                Expr::Redirect { name } => return act(Act::Redirect(name), doubt),
-                Expr::SetMark { from } => {
-                    let known = if sure && doubt.is_none() {
-                        from.map(|from| get(&registers, from, 4))
-                    } else {
-                        None
-                    };
-                    self.mark = known.unwrap_or_else(|| Bits::unknown(4));
-                    Tristate::Yes
-                }
-                Expr::SetCtMark => {
-                    self.ct_mark = Bits::unknown(4);
-                    Tristate::Yes
-                }
-                // A packet that is already tracked stays tracked.
-                Expr::Notrack if self.looked_up => Tristate::Yes,
-                Expr::Notrack => {
-                    self.untracked = if sure && doubt.is_none() {
-                        Tristate::Yes
-                    } else {
-                        Tristate::Unknown
-                    };
-                    Tristate::Yes
-                }
-                Expr::Aside { .. } => Tristate::Yes,
-                Expr::Remember { set } => {
-                    doubt.get_or_insert_with(|| format!("whether the set {set} is full"));
-                    Tristate::Unknown
-                }
-                Expr::Unknown { name, to: Some(to) } => {
-                    put(&mut registers, *to, &Bits::unknown(16));
-                    doubt.get_or_insert_with(|| format!("`{name}`"));
-                    Tristate::Unknown
-                }
-                Expr::Unknown { name, to: None } => {
-                    doubt.get_or_insert_with(|| format!("`{name}`"));
-                    // At the end of a rule it may be a match or an action.
-                    if std::ptr::eq(expr, rule.exprs.last().unwrap_or(expr)) {
-                        return act(Act::Unknown(name), doubt);
-                    }
-                    Tristate::Unknown
-                }
-            };
-            match answer {
-                Tristate::Yes => {}
-                Tristate::No => return nothing(),
-                Tristate::Unknown => {
-                    doubt.get_or_insert_with(|| {
-                        "a property that differs between packets".to_owned()
-                    });
+                self.require(answer)?;
+            }
+            Expr::Remember { set } => self.add_doubt(|| format!("whether the set {set} is full")),
+
+            // Actions.
+            Expr::Verdict { verdict } => return self.finish(Action::Verdict(verdict)),
+            Expr::Reject { with } => return self.finish(Action::Reject(with)),
+            Expr::Masquerade { .. } => return self.finish(Action::Verdict(&Verdict::Accept)),
+            Expr::Redirect { name } => return self.finish(Action::Redirect(name)),
+            Expr::SetMark { from } => self.set_mark(*from),
+            Expr::SetCtMark => self.state.ct_mark = Bits::unknown(4),
+            Expr::Notrack => self.exclude_from_tracking(),
+            Expr::Aside { .. } => {}
+
+            Expr::Unknown { name, to } => {
+                self.add_doubt(|| format!("`{name}`"));
+                if let Some(to) = to {
+                    self.registers.write(*to, &Bits::unknown(16));
+                } else if self.is_last(expr) {
+                    // At the end of a rule, the expression may be an action instead of a match.
+                    return self.finish(Action::Unknown(name));
                 }
             }
         }
-        nothing()
+        Continue(())
+    }
+
+    fn execute_lookup(
+        &mut self,
+        name: &str,
+        reg: u32,
+        to: Option<u32>,
+        negated: bool,
+    ) -> ControlFlow<RuleResult<'r>> {
+        let Some(set) = self.table.sets.iter().find(|set| set.name == name) else {
+            self.add_doubt(|| format!("the set {name}, which could not be read"));
+            return Continue(());
+        };
+        let (found, candidates) = look_up(set, &self.registers, reg);
+        let found = found.negated_if(negated);
+
+        if to == Some(VERDICT_REGISTER) && found != Tristate::No {
+            if found == Tristate::Unknown || candidates.len() > 1 {
+                self.add_doubt(|| format!("what the map {name} holds for the packet"));
+            }
+            let verdicts = candidates
+                .iter()
+                .filter_map(|element| element.verdict.as_ref());
+            return Break(RuleResult {
+                actions: verdicts.map(Action::Verdict).collect(),
+                doubt: self.doubt.take(),
+            });
+        }
+
+        if let Some(to) = to {
+            self.registers.write(to, &mapped_value(&candidates));
+        }
+        self.require(found)
+    }
+
+    /// Ends the rule without an action if the condition is false.
+    fn require(&mut self, condition: Tristate) -> ControlFlow<RuleResult<'r>> {
+        match condition {
+            Tristate::Yes => {}
+            Tristate::No => return Break(RuleResult::default()),
+            Tristate::Unknown => {
+                self.add_doubt(|| "a property that differs between packets".to_owned())
+            }
+        }
+        Continue(())
+    }
+
+    fn finish(&mut self, action: Action<'r>) -> ControlFlow<RuleResult<'r>> {
+        Break(RuleResult {
+            actions: vec![action],
+            doubt: self.doubt.take(),
+        })
+    }
+
+    fn set_mark(&mut self, register: Option<u32>) {
+        self.state.mark = match register {
+            Some(register) if self.is_certain() => self.registers.read(register, 4),
+            _ => Bits::unknown(4),
+        };
+    }
+
+    fn exclude_from_tracking(&mut self) {
+        // A packet that is already tracked stays tracked.
+        if self.state.looked_up {
+            return;
+        }
+        self.state.untracked = if self.is_certain() {
+            Tristate::Yes
+        } else {
+            Tristate::Unknown
+        };
+    }
+
+    fn add_doubt(&mut self, describe: impl FnOnce() -> String) {
+        self.doubt.get_or_insert_with(describe);
+    }
+
+    fn is_certain(&self) -> bool {
+        self.certainly_reached && self.doubt.is_none()
+    }
+
+    fn is_last(&self, expr: &Expr) -> bool {
+        self.rule
+            .exprs
+            .last()
+            .is_some_and(|last| std::ptr::eq(last, expr))
     }
 }
 
 /// Whether a set holds the value of a register, and the elements that may hold it.
-fn look_up<'r>(set: &'r Set, registers: &Bits, reg: u32) -> (Tristate, Vec<&'r Element>) {
+fn look_up<'r>(set: &'r Set, registers: &Registers, reg: u32) -> (Tristate, Vec<&'r Element>) {
     let length = set
         .elements
         .iter()
         .find_map(|element| element.key.as_ref())
         .map_or(0, |key| key.0.len());
-    set.find(&get(registers, reg, length))
+    set.find(&registers.read(reg, length))
 }
 
-/// What a map holds for the value, if only one element can match.
-fn mapped(candidates: &[&Element]) -> Bits {
+/// The value that a map gives. It is unknown unless exactly one element can match.
+fn mapped_value(candidates: &[&Element]) -> Bits {
     let data = match candidates {
-        [one] => one.data.as_ref(),
+        [element] => element.data.as_ref(),
         _ => None,
     };
     data.map_or_else(|| Bits::unknown(16), |data| Bits::known(&data.0))
 }
 
 fn compare(register: &Bits, op: Op, data: &Bytes) -> Tristate {
-    let (zero, most) = (vec![0; data.0.len()], vec![0xff; data.0.len()]);
+    let zero = vec![0; data.0.len()];
+    let max = vec![0xff; data.0.len()];
     match op {
         Op::Eq => register.equals(&data.0),
-        Op::Neq => register.equals(&data.0).negated(true),
+        Op::Neq => register.equals(&data.0).negated(),
         Op::Lte => register.within(&zero, &data.0),
-        Op::Gt => register.within(&zero, &data.0).negated(true),
-        Op::Gte => register.within(&data.0, &most),
-        Op::Lt => register.within(&data.0, &most).negated(true),
+        Op::Gt => register.within(&zero, &data.0).negated(),
+        Op::Gte => register.within(&data.0, &max),
+        Op::Lt => register.within(&data.0, &max).negated(),
     }
-}
-
-/// The offset of a register. The first four have 16 bytes and overlap with the others, which have four.
-fn offset(register: u32) -> usize {
-    let register = register as usize;
-    if register < 8 {
-        register * 16
-    } else {
-        (register - 4) * 4
-    }
-}
-
-fn get(registers: &Bits, register: u32, length: usize) -> Bits {
-    registers.part(offset(register), length)
-}
-
-/// Pads a value with zeros to a multiple of four bytes.
-fn put(registers: &mut Bits, register: u32, value: &Bits) {
-    let length = value.length();
-    registers.put(offset(register), value);
-    registers.put(
-        offset(register) + length,
-        &Bits::known(vec![0; length.next_multiple_of(4) - length]),
-    );
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A set, or a map if its elements have values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Set {
-    /// Its name.
+    /// The name.
     pub name: String,
     /// An anonymous set, which is printed inline.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -15,17 +15,17 @@ pub struct Set {
     /// The lengths of the fields of a concatenated key, in bytes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<u32>,
-    /// It has, or may get, more elements than were read.
+    /// Whether the set has, or may get, more elements than were read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
-    /// Its elements.
+    /// The elements.
     pub elements: Vec<Element>,
 }
 
 /// An element of a set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Element {
-    /// Its key, or the lowest key; none for the catch-all element.
+    /// The key, or the lowest key; none for the catch-all element.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Bytes>,
     /// The highest key of an interval.
@@ -37,14 +37,13 @@ pub struct Element {
     /// The verdict in a verdict map.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
-    /// It has a condition, such as a rate limit.
+    /// Whether the element has a condition, such as a rate limit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub conditional: bool,
 }
 
 impl Set {
-    /// The elements that a key may match, and whether it certainly matches one. If several are returned, it
-    /// matches one of them.
+    /// Returns whether the key is in the set, and the elements that it may match.
     pub(super) fn find(&self, key: &Bits) -> (Tristate, Vec<&Element>) {
         let mut found = if self.cut {
             Tristate::Unknown
@@ -53,21 +52,19 @@ impl Set {
         };
         let mut candidates = Vec::new();
         for element in self.elements.iter().filter(|element| element.key.is_some()) {
-            let mut hit = self.holds(element, key);
-            if hit == Tristate::Yes && element.conditional {
-                hit = Tristate::Unknown;
+            match self.holds(element, key) {
+                Tristate::Yes if !element.conditional => return (Tristate::Yes, vec![element]),
+                Tristate::Yes | Tristate::Unknown => {
+                    candidates.push(element);
+                    found = Tristate::Unknown;
+                }
+                Tristate::No => {}
             }
-            if hit == Tristate::Yes {
-                return (Tristate::Yes, vec![element]);
-            }
-            if hit == Tristate::Unknown {
-                candidates.push(element);
-            }
-            found = found.or(hit);
         }
-        if let Some(any) = self.elements.iter().find(|element| element.key.is_none()) {
-            candidates.push(any);
-            found = if any.conditional {
+
+        if let Some(catch_all) = self.elements.iter().find(|element| element.key.is_none()) {
+            candidates.push(catch_all);
+            found = if catch_all.conditional {
                 Tristate::Unknown
             } else {
                 Tristate::Yes
@@ -86,7 +83,8 @@ impl Set {
         if self.fields.len() < 2 {
             return key.within(from, last);
         }
-        // Each field starts in a separate register.
+
+        // In a concatenated key, each field has its own range and starts at a new four-byte register.
         let mut offset = 0;
         let mut holds = Tristate::Yes;
         for length in self.fields.iter().map(|length| *length as usize) {

@@ -2,23 +2,23 @@
 
 use super::bits::{Bits, Tristate};
 use super::expr::{Fib, Load, Net, Range16, Side, Xt};
-use super::header::{Direction, Flow, OTHER_DESTINATION, OTHER_SOURCE};
+use super::header::{DESTINATION_NAT, Direction, Flow, SOURCE_NAT};
 use super::rule::PacketState;
 use super::{bpf, ipset};
 use crate::Protocol;
 use std::net::IpAddr;
 
-pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
+pub(super) fn evaluate_match(xt: &Xt, packet_state: &PacketState<'_>) -> Tristate {
     let packet = packet_state.packet;
-    match ask {
+    match xt {
         Xt::Source(net) => Tristate::new(net.covers(packet.source)),
         Xt::Destination(net) => Tristate::new(net.covers(packet.destination)),
-        Xt::InInterface(name) => named(name, &packet.name(Direction::In)),
-        Xt::OutInterface(name) => named(name, &packet.name(Direction::Out)),
+        Xt::InInterface(name) => matches_interface(name, &packet.interface_name(Direction::In)),
+        Xt::OutInterface(name) => matches_interface(name, &packet.interface_name(Direction::Out)),
         Xt::Protocol(number) => Tristate::new(*number == 0 || *number == packet.number()),
         Xt::Fragment => Tristate::No,
-        Xt::SourcePorts(range) => range.holds(&packet.load(SOURCE)),
-        Xt::DestinationPorts(range) => range.holds(&packet.load(DESTINATION)),
+        Xt::SourcePorts(range) => range.holds(&packet.load(SOURCE_PORT)),
+        Xt::DestinationPorts(range) => range.holds(&packet.load(DESTINATION_PORT)),
         Xt::TcpFlags { .. } if packet.protocol != Protocol::Tcp => Tristate::No,
         Xt::TcpFlags { mask, value } => packet
             .load(Load::Transport {
@@ -28,54 +28,31 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
             .masked(&[*mask], &[0])
             .equals(&[*value]),
         Xt::Multiport(ports) => {
-            let any = |port: Load| {
-                let port = packet.load(port);
-                ports
-                    .ranges
-                    .iter()
-                    .fold(Tristate::No, |any, range| any.or(range.holds(&port)))
-            };
+            let any = |side: Load| is_in_any_range(&packet.load(side), &ports.ranges);
             match ports.side {
-                Side::Source => any(SOURCE),
-                Side::Destination => any(DESTINATION),
-                Side::Either => any(SOURCE).or(any(DESTINATION)),
+                Side::Source => any(SOURCE_PORT),
+                Side::Destination => any(DESTINATION_PORT),
+                Side::Either => any(SOURCE_PORT).or(any(DESTINATION_PORT)),
             }
         }
-        Xt::State(states) => {
-            let readdressed = [(Xt::SNAT, OTHER_SOURCE), (Xt::DNAT, OTHER_DESTINATION)];
-            let asked = readdressed
-                .into_iter()
-                .filter(|(state, _)| states & state != 0);
-            let status: u32 = asked.map(|(_, status)| status).sum();
-            let any = |of: Load, bits: u32| {
-                packet_state
-                    .load(of)
-                    .masked(&bits.to_le_bytes(), &[0; 4])
-                    .equals(&[0; 4])
-                    .negated(true)
-            };
-            any(Load::CtState, states & 0xffff).or(any(Load::CtStatus, status))
+        Xt::State(states) => matches_state(*states, packet_state),
+        Xt::Mark { value, mask } => masked_equals(&packet_state.load(Load::Mark), *mask, *value),
+        Xt::ConnectionMark { value, mask } => {
+            masked_equals(&packet_state.load(Load::CtMark), *mask, *value)
         }
-        Xt::Mark { value, mask } => packet_state
-            .load(Load::Mark)
-            .masked(&mask.to_le_bytes(), &[0; 4])
-            .equals(&value.to_le_bytes()),
-        Xt::ConnectionMark { value, mask } => packet_state
-            .load(Load::CtMark)
-            .masked(&mask.to_le_bytes(), &[0; 4])
-            .equals(&value.to_le_bytes()),
-        Xt::Status(bits) => packet_state
-            .load(Load::CtStatus)
-            .masked(&bits.to_le_bytes(), &[0; 4])
-            .equals(&[0; 4])
-            .negated(true),
+        Xt::Status(bits) => has_any_bit(&packet_state.load(Load::CtStatus), *bits),
         Xt::Reply if packet_state.is_tracked() => Tristate::new(packet.flow == Flow::Answer),
         Xt::FirstPorts { which, ports } if packet_state.is_tracked() => {
             if let (Fib::Destination, Some(port)) = (which, packet_state.original_port) {
                 return ports.holds(&Bits::known(port.to_be_bytes()));
             }
+            // A reply has the ports of the first packet swapped.
             let source = (*which == Fib::Source) != (packet.flow == Flow::Answer);
-            ports.holds(&packet.load(if source { SOURCE } else { DESTINATION }))
+            ports.holds(&packet.load(if source {
+                SOURCE_PORT
+            } else {
+                DESTINATION_PORT
+            }))
         }
         Xt::Reply | Xt::FirstPorts { .. } => Tristate::Unknown,
         Xt::SourceMac(mac) => packet.load(Load::SourceMac).equals(&mac.0),
@@ -83,11 +60,9 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
         // Local packets are routed, not bridged, and have no IPv6 extension headers.
         Xt::Bridged | Xt::ExtensionHeader(_) => Tristate::No,
         Xt::AddressTypes { which, kinds } => {
-            Tristate::new(u32::from(*kinds) & (1 << packet.kind(*which)) != 0)
+            Tristate::new(u32::from(*kinds) & (1 << packet.address_type(*which)) != 0)
         }
-        Xt::Numbers(tests) => tests
-            .iter()
-            .fold(Tristate::Yes, |all, test| all.and(test.asked(packet))),
+        Xt::Numbers(tests) => Tristate::all(tests.iter().map(|test| test.matches(packet))),
         Xt::Program(program) => bpf::run(program, packet),
         // No evaluated packet has been decrypted, and ESP packets are evaluated in encrypted form.
         Xt::Clear => Tristate::Yes,
@@ -108,9 +83,37 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
     }
 }
 
-/// What the result depends on, if it can be named.
-pub(super) fn doubt(ask: &Xt) -> Option<String> {
-    Some(match ask {
+fn is_in_any_range(port: &Bits, ranges: &[Range16]) -> Tristate {
+    Tristate::any(ranges.iter().map(|range| range.holds(port)))
+}
+
+/// iptables treats SNAT and DNAT as states, but the kernel keeps them in the status of the connection.
+fn matches_state(states: u32, packet_state: &PacketState<'_>) -> Tristate {
+    let mut status = 0;
+    if states & Xt::SNAT != 0 {
+        status |= SOURCE_NAT;
+    }
+    if states & Xt::DNAT != 0 {
+        status |= DESTINATION_NAT;
+    }
+
+    let has_state = has_any_bit(&packet_state.load(Load::CtState), states & 0xffff);
+    let has_status = has_any_bit(&packet_state.load(Load::CtStatus), status);
+    has_state.or(has_status)
+}
+
+fn masked_equals(bits: &Bits, mask: u32, value: u32) -> Tristate {
+    bits.masked(&mask.to_le_bytes(), &[0; 4])
+        .equals(&value.to_le_bytes())
+}
+
+fn has_any_bit(bits: &Bits, mask: u32) -> Tristate {
+    masked_equals(bits, mask, 0).negated()
+}
+
+/// Names the thing that an unknown result of this match depends on.
+pub(super) fn doubt(xt: &Xt) -> Option<String> {
+    Some(match xt {
         Xt::Set { name, .. } => format!("the ipset {name}"),
         Xt::Owner { .. } | Xt::Socket => "the user that owns the socket".to_owned(),
         Xt::Numbers(_) | Xt::Program(_) => "payload bytes that differ between packets".to_owned(),
@@ -118,19 +121,20 @@ pub(super) fn doubt(ask: &Xt) -> Option<String> {
     })
 }
 
-pub(super) const SOURCE: Load = Load::Transport {
+pub(super) const SOURCE_PORT: Load = Load::Transport {
     offset: 0,
     length: 2,
 };
-pub(super) const DESTINATION: Load = Load::Transport {
+pub(super) const DESTINATION_PORT: Load = Load::Transport {
     offset: 2,
     length: 2,
 };
 
-pub(super) fn named(name: &str, packet: &Bits) -> Tristate {
-    match name.strip_suffix('+') {
-        Some(start) => packet.equals(start.as_bytes()),
-        None => packet.equals(&[name.as_bytes(), &[0]].concat()),
+/// A `+` at the end of the pattern matches any suffix. Otherwise the name's terminating zero must match too.
+pub(super) fn matches_interface(pattern: &str, name: &Bits) -> Tristate {
+    match pattern.strip_suffix('+') {
+        Some(prefix) => name.equals(prefix.as_bytes()),
+        None => name.equals(&[pattern.as_bytes(), &[0]].concat()),
     }
 }
 
@@ -141,7 +145,7 @@ impl Range16 {
 }
 
 impl Net {
-    /// Whether it contains an address.
+    /// Whether the network contains an address.
     pub fn covers(&self, addr: IpAddr) -> bool {
         match (self.addr, self.mask, addr) {
             (IpAddr::V4(net), IpAddr::V4(mask), IpAddr::V4(addr)) => {
