@@ -1,11 +1,11 @@
-//! Finds any of a set of texts that is known only at run time.
+//! Searches for a set of strings that is only known at run time.
 
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::OnceLock;
 
-/// The texts. Their automaton is built for the first search.
+/// The automaton is built at the first search, and dropped whenever the strings may change.
 #[derive(Clone, Default)]
 pub(crate) struct Literals {
     texts: BTreeSet<String>,
@@ -22,37 +22,42 @@ impl Literals {
         &mut self.texts
     }
 
-    /// Forgets those that this text has.
+    /// Forgets the strings that occur in this text.
     pub(crate) fn forget_those_in(&mut self, text: &str) {
         for place in self.places(text) {
             self.texts_mut().remove(&text[place]);
         }
     }
 
-    /// Where they stand in a text. A short one counts only as a whole word.
+    /// Finds all occurrences in a text. A short string counts only as a whole word.
     pub(crate) fn places(&self, text: &str) -> Vec<Range<usize>> {
-        const LONG: usize = 12;
+        const MIN_SUBSTRING_LENGTH: usize = 12;
         if self.texts.is_empty() || text.is_empty() {
             return Vec::new();
         }
-        // A DFA would take longer to build than all searches of a run.
-        let build = || {
-            AhoCorasick::builder()
-                .kind(Some(AhoCorasickKind::ContiguousNFA))
-                .build(&self.texts)
-                .ok()
-        };
-        let Some(automaton) = self.automaton.get_or_init(build) else {
+
+        let Some(automaton) = self.automaton.get_or_init(|| self.build_automaton()) else {
             // There are too many to search for, so any part of the text may be one.
             return std::iter::once(0..text.len()).collect();
         };
+
         let mut places: Vec<Range<usize>> = Vec::new();
         for found in automaton.find_overlapping_iter(text) {
-            if found.len() >= LONG || is_edge(text, found.start()) && is_edge(text, found.end()) {
+            if found.len() >= MIN_SUBSTRING_LENGTH
+                || (is_word_boundary(text, found.start()) && is_word_boundary(text, found.end()))
+            {
                 places.push(found.range());
             }
         }
         places
+    }
+
+    fn build_automaton(&self) -> Option<AhoCorasick> {
+        // A DFA would take longer to build than all searches of a run.
+        AhoCorasick::builder()
+            .kind(Some(AhoCorasickKind::ContiguousNFA))
+            .build(&self.texts)
+            .ok()
     }
 }
 
@@ -64,9 +69,9 @@ impl PartialEq for Literals {
 
 impl Eq for Literals {}
 
-/// Whether no word goes on across this offset. An escape such as `\n` or `%3D` is no part of a word.
-fn is_edge(text: &str, at: usize) -> bool {
-    match text.as_bytes().split_at(at) {
+/// An escape such as `\n` or `%3D` does not count as part of the next word.
+fn is_word_boundary(text: &str, pos: usize) -> bool {
+    match text.as_bytes().split_at(pos) {
         ([.., b'\\', _] | [.., b'%', _, _], _) => true,
         ([.., before], [after, ..]) => {
             !before.is_ascii_alphanumeric() || !after.is_ascii_alphanumeric()
@@ -75,13 +80,14 @@ fn is_edge(text: &str, at: usize) -> bool {
     }
 }
 
-/// Whether a word cannot be in a sentence by chance, so that it can be replaced wherever it stands.
+/// Whether a word is too unusual to appear in a sentence by chance, so that it can be replaced everywhere.
 pub(crate) fn is_distinctive(word: &str) -> bool {
     let has_digit = word.contains(char::is_numeric);
     if !word.contains(char::is_alphabetic) {
-        // Dates and addresses have separators.
+        // Digits with separators could be a date or an address.
         return word.len() >= 8 && word.chars().all(char::is_numeric);
     }
+
     let has_symbol = word
         .trim_end_matches('!')
         .contains(['!', '@', '#', '^', '+', '~']);

@@ -1,149 +1,185 @@
-//! Passwords on the command lines of programs that are known for it.
+//! Finds passwords on the command lines of programs such as `mysql`, `redis-cli` and `curl`.
 
-use super::scan::{Cursor, Quote, begins, next_item, run, value};
+use super::scan::{
+    Cursor, Quote, bare_next_item, begins, floor_char_boundary, is_name_char, quoted_next_item,
+    skip_while, word_value,
+};
 use std::ops::Range;
 
-/// How far back the name of a program is looked for.
+/// How many bytes of a command line are searched before or after a flag.
 const REACH: usize = 400;
 
-/// What stands behind a flag.
 #[derive(Clone, Copy, PartialEq)]
-enum Behind {
-    /// The password.
+enum FlagValue {
     Password,
     /// A user, a colon and the password.
     Login,
 }
 
-/// A flag of one letter, and the programs for which it is no harmless one.
-const FLAGS: &[(&str, u8, Behind)] = &[
-    ("mysql", b'p', Behind::Password),
-    ("mariadb", b'p', Behind::Password),
-    ("mongo", b'p', Behind::Password),
-    ("sshpass", b'p', Behind::Password),
-    ("login", b'p', Behind::Password),
-    ("cqlsh", b'p', Behind::Password),
-    ("redis-cli", b'a', Behind::Password),
-    ("valkey-cli", b'a', Behind::Password),
-    ("keydb-cli", b'a', Behind::Password),
-    ("sqlcmd", b'P', Behind::Password),
-    ("mosquitto", b'P', Behind::Password),
-    ("ldap", b'w', Behind::Password),
-    ("curl", b'u', Behind::Login),
-    ("curl", b'U', Behind::Login),
-    ("smbclient", b'U', Behind::Login),
+/// The programs that take a password after a one-letter flag.
+const FLAGS: &[(&str, u8, FlagValue)] = &[
+    ("mysql", b'p', FlagValue::Password),
+    ("mariadb", b'p', FlagValue::Password),
+    ("mongo", b'p', FlagValue::Password),
+    ("sshpass", b'p', FlagValue::Password),
+    ("login", b'p', FlagValue::Password),
+    ("cqlsh", b'p', FlagValue::Password),
+    ("redis-cli", b'a', FlagValue::Password),
+    ("valkey-cli", b'a', FlagValue::Password),
+    ("keydb-cli", b'a', FlagValue::Password),
+    ("sqlcmd", b'P', FlagValue::Password),
+    ("mosquitto", b'P', FlagValue::Password),
+    ("ldap", b'w', FlagValue::Password),
+    ("curl", b'u', FlagValue::Login),
+    ("curl", b'U', FlagValue::Login),
+    ("smbclient", b'U', FlagValue::Login),
 ];
 
-/// The programs whose flags are looked at.
 pub(super) fn programs() -> impl Iterator<Item = &'static str> {
     FLAGS.iter().map(|(program, ..)| *program)
 }
 
-/// The password behind the flag that begins here, be it `-p value`, `-pvalue` or `-u user:password`, in a line or a list.
-pub(super) fn login(here: &Cursor<'_>) -> Option<Range<usize>> {
-    let (text, at) = (here.text, here.at);
-    if text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.')) {
+/// Finds the password of the flag at the cursor: `-p value`, `-pvalue` or `-u user:password`, in a line or a list.
+pub(super) fn flag_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    if text[..pos].ends_with(is_name_char) {
         return None;
     }
-    // A rule of iptables has such flags, and may have a comment that tells of a program.
-    if text[here.line..at].starts_with("-A ") {
+    // An iptables rule has such flags too, and its comment may name one of the programs.
+    if text[cursor.line_start..pos].starts_with("-A ") {
         return None;
     }
-    let start = run(text, at, |b| b == b'-');
-    let end = run(text, start, |b| b.is_ascii_alphanumeric() || b == b'-');
-    let (dashes, name) = (start - at, &text[start..end]);
-    let letter = *name.as_bytes().first()?;
+
+    let start = skip_while(text, pos, |b| b == b'-');
+    let end = skip_while(text, start, |b| b.is_ascii_alphanumeric() || b == b'-');
+    let dashes = start - pos;
     if dashes > 1 {
-        let is_login = matches!(name, "user" | "proxy-user") && runs(text, at, "curl");
-        let found = || password_of(text, behind(here, end)?);
-        return if is_login {
-            found()
-        } else if name == "user" {
-            found().filter(|it| is_password(text, at, it))
-        } else {
-            None
-        };
-    }
-    let flag = FLAGS.iter().find(|(program, flag, form)| {
-        // Letters may share a dash where they take no value, and the last of them takes one.
-        let is_last = *form == Behind::Login
-            && name.bytes().all(|b| b.is_ascii_alphabetic())
-            && name.ends_with(char::from(*flag));
-        (letter == *flag || is_last) && runs(text, at, program)
-    });
-    let Some((_, flag, form)) = flag else {
-        return if name == "p" {
-            unknown(here, end)
-        } else {
-            None
-        };
-    };
-    // It may stand at the flag itself, too.
-    let is_beside = letter == *flag
-        && (name.len() > 1 || !text[end..].starts_with([' ', ',', '"', '\'', '\\', '\n']));
-    let is_quoted = name.len() == 1 && text[end..].starts_with('\'');
-    let is_escaped =
-        name.len() == 1 && Quote::after(text, end).is_some_and(|quote| !quote.closes(here, end));
-    let found = if is_beside || is_quoted || is_escaped {
-        value(here, start + 1, |b| b.is_ascii_whitespace())
+        long_flag_password(cursor, start..end)
     } else {
-        behind(here, end)?
-    };
-    if *form == Behind::Login {
-        password_of(text, found)
-    } else {
-        Some(found).filter(|it| !text[it.clone()].starts_with('-'))
+        short_flag_password(cursor, start..end)
     }
 }
 
-/// A password that its place alone tells: `add_user name value`, `mysqladmin password value`, `echo value | ... --password-stdin`.
-pub(super) fn argument(here: &Cursor<'_>) -> Option<Range<usize>> {
-    const USERS: [&str; 3] = ["add_user ", "change_password ", "authenticate_user "];
-    let (text, at) = (here.text, here.at);
-    let word = |from: usize| {
-        let start = run(text, from, |b| b == b' ');
-        start..run(text, start, |b| {
-            b.is_ascii_graphic() && !b"\"'\\|;&".contains(&b)
-        })
-    };
-    let rest = &text[at..];
-    if let Some(verb) = USERS.iter().find(|verb| begins(rest, verb)) {
-        return Some(word(word(at + verb.len()).end));
-    }
-    if rest.starts_with("password ") && runs(text, at, "mysqladmin") {
-        return Some(word(at + "password ".len()));
-    }
-    if !rest.starts_with("echo ") && !rest.starts_with("htpasswd ") {
+fn long_flag_password(cursor: &Cursor<'_>, flag: Range<usize>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    let name = &text[flag.clone()];
+    let is_curl_login = matches!(name, "user" | "proxy-user") && follows_program(text, pos, "curl");
+    if !is_curl_login && name != "user" {
         return None;
     }
-    let near = &rest[..super::scan::floor(rest, REACH)];
-    let end = near
-        .find(['\n', '"', '\\', '|', ';', '&', '>'])
-        .or((near.len() == rest.len()).then_some(rest.len()))?;
-    let (command, behind) = near.split_at(end);
-    let has_flag = || {
-        command
-            .split(' ')
-            .any(|flag| flag.starts_with('-') && flag.contains('b'))
+
+    let password = password_in_login(text, value_after_flag(cursor, flag.end)?)?;
+    (is_curl_login || is_password(text, pos, &password)).then_some(password)
+}
+
+fn short_flag_password(cursor: &Cursor<'_>, flag: Range<usize>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    let name = &text[flag.clone()];
+    let known = FLAGS.iter().find(|&&(program, letter, form)| {
+        has_letter(name, letter, form) && follows_program(text, pos, program)
+    });
+    let Some(&(_, letter, form)) = known else {
+        return if name == "p" {
+            unknown_program_password(cursor, flag.end)
+        } else {
+            None
+        };
     };
-    if command.starts_with("echo ") {
-        let is_read = behind.starts_with('|') && behind.contains("-stdin");
-        return Some(word(at + "echo ".len()))
-            .filter(|value| is_read && !text[value.clone()].starts_with('$'));
+
+    let value = if has_attached_value(cursor, &flag, letter) {
+        word_value(cursor, flag.start + 1)
+    } else {
+        value_after_flag(cursor, flag.end)?
+    };
+    match form {
+        FlagValue::Login => password_in_login(text, value),
+        FlagValue::Password if text[value.clone()].starts_with('-') => None,
+        FlagValue::Password => Some(value),
     }
-    let command = command.trim_end();
-    if has_flag() {
-        command
-            .rfind(' ')
-            .map(|space| at + space + 1..at + command.len())
+}
+
+fn has_letter(flag: &str, letter: u8, form: FlagValue) -> bool {
+    // In a group such as `-fsSu`, the last letter takes the value.
+    let ends_group = form == FlagValue::Login
+        && flag.bytes().all(|b| b.is_ascii_alphabetic())
+        && flag.ends_with(char::from(letter));
+    flag.as_bytes().first() == Some(&letter) || ends_group
+}
+
+/// Whether the value follows the letter directly, as in `-pvalue`, `-p'value'` or `-p"value"`.
+fn has_attached_value(cursor: &Cursor<'_>, flag: &Range<usize>, letter: u8) -> bool {
+    let text = cursor.text;
+    if flag.len() > 1 {
+        return text.as_bytes()[flag.start] == letter;
+    }
+    match Quote::after(text, flag.end) {
+        Some(quote) => !quote.closes(cursor, flag.end),
+        None => !text[flag.end..].starts_with([' ', ',', '\\', '\n']),
+    }
+}
+
+/// Finds a password by its position: `add_user name value`, `mysqladmin password value`, `echo value | ... --password-stdin`.
+pub(super) fn positional_password(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    const USER_VERBS: [&str; 3] = ["add_user ", "change_password ", "authenticate_user "];
+    let Cursor { text, pos, .. } = *cursor;
+    let rest = &text[pos..];
+
+    if let Some(verb) = USER_VERBS.iter().find(|verb| begins(rest, verb)) {
+        let user = next_shell_word(text, pos + verb.len());
+        Some(next_shell_word(text, user.end))
+    } else if rest.starts_with("password ") && follows_program(text, pos, "mysqladmin") {
+        Some(next_shell_word(text, pos + "password ".len()))
+    } else if rest.starts_with("echo ") {
+        piped_password(text, pos)
+    } else if rest.starts_with("htpasswd ") {
+        htpasswd_password(text, pos)
     } else {
         None
     }
 }
 
-/// `-p value` of an unknown program: no port, protocol, path or project of its own says what else it may be.
-fn unknown(here: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
-    let text = here.text;
+fn piped_password(text: &str, pos: usize) -> Option<Range<usize>> {
+    let (_, after) = split_off_command(&text[pos..])?;
+    let feeds_stdin_flag = after.starts_with('|') && after.contains("-stdin");
+    let value = next_shell_word(text, pos + "echo ".len());
+    (feeds_stdin_flag && !text[value.clone()].starts_with('$')).then_some(value)
+}
+
+/// With `-b`, the last argument of `htpasswd` is the password.
+fn htpasswd_password(text: &str, pos: usize) -> Option<Range<usize>> {
+    let (command, _) = split_off_command(&text[pos..])?;
+    let has_batch_flag = command
+        .split(' ')
+        .any(|word| word.starts_with('-') && word.contains('b'));
+    if !has_batch_flag {
+        return None;
+    }
+
+    let command = command.trim_end();
+    let last_space = command.rfind(' ')?;
+    Some(pos + last_space + 1..pos + command.len())
+}
+
+/// Splits a text after its first shell command. Returns `None` if that does not end within [`REACH`].
+fn split_off_command(text: &str) -> Option<(&str, &str)> {
+    let near = &text[..floor_char_boundary(text, REACH)];
+    match near.find(['\n', '"', '\\', '|', ';', '&', '>']) {
+        Some(end) => Some(near.split_at(end)),
+        None if near.len() == text.len() => Some((near, "")),
+        None => None,
+    }
+}
+
+fn next_shell_word(text: &str, from: usize) -> Range<usize> {
+    let start = skip_while(text, from, |b| b == b' ');
+    let end = skip_while(text, start, |b| {
+        b.is_ascii_graphic() && !b"\"'\\|;&".contains(&b)
+    });
+    start..end
+}
+
+/// Takes the `-p value` of an unknown program for a password, unless it looks like a port, a protocol or a path.
+fn unknown_program_password(cursor: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
     const PROTOCOLS: [&str; 8] = [
         "tcp",
         "udp",
@@ -154,76 +190,75 @@ fn unknown(here: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
         "sctp",
         "all",
     ];
-    const REACH: usize = 400;
-    let reach = super::scan::floor(text, end + REACH);
+
+    let text = cursor.text;
+    let reach = floor_char_boundary(text, end + REACH);
     let line = text[end..reach]
         .find('\n')
         .map_or(reach, |length| end + length);
-    // A rule of iptables names its target behind.
+    // A `-j` later on the line shows that this is an iptables rule.
     if text[end..line].contains(" -j ") {
         return None;
     }
-    let found = behind(here, end)?;
-    let shown = &text[found.clone()];
-    let is_plain = shown.bytes().any(|b| b.is_ascii_alphabetic())
-        && !shown.starts_with(['-', '$', '{', '%', '!']);
-    (is_plain && !shown.contains(['/', ':']) && !PROTOCOLS.contains(&shown)).then_some(found)
+
+    let found = value_after_flag(cursor, end)?;
+    let value = &text[found.clone()];
+    let is_plain = value.bytes().any(|b| b.is_ascii_alphabetic())
+        && !value.starts_with(['-', '$', '{', '%', '!']);
+    (is_plain && !value.contains(['/', ':']) && !PROTOCOLS.contains(&value)).then_some(found)
 }
 
-/// The value behind a flag that ends here: behind `=` or a space, or the next item of a list.
-fn behind(here: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
-    let text = here.text;
+/// The value after a flag that ends at `end`: after `=` or a space, or in the next item of a list.
+fn value_after_flag(cursor: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
+    let text = cursor.text;
     if let Some(closed) = Quote::after(text, end) {
-        let opened = Quote::after(text, next_item(text, closed.start)?)?;
-        return Some(opened.start..opened.end(text, opened.start));
+        return quoted_next_item(text, &closed);
     }
     if text[end..].starts_with([' ', '=']) {
-        return Some(value(
-            here,
-            run(text, end, |b| matches!(b, b' ' | b'=')),
-            |b| b.is_ascii_whitespace(),
-        ));
+        let start = skip_while(text, end, |b| matches!(b, b' ' | b'='));
+        return Some(word_value(cursor, start));
     }
-    let closed = end + usize::from(text[end..].starts_with('\''));
-    Some(value(here, next_item(text, closed)?, |b| {
-        b.is_ascii_whitespace() || b",]".contains(&b)
-    }))
+    bare_next_item(cursor, end)
 }
 
-/// Whether `--user name:value` of any program has a password: a user and a group look the same.
-fn is_password(text: &str, at: usize, found: &Range<usize>) -> bool {
-    const GROUPS: [&str; 8] = [
+/// Whether the value in `--user name:value` is a password. It could also be a group.
+fn is_password(text: &str, pos: usize, found: &Range<usize>) -> bool {
+    const PROGRAMS_WITH_GROUPS: [&str; 8] = [
         "docker", "podman", "chown", "install", "gosu", "su-exec", "setpriv", "nerdctl",
     ];
-    let shown = &text[found.clone()];
+
+    let value = &text[found.clone()];
     let user = text[..found.start - 1]
         .rsplit(|c: char| !c.is_ascii_alphanumeric())
         .next();
-    shown.bytes().any(|b| !b.is_ascii_digit())
-        && user != Some(shown)
-        && !GROUPS.iter().any(|program| runs(text, at, program))
+    value.bytes().any(|b| !b.is_ascii_digit())
+        && user != Some(value)
+        && !PROGRAMS_WITH_GROUPS
+            .iter()
+            .any(|program| follows_program(text, pos, program))
 }
 
-fn password_of(text: &str, login: Range<usize>) -> Option<Range<usize>> {
+fn password_in_login(text: &str, login: Range<usize>) -> Option<Range<usize>> {
     text[login.clone()]
         .find([':', '%'])
         .map(|colon| login.start + colon + 1..login.end)
 }
 
-/// Whether the line that leads here, or the list that the line is an item of, names a program that is called so, or begins
-/// so.
-fn runs(text: &str, at: usize, program: &str) -> bool {
-    let mut from = at.saturating_sub(REACH);
+/// Whether a word that starts with `program` occurs earlier on this line, or earlier in the YAML list that the line is in.
+fn follows_program(text: &str, pos: usize, program: &str) -> bool {
+    let mut from = pos.saturating_sub(REACH);
     while !text.is_char_boundary(from) {
         from += 1;
     }
-    let before = &text[from..at];
+
+    let before = &text[from..pos];
     let line = before.rfind('\n').map_or(0, |end| end + 1);
     let before = if before[line..].trim_start().starts_with("- ") {
         before
     } else {
         &before[line..]
     };
+
     let begins = |start: usize| !before[..start].ends_with(|c: char| c.is_ascii_alphanumeric());
     before
         .match_indices(program)

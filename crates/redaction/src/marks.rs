@@ -2,10 +2,12 @@
 
 use std::ops::Range;
 
-/// The text with one mark for each place. Places that touch or overlap share one.
-pub(crate) fn marked(text: &str, mut places: Vec<Range<usize>>, mark: &str) -> String {
+/// Replaces each range with a mark. Ranges that touch or overlap share one.
+pub(crate) fn replace_ranges(text: &str, mut places: Vec<Range<usize>>, mark: &str) -> String {
     places.sort_by_key(|place| place.start);
-    let (mut clean, mut copied) = (String::new(), 0);
+
+    let mut clean = String::new();
+    let mut copied = 0;
     for place in places {
         if place.start > copied || clean.is_empty() {
             clean.push_str(&text[copied..place.start]);
@@ -16,26 +18,34 @@ pub(crate) fn marked(text: &str, mut places: Vec<Range<usize>>, mark: &str) -> S
     clean + &text[copied..]
 }
 
-/// The places in `whole` for which `kept` has marks, in order.
-pub(crate) fn removed(whole: &str, kept: &str) -> Vec<Range<usize>> {
+/// Finds the ranges of `whole` that were replaced with marks in `kept`, by lining up the pieces between the marks.
+pub(crate) fn find_removed(whole: &str, kept: &str) -> Vec<Range<usize>> {
     let mut pieces = kept.split("***");
     let first = pieces.next().filter(|first| whole.starts_with(first));
+    // A mark may have more than three asterisks.
     let mut pieces: Vec<&str> = pieces.map(|piece| piece.trim_start_matches('*')).collect();
     let Some(last) = pieces.pop() else {
         return Vec::new();
     };
-    let mut at = first.map_or(0, str::len);
-    let end = at + whole[at..].strip_suffix(last).unwrap_or(&whole[at..]).len();
+
+    let mut pos = first.map_or(0, str::len);
+    let end = pos
+        + whole[pos..]
+            .strip_suffix(last)
+            .unwrap_or(&whole[pos..])
+            .len();
     let mut places = Vec::new();
     for piece in pieces {
-        // Where the two texts no longer line up, all the rest counts as removed.
-        let Some(length) = whole[at..end].find(piece) else {
+        // If the two texts no longer line up, all the rest counts as removed.
+        let Some(length) = whole[pos..end].find(piece) else {
             break;
         };
-        places.push(at..at + length);
-        at += length + piece.len();
+        places.push(pos..pos + length);
+        pos += length + piece.len();
     }
-    places.push(at..end);
+    places.push(pos..end);
+
+    // A mark that the original text already had hides nothing.
     places.retain(|place| whole[place.clone()].contains(|char| char != '*'));
     places
 }

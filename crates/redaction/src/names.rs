@@ -1,4 +1,4 @@
-//! Which names stand for secrets.
+//! Decides by its name whether a value is a secret.
 
 use super::search::Search;
 use std::sync::LazyLock;
@@ -24,7 +24,7 @@ const SECRET: &[&str] = &[
     "bearer",
 ];
 
-/// Words that do so at a word's end too: `PGPASSWORD`, `identitytoken`.
+/// These also count at the end of a word: `PGPASSWORD`, `identitytoken`.
 const ENDINGS: &[&str] = &[
     "password",
     "passwd",
@@ -45,7 +45,7 @@ const ENDINGS: &[&str] = &[
     "setcookie",
 ];
 
-/// One of these is in each of the words above: most names have none, and need no closer look.
+/// Each of the words above contains one of these stems. Most names have none, and need no closer look.
 pub(super) const STEMS: &[&str] = &[
     "pass",
     "credential",
@@ -64,7 +64,7 @@ pub(super) const STEMS: &[&str] = &[
     "etcdctl_user",
 ];
 
-/// Words that end in `pass` and are none.
+/// Words that end in `pass` but do not mean a password.
 const NO_PASSWORDS: &[&str] = &[
     "bypass",
     "compass",
@@ -78,88 +78,104 @@ const NO_PASSWORDS: &[&str] = &[
 /// Last words that make a name that of an address or a route: `AUTH_HOST`, `routers.auth.rule`.
 const ADDRESSES: &str = "addr address certresolver domain endpoint entrypoints host hostname hosts issuer method middlewares port rule \
                          sourcerange";
-/// Last words that do so, unless the name tells whose password it is: `AUTH_SERVER`, and not `PASSWORD_SERVER`.
+/// Last words that make a name harmless, unless it also names a credential: `AUTH_SERVER`, but not `PASSWORD_SERVER`.
 const SETTINGS: &str = "mode network provider scheme server servers service type";
 
 /// Whether the value under this name is to be kept secret.
 ///
-/// A name is looked at word by word, be it `DB_PASSWORD`, `registry-auth`, `spec.secret` or `SecretKey`.
+/// The name is judged word by word, whether it is spelled `DB_PASSWORD`, `registry-auth`, `spec.secret` or `SecretKey`.
 pub fn is_secret(name: &str) -> bool {
     static ANY_STEM: LazyLock<Search> = LazyLock::new(|| Search::new(STEMS.to_vec()));
     if ANY_STEM.find(name.as_bytes(), 0).is_none() {
         return false;
     }
+
     let words: Vec<String> = words(name);
-    let has = |word: &str| words.iter().any(|w| w == word);
     let Some(last) = words.last() else {
         return false;
     };
-    // `DB_PASSWORD_FILE` says where the secret is: that is no secret and good to know.
-    if matches!(last.as_str(), "file" | "path" | "dir") {
+    if only_refers_to_secret(name, last) {
         return false;
     }
-    let ends_in = |list: &str| list.split_whitespace().any(|word| word == last);
-    let is_credential = ["pass", "secret", "key", "token"]
-        .iter()
-        .any(|stem| has_stem(name, stem));
-    if ends_in(ADDRESSES) || ends_in(SETTINGS) && !is_credential {
-        return false;
-    }
-    // The engine's own `SecretID`, `SecretName` and `secret.id` are references; a `VAULT_SECRET_ID` is not.
-    if matches!(last.as_str(), "id" | "name") && is_of_engine(name) {
-        return false;
-    }
-    // `key=` alone is any key, and a public one may be seen.
-    let is_key = words.len() > 1 && has("key") && !has("public") && !has("pub");
-    let is_directory = words.len() == 1 && last == "pwd";
-    is_key
-        || (has("pwd") && !is_directory)
-        // Consul's key for gossip.
-        || name.trim_start_matches('-') == "encrypt"
-        // A user with a password for etcd, and with its hash for ZooKeeper.
-        || name == "ETCDCTL_USER"
-        || name.ends_with(".superDigest")
-        || words.iter().any(|word| {
-            SECRET.contains(&word.as_str())
-                || ENDINGS.iter().any(|end| word.ends_with(end))
-                || word.ends_with("pass") && !NO_PASSWORDS.contains(&word.as_str())
-        })
+
+    let has = |wanted: &str| words.iter().any(|word| word == wanted);
+    // `key` alone can be any key, and `PWD` alone is the working directory.
+    let is_compound = words.len() > 1;
+    let is_private_key = is_compound && has("key") && !has("public") && !has("pub");
+    let is_password = is_compound && has("pwd");
+    is_private_key
+        || is_password
+        || is_program_secret(name)
+        || words.iter().any(|word| is_secret_word(word))
 }
 
-/// Whether the name has a stem, in whichever case.
-fn has_stem(name: &str, stem: &str) -> bool {
+/// Whether the last word shows that the value is a location, a setting or a reference, as in `DB_PASSWORD_FILE`.
+fn only_refers_to_secret(name: &str, last_word: &str) -> bool {
+    let ends_in = |list: &str| list.split_whitespace().any(|word| word == last_word);
+    match last_word {
+        "file" | "path" | "dir" => true,
+        // The engine's own `SecretID`, `SecretName` and `secret.id` are references, but a `VAULT_SECRET_ID` is not.
+        "id" | "name" => is_engine_field(name),
+        _ => ends_in(ADDRESSES) || (ends_in(SETTINGS) && !names_credential(name)),
+    }
+}
+
+fn names_credential(name: &str) -> bool {
+    ["pass", "secret", "key", "token"]
+        .iter()
+        .any(|stem| contains_ignore_case(name, stem))
+}
+
+/// Consul's gossip key, etcd's user with a password, and ZooKeeper's user with a password hash.
+fn is_program_secret(name: &str) -> bool {
+    name.trim_start_matches('-') == "encrypt"
+        || name == "ETCDCTL_USER"
+        || name.ends_with(".superDigest")
+}
+
+fn is_secret_word(word: &str) -> bool {
+    SECRET.contains(&word)
+        || ENDINGS.iter().any(|ending| word.ends_with(ending))
+        || (word.ends_with("pass") && !NO_PASSWORDS.contains(&word))
+}
+
+fn contains_ignore_case(name: &str, stem: &str) -> bool {
     name.as_bytes()
         .windows(stem.len())
         .any(|part| part.eq_ignore_ascii_case(stem.as_bytes()))
 }
 
-/// Whether the name is written as Go writes its fields or swarmkit those of its log.
-fn is_of_engine(name: &str) -> bool {
-    let is_of_go = name.starts_with(|c: char| c.is_ascii_uppercase())
+/// Whether the name is spelled like a Go field, or like a field in swarmkit's log.
+fn is_engine_field(name: &str) -> bool {
+    let is_go_field = name.starts_with(|c: char| c.is_ascii_uppercase())
         && name.contains(|c: char| c.is_ascii_lowercase())
         && !name.contains(['_', '-']);
-    is_of_go || name.contains('.')
+    is_go_field || name.contains('.')
 }
 
-/// The words of a name in lower case, split at marks, at capitals and after digits.
+/// Splits a name into lowercase words: at punctuation, at capitals and after digits.
 pub(crate) fn words(name: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word = String::new();
     let mut chars = name.chars().peekable();
-    let mut before = '_';
+    let mut previous = '_';
     while let Some(char) = chars.next() {
-        let next_is_small = chars.peek().is_some_and(char::is_ascii_lowercase);
-        let starts_word = char.is_ascii_uppercase()
-            && (!before.is_ascii_uppercase() || next_is_small)
-            || char.is_ascii_alphabetic() && before.is_ascii_digit();
+        let next_is_lowercase = chars.peek().is_some_and(char::is_ascii_lowercase);
+        // In `CAKey`, the last capital of the acronym starts the next word.
+        let is_initial =
+            char.is_ascii_uppercase() && (!previous.is_ascii_uppercase() || next_is_lowercase);
+        let follows_digit = char.is_ascii_alphabetic() && previous.is_ascii_digit();
+        let starts_word = is_initial || follows_digit;
+
         if (starts_word || !char.is_ascii_alphanumeric()) && !word.is_empty() {
             words.push(std::mem::take(&mut word));
         }
         if char.is_ascii_alphanumeric() {
             word.push(char.to_ascii_lowercase());
         }
-        before = char;
+        previous = char;
     }
+
     if !word.is_empty() {
         words.push(word);
     }

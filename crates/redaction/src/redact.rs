@@ -5,18 +5,18 @@ mod keys;
 mod settings;
 mod userinfo;
 
-use crate::logins::{argument, login};
+use crate::logins::{flag_password, positional_password};
 use crate::scan::{Cursor, starts_word};
 use crate::suspects::Suspects;
 use crate::tokens::{bot_token, password_hash, token};
 use directives::{directive, pgpass, redis_directive, sql_value};
 use keys::{esp_key, gossip_keys, private_key, swarm_secret};
-use settings::{assigned, flag_value, go_value, json_value, xml_value, yaml_value};
+use settings::{assigned_value, flag_value, go_value, json_value, xml_value, yaml_value};
 use std::borrow::Cow;
 use std::ops::Range;
 use userinfo::{bare_userinfo, userinfo};
 
-/// What stands in a secret's place.
+/// The replacement for a secret.
 const MARK: &str = "***";
 
 /// Replaces the secrets in any text with `***`: swarm tokens and unlock keys, gossip and ESP keys, private keys, tokens of
@@ -30,7 +30,8 @@ pub fn redact(text: &str) -> Cow<'_, str> {
     let Cow::Owned(mut clean) = redact_once(text) else {
         return Cow::Borrowed(text);
     };
-    // What is shorter may read differently: two lines are one without the private key between them.
+
+    // A replacement can reveal another secret. For example, removing a private key joins the lines around it.
     for _ in 1..MAX_ROUNDS {
         let Cow::Owned(again) = redact_once(&clean) else {
             break;
@@ -44,32 +45,34 @@ fn redact_once(text: &str) -> Cow<'_, str> {
     redact_parts(text, Suspects::new(text))
 }
 
-/// Redacts what begins in these parts of the text, which are in order and begin where a line or the part before does.
+/// Redacts the secrets that begin in `parts`. These must be in order, and start at a line or at the end of the previous part.
 fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_, str> {
     let mut clean = String::new();
     let mut copied = 0;
-    let mut here = Cursor::new(text, 0);
+    let mut cursor = Cursor::new(text, 0);
     for part in parts {
-        if part.start > here.at {
-            here = Cursor::new(text, part.start);
+        if part.start > cursor.pos {
+            cursor = Cursor::new(text, part.start);
         }
-        while here.at < part.end {
-            let at = here.at;
-            let Some(secret) = secret(&here) else {
-                here.advance(next_candidate(text, at));
+        while cursor.pos < part.end {
+            let pos = cursor.pos;
+            let Some(secret) = find_secret(&cursor) else {
+                cursor.advance(next_candidate(text, pos));
                 continue;
             };
-            here.advance(secret.end.max(at + 1));
-            if is_no_secret(&text[secret.clone()]) {
+
+            cursor.advance(secret.end.max(pos + 1));
+            if is_harmless_value(&text[secret.clone()]) {
                 continue;
             }
-            for hidden in around_server(text, secret) {
+            for hidden in parts_to_hide(text, secret) {
                 clean.push_str(&text[copied..hidden.start]);
                 clean.push_str(MARK);
                 copied = hidden.end;
             }
         }
     }
+
     if copied == 0 {
         return Cow::Borrowed(text);
     }
@@ -77,70 +80,79 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
     Cow::Owned(clean)
 }
 
-/// The parts of a secret that are replaced. Of a URL these are its login and its path: checks need the server.
-fn around_server(text: &str, secret: Range<usize>) -> Vec<Range<usize>> {
-    let value = &text[secret.clone()];
-    let is_scheme = |scheme: &str| {
-        (2..12).contains(&scheme.len()) && scheme.bytes().all(|b| b.is_ascii_lowercase())
-    };
-    let Some((_, rest)) = value
-        .split_once("://")
-        .filter(|(scheme, _)| is_scheme(scheme))
-    else {
+/// The parts of a secret to replace. A URL loses only its login and its path, because checks need the server.
+fn parts_to_hide(text: &str, secret: Range<usize>) -> Vec<Range<usize>> {
+    let Some(parts) = url_login_and_path(text, &secret) else {
         return vec![secret];
     };
-    let start = secret.end - rest.len();
-    let server = rest.rfind('@').map_or(start, |at| start + at + 1);
-    let end = text[server..secret.end]
-        .find('/')
-        .map_or(secret.end, |at| server + at);
-    let (host, port) = text[server..end]
-        .split_once(':')
-        .unwrap_or((&text[server..end], "0"));
-    if !crate::is_plain(host) || port.parse::<u16>().is_err() {
-        return vec![secret];
-    }
-    let parts = [start..server.saturating_sub(1), end + 1..secret.end];
     parts
         .into_iter()
         .filter(|part| !part.is_empty() && text[part.clone()] != *MARK)
         .collect()
 }
 
-/// The secret that is recognised here: it may begin further on.
-fn secret(here: &Cursor<'_>) -> Option<Range<usize>> {
-    let (text, at) = (here.text, here.at);
-    match text.as_bytes().get(at)? {
-        b'S' => swarm_secret(text, at).or_else(|| token(text, at)),
-        b'-' => private_key(text, at)
-            .or_else(|| flag_value(here))
-            .or_else(|| login(here)),
-        b'=' => assigned(here),
-        b':' => userinfo(text, at)
-            .or_else(|| gossip_keys(text, at))
-            .or_else(|| esp_key(text, at))
-            .or_else(|| json_value(text, at))
-            .or_else(|| yaml_value(here))
-            .or_else(|| go_value(here))
-            .or_else(|| pgpass(here))
-            .or_else(|| bot_token(text, at))
-            .or_else(|| bare_userinfo(text, at)),
-        b'\'' => sql_value(text, at),
-        b'>' => xml_value(text, at),
-        b'$' | b'.' => password_hash(text, at),
-        letter if letter.is_ascii_alphabetic() && starts_word(text, at) => token(text, at)
-            .or_else(|| redis_directive(here))
-            .or_else(|| directive(here))
-            .or_else(|| argument(here)),
+/// Returns `None` unless the range is a URL whose server is safe to show.
+fn url_login_and_path(text: &str, url: &Range<usize>) -> Option<[Range<usize>; 2]> {
+    let (scheme, rest) = text[url.clone()].split_once("://")?;
+    let is_scheme =
+        (2..12).contains(&scheme.len()) && scheme.bytes().all(|b| b.is_ascii_lowercase());
+    if !is_scheme {
+        return None;
+    }
+
+    let login_start = url.end - rest.len();
+    let server_start = rest
+        .rfind('@')
+        .map_or(login_start, |sign| login_start + sign + 1);
+    let server_end = text[server_start..url.end]
+        .find('/')
+        .map_or(url.end, |slash| server_start + slash);
+
+    let server = &text[server_start..server_end];
+    let (host, port) = server.split_once(':').unwrap_or((server, "0"));
+    if !crate::is_plain(host) || port.parse::<u16>().is_err() {
+        return None;
+    }
+    Some([
+        login_start..server_start.saturating_sub(1),
+        server_end + 1..url.end,
+    ])
+}
+
+/// Tries the rules that the byte at the cursor triggers. The secret itself may begin further on.
+fn find_secret(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    match text.as_bytes().get(pos)? {
+        b'S' => swarm_secret(text, pos).or_else(|| token(text, pos)),
+        b'-' => private_key(text, pos)
+            .or_else(|| flag_value(cursor))
+            .or_else(|| flag_password(cursor)),
+        b'=' => assigned_value(cursor),
+        b':' => userinfo(text, pos)
+            .or_else(|| gossip_keys(text, pos))
+            .or_else(|| esp_key(text, pos))
+            .or_else(|| json_value(text, pos))
+            .or_else(|| yaml_value(cursor))
+            .or_else(|| go_value(cursor))
+            .or_else(|| pgpass(cursor))
+            .or_else(|| bot_token(text, pos))
+            .or_else(|| bare_userinfo(text, pos)),
+        b'\'' => sql_value(text, pos),
+        b'>' => xml_value(text, pos),
+        b'$' | b'.' => password_hash(text, pos),
+        letter if letter.is_ascii_alphabetic() && starts_word(text, pos) => token(text, pos)
+            .or_else(|| redis_directive(cursor))
+            .or_else(|| directive(cursor))
+            .or_else(|| positional_password(cursor)),
         _ => None,
     }
 }
 
-/// The next place where [`secret`] may find something: inside a word only at the `S` of a swarm token.
+/// The next position at which [`find_secret`] may find something. Inside a word, that is only the `S` of a swarm token.
 fn next_candidate(text: &str, after: usize) -> usize {
-    let is_candidate = |at: &usize| match text.as_bytes()[*at] {
+    let is_candidate = |pos: &usize| match text.as_bytes()[*pos] {
         b'S' => true,
-        b'a'..=b'z' | b'A'..=b'Z' => starts_word(text, *at),
+        b'a'..=b'z' | b'A'..=b'Z' => starts_word(text, *pos),
         b'0'..=b'9' | b' ' | b'"' | b',' | b'{' | b'}' | b'/' => false,
         _ => true,
     };
@@ -150,18 +162,24 @@ fn next_candidate(text: &str, after: usize) -> usize {
 }
 
 /// A value that holds no secret: a switch, a reference to a variable or to a secret, or a value that is redacted already.
-fn is_no_secret(value: &str) -> bool {
-    matches!(
+fn is_harmless_value(value: &str) -> bool {
+    let is_constant = matches!(
         value,
         "" | MARK | "true" | "false" | "null" | "none" | "yes" | "no" | "0" | "1" | "<nil>"
-    ) || value
+    );
+    let is_secret_file = value
         .strip_prefix("/run/secrets/")
-        .is_some_and(crate::is_plain)
-        || value.strip_prefix("${").is_some_and(|name| {
-            name.trim_end_matches('}')
-                .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || b == b'_')
-        })
+        .is_some_and(crate::is_plain);
+    is_constant || is_secret_file || is_variable_reference(value)
+}
+
+fn is_variable_reference(value: &str) -> bool {
+    let Some(name) = value.strip_prefix("${") else {
+        return false;
+    };
+    name.trim_end_matches('}')
+        .bytes()
+        .all(|b| b.is_ascii_alphanumeric() || b == b'_')
 }
 
 #[cfg(test)]

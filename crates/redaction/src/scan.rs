@@ -3,42 +3,42 @@
 use std::ops::Range;
 
 /// Whether a word starts here; in a string, `\n` may stand before it.
-pub(crate) fn starts_word(text: &str, at: usize) -> bool {
-    match text.as_bytes()[..at] {
+pub(crate) fn starts_word(text: &str, pos: usize) -> bool {
+    match text.as_bytes()[..pos] {
         [.., b'\\', _] => true,
         [.., before] => !before.is_ascii_alphanumeric(),
         [] => true,
     }
 }
 
-/// A place in a text, with what is known about its line so far: no rule has to read the line again from its start.
+/// A position in a text, with a summary of its line so far, so that no rule has to scan the line again.
 #[derive(Clone)]
 pub(crate) struct Cursor<'t> {
     pub(crate) text: &'t str,
-    pub(crate) at: usize,
-    /// Where the line starts.
-    pub(crate) line: usize,
-    /// Where the first byte of the line is that is neither a space nor one of `-<>#`.
+    pub(crate) pos: usize,
+    pub(crate) line_start: usize,
+    /// The position of the line's first byte that is neither a space nor one of `-<>#`.
     pub(crate) first_word: Option<usize>,
-    /// The line has a `[` or `{` so far.
+    /// Whether the line has a `[` or `{` so far.
     pub(crate) has_bracket: bool,
     /// How many colons the line has so far.
     pub(crate) colons: usize,
+    /// The number of backslashes right before the position.
     backslashes: usize,
     /// For each depth of quotes (0, 1, 3, 7, ...), whether a string of that depth is open.
     open: [bool; DEPTHS],
 }
 
-/// How deep strings in strings are followed.
+/// How many levels of strings inside strings are tracked.
 const DEPTHS: usize = 16;
 
 impl<'t> Cursor<'t> {
-    /// A place where a line starts.
-    pub(crate) fn new(text: &'t str, line: usize) -> Self {
+    /// Creates a cursor at the start of a line.
+    pub(crate) fn new(text: &'t str, line_start: usize) -> Self {
         Self {
             text,
-            at: line,
-            line,
+            pos: line_start,
+            line_start,
             first_word: None,
             has_bracket: false,
             colons: 0,
@@ -47,19 +47,20 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Moves to a later place.
+    /// Moves forward to the position `to`.
     pub(crate) fn advance(&mut self, to: usize) {
-        for (at, byte) in (self.at..to).zip(self.text.as_bytes()[self.at..].iter().copied()) {
+        for (pos, byte) in (self.pos..to).zip(self.text.as_bytes()[self.pos..].iter().copied()) {
             if byte == b'\n' {
-                *self = Self::new(self.text, at + 1);
+                *self = Self::new(self.text, pos + 1);
                 continue;
             }
+
             if self.first_word.is_none() && !b" \t-<>#".contains(&byte) {
-                self.first_word = Some(at);
+                self.first_word = Some(pos);
             }
             match byte {
                 b'"' => {
-                    let depth = level(depth(self.backslashes));
+                    let depth = nesting_level(quote_depth(self.backslashes));
                     self.open[depth] = !self.open[depth];
                     // This quote also ends the strings inside its own.
                     self.open[depth + 1..].fill(false);
@@ -74,54 +75,75 @@ impl<'t> Cursor<'t> {
                 0
             };
         }
-        self.at = to;
+        self.pos = to;
     }
 
-    /// Whether a string of this depth is open at a place of this line that is not before the cursor.
-    pub(crate) fn is_open(&self, depth: usize, at: usize) -> bool {
+    /// Whether a string of this depth is open at a position that is at or after the cursor, on the same line.
+    pub(crate) fn is_open(&self, depth: usize, pos: usize) -> bool {
         let mut there = self.clone();
-        there.advance(at.max(self.at));
-        there.open[level(depth)]
+        there.advance(pos.max(self.pos));
+        there.open[nesting_level(depth)]
     }
 
-    /// The line up to a place that is not after the cursor has only spaces and list marks.
-    pub(crate) fn is_first_word(&self, at: usize) -> bool {
-        self.first_word.is_none_or(|first| first >= at)
+    /// Whether only spaces and list markers precede a position on its line. The position must not be after the cursor.
+    pub(crate) fn is_first_word(&self, pos: usize) -> bool {
+        self.first_word.is_none_or(|first| first >= pos)
     }
 
     pub(crate) fn is_list_item(&self) -> bool {
         const INDENT: usize = 200;
-        let line = &self.text[self.line..floor(self.text, self.line + INDENT)];
+        let line =
+            &self.text[self.line_start..floor_char_boundary(self.text, self.line_start + INDENT)];
         line.trim_start_matches([' ', '\t']).starts_with("- ")
     }
 }
 
-/// The number of a depth: 0, 1, 3, 7 are 0, 1, 2, 3.
-fn level(depth: usize) -> usize {
+/// Converts the depths 0, 1, 3, 7 to the nesting levels 0, 1, 2, 3.
+fn nesting_level(depth: usize) -> usize {
     ((depth + 1).trailing_zeros() as usize).min(DEPTHS - 1)
 }
 
-/// The last character boundary that is not after `at`.
-pub(crate) fn floor(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len()))
+/// The last character boundary at or before a position.
+pub(crate) fn floor_char_boundary(text: &str, pos: usize) -> usize {
+    (0..=pos.min(text.len()))
         .rev()
-        .find(|at| text.is_char_boundary(*at))
+        .find(|pos| text.is_char_boundary(*pos))
         .unwrap_or(0)
 }
 
-/// Where the next item of a list begins: behind a comma, or as `- item` on the next line.
-pub(crate) fn next_item(text: &str, at: usize) -> Option<usize> {
-    let mark = run(text, at, |b| b.is_ascii_whitespace());
+/// Finds the start of a list's next item: after a comma, or after `- ` on the next line.
+fn next_item(text: &str, pos: usize) -> Option<usize> {
+    let mark = skip_while(text, pos, |b| b.is_ascii_whitespace());
     let is_mark = text[mark..].starts_with(',')
-        || text[at..mark].contains('\n') && text[mark..].starts_with("- ");
-    is_mark.then(|| run(text, mark + 1, |b| b.is_ascii_whitespace()))
+        || (text[pos..mark].contains('\n') && text[mark..].starts_with("- "));
+    is_mark.then(|| skip_while(text, mark + 1, |b| b.is_ascii_whitespace()))
 }
 
-/// The value that starts here: what is between its quotes, or all until `stop`.
-pub(crate) fn value(here: &Cursor<'_>, start: usize, stop: impl Fn(u8) -> bool) -> Range<usize> {
-    let text = here.text;
+/// The content of the next item in a list of double-quoted strings.
+pub(crate) fn quoted_next_item(text: &str, closing_quote: &Quote) -> Option<Range<usize>> {
+    let opening_quote = Quote::after(text, next_item(text, closing_quote.start)?)?;
+    Some(opening_quote.content(text))
+}
+
+/// The list item after a bare or single-quoted one whose content ends at `end`.
+pub(crate) fn bare_next_item(cursor: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
+    let after_quote = end + usize::from(cursor.text[end..].starts_with('\''));
+    let start = next_item(cursor.text, after_quote)?;
+    Some(value(cursor, start, |b| {
+        b.is_ascii_whitespace() || b",]".contains(&b)
+    }))
+}
+
+/// A [`value`] that ends at whitespace unless it is quoted.
+pub(crate) fn word_value(cursor: &Cursor<'_>, start: usize) -> Range<usize> {
+    value(cursor, start, |b| b.is_ascii_whitespace())
+}
+
+/// The value at `start`: the content of its quotes, or else everything up to `stop`.
+pub(crate) fn value(cursor: &Cursor<'_>, start: usize, stop: impl Fn(u8) -> bool) -> Range<usize> {
+    let text = cursor.text;
     if let Some(quote) = Quote::after(text, start) {
-        let end = if quote.closes(here, start) {
+        let end = if quote.closes(cursor, start) {
             quote.start
         } else {
             quote.end(text, quote.start)
@@ -131,76 +153,81 @@ pub(crate) fn value(here: &Cursor<'_>, start: usize, stop: impl Fn(u8) -> bool) 
     if text[start..].starts_with('\'') {
         return start + 1..bare_end(text, start + 1, |b| b == b'\'');
     }
+
     let end = bare_end(text, start, stop);
-    // What closes a list or a sentence is hardly a part of it.
-    start
-        ..start
-            + text[start..end]
-                .trim_end_matches([')', ']', '}', ',', ';', '\'', ' '])
-                .len()
+    // Trailing punctuation more likely closes a list or a sentence than belongs to the value.
+    let value = text[start..end].trim_end_matches([')', ']', '}', ',', ';', '\'', ' ']);
+    start..start + value.len()
 }
 
-/// Where a value without quotes ends: at `stop`, at the line's end, or where a string ends that it is in.
+/// Finds the end of an unquoted value: at `stop`, at the end of the line, or at the end of an enclosing string.
 pub(crate) fn bare_end(text: &str, start: usize, stop: impl Fn(u8) -> bool) -> usize {
     let bytes = text.as_bytes();
-    let mut at = start;
-    while let Some(byte) = bytes.get(at) {
+    let mut pos = start;
+    while let Some(byte) = bytes.get(pos) {
         match byte {
             b'"' | b'\n' | b'\r' => break,
-            b'\\' if matches!(bytes.get(at + 1), Some(b'"' | b'n' | b'r' | b't')) => break,
-            // The backslash of a pair says nothing of what follows the pair.
-            b'\\' if bytes.get(at + 1) == Some(&b'\\') => at += 2,
+            b'\\' if matches!(bytes.get(pos + 1), Some(b'"' | b'n' | b'r' | b't')) => break,
+            // An escaped backslash does not escape the next byte.
+            b'\\' if bytes.get(pos + 1) == Some(&b'\\') => pos += 2,
             byte if stop(*byte) => break,
-            _ => at += 1,
+            _ => pos += 1,
         }
     }
-    at
+    pos
 }
 
-/// A double quote with the backslashes before it, which tell how deep in other strings it stands: none, one,
-/// three, seven.
+/// A double quote, which may be escaped because its string is nested in other strings.
 pub(crate) struct Quote {
+    /// The number of backslashes that escape the quote: 0, 1, 3, 7 and so on for each level of nesting.
     pub(crate) depth: usize,
-    /// Where it begins if it closes, where the value begins if it opens.
+    /// The far side of the quote: its first byte for [`Self::before`], and the byte after it for [`Self::after`].
     pub(crate) start: usize,
 }
 
 impl Quote {
-    /// The quote that ends here.
+    /// Reads the quote that ends at a position.
     pub(crate) fn before(text: &str, end: usize) -> Option<Self> {
         let before = text[..end].strip_suffix('"')?;
-        let depth = depth(before.len() - before.trim_end_matches('\\').len());
+        let depth = quote_depth(before.len() - before.trim_end_matches('\\').len());
         Some(Self {
             depth,
             start: before.len() - depth,
         })
     }
 
-    /// The quote that begins here.
-    pub(crate) fn after(text: &str, at: usize) -> Option<Self> {
-        let quote = run(text, at, |b| b == b'\\');
+    /// Reads the quote that starts at a position.
+    pub(crate) fn after(text: &str, pos: usize) -> Option<Self> {
+        let quote = skip_while(text, pos, |b| b == b'\\');
         text[quote..].starts_with('"').then(|| Self {
-            depth: depth(quote - at),
+            depth: quote_depth(quote - pos),
             start: quote + 1,
         })
     }
 
-    /// Whether this quote, at the start of a value, rather ends a string around it.
-    pub(crate) fn closes(&self, here: &Cursor<'_>, at: usize) -> bool {
-        let after = here.text[self.start..].bytes().next();
+    /// Whether this quote closes an enclosing string instead of opening a value.
+    pub(crate) fn closes(&self, cursor: &Cursor<'_>, pos: usize) -> bool {
+        let after = cursor.text[self.start..].bytes().next();
         let ends = after.is_none_or(|b| b.is_ascii_whitespace() || b",:]}".contains(&b));
-        ends && here.is_open(self.depth, at)
+        ends && cursor.is_open(self.depth, pos)
     }
 
-    /// Where the quote begins that closes this one, or else the line's end.
+    /// The content of the string that this quote opens.
+    pub(crate) fn content(&self, text: &str) -> Range<usize> {
+        self.start..self.end(text, self.start)
+    }
+
+    /// Finds the matching closing quote, or else the end of the line.
     pub(crate) fn end(&self, text: &str, from: usize) -> usize {
         let mut backslashes = 0;
-        for (at, byte) in text.bytes().enumerate().skip(from) {
+        for (pos, byte) in text.bytes().enumerate().skip(from) {
             match byte {
                 b'\\' => backslashes += 1,
-                // A quote of less depth closes a string around; one of more has been escaped within.
-                b'"' if depth(backslashes) <= self.depth => return at - depth(backslashes),
-                b'\n' | b'\r' => return at,
+                // A shallower quote closes an enclosing string, and so this one too. A deeper quote is part of the content.
+                b'"' if quote_depth(backslashes) <= self.depth => {
+                    return pos - quote_depth(backslashes);
+                }
+                b'\n' | b'\r' => return pos,
                 _ => backslashes = 0,
             }
         }
@@ -208,26 +235,29 @@ impl Quote {
     }
 }
 
-/// How many of the backslashes before a quote are its own; the others are pairs that stand for backslashes.
-fn depth(backslashes: usize) -> usize {
+/// How many of the backslashes before a quote escape it. The others are escaped backslashes.
+fn quote_depth(backslashes: usize) -> usize {
     (1 << backslashes.trailing_ones()) - 1
 }
 
-/// The name that ends here.
+/// The range of the name that ends at `end`.
 pub(crate) fn name_before(text: &str, end: usize) -> Range<usize> {
-    let is_of_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
-    text[..end].trim_end_matches(is_of_name).len()..end
+    text[..end].trim_end_matches(is_name_char).len()..end
 }
 
-/// Whether a text begins with a word. Most do not even have its first byte, which is cheaper to compare than all.
+pub(crate) fn is_name_char(char: char) -> bool {
+    char.is_ascii_alphanumeric() || matches!(char, '_' | '-' | '.')
+}
+
+/// A faster `starts_with` for words that rarely match: the first byte alone rules out most texts.
 pub(crate) fn begins(text: &str, word: &str) -> bool {
     text.as_bytes().first() == word.as_bytes().first() && text.starts_with(word)
 }
 
-/// Where the bytes end that are alike from here on. They have to be ASCII.
-pub(crate) fn run(text: &str, from: usize, mut alike: impl FnMut(u8) -> bool) -> usize {
+/// Returns the position of the first byte that `accept` rejects. It must not stop inside a multi-byte character.
+pub(crate) fn skip_while(text: &str, from: usize, mut accept: impl FnMut(u8) -> bool) -> usize {
     let rest = text.as_bytes().get(from..).unwrap_or_default();
     rest.iter()
-        .position(|b| !alike(*b))
+        .position(|b| !accept(*b))
         .map_or(text.len(), |length| from + length)
 }

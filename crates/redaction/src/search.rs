@@ -1,81 +1,100 @@
-//! Finds any of some hundred words, in any case. An automaton takes longer to build than a usual run searches.
+//! Searches for a few hundred words at once, ignoring case. Building an automaton would take longer than a usual run searches.
+//!
+//! The words are split into at most 128 groups, each with one bit. A table lookup for each of the first bytes at a position
+//! rules out most groups, and only the words of the remaining groups are compared.
 
 use std::ops::Range;
 
 /// How many first bytes of a word select the candidates.
 const PREFIX: usize = 4;
 
-/// The words, in at most 128 groups.
 pub(super) struct Search {
-    /// For each of the first bytes, by its value: one bit for each group with a word that fits.
-    fitting: Vec<[u128; PREFIX]>,
+    /// `masks[byte][index]` has the bits of the groups in which a word allows this byte at this index.
+    masks: Vec<[u128; PREFIX]>,
     groups: Vec<Vec<&'static str>>,
 }
 
 impl Search {
     pub(super) fn new(mut words: Vec<&'static str>) -> Self {
-        // A group of similar words fits few other texts.
+        // Sorting puts similar words in the same group, which then has fewer false candidates.
         words.sort_by_key(|word| (word.len().min(PREFIX), *word));
         let size = words.len().div_ceil(u128::BITS as usize).max(1);
         let groups: Vec<Vec<&str>> = words.chunks(size).map(<[_]>::to_vec).collect();
-        let mut fitting = vec![[0; PREFIX]; 256];
+
+        let mut masks = vec![[0; PREFIX]; 256];
         for (group, words) in groups.iter().enumerate() {
-            for (word, at) in words
-                .iter()
-                .flat_map(|word| (0..PREFIX).map(move |at| (word, at)))
-            {
-                let fit = |byte: u8| fitting[usize::from(byte)][at] |= 1 << group;
-                match word.as_bytes().get(at) {
-                    Some(byte) => [byte.to_ascii_lowercase(), byte.to_ascii_uppercase()]
-                        .into_iter()
-                        .for_each(fit),
-                    None => (0..=u8::MAX).for_each(fit),
-                }
+            for word in words {
+                add_word(&mut masks, word, 1 << group);
             }
         }
-        Self { fitting, groups }
+        Self { masks, groups }
     }
 
-    /// The first word from this offset on.
+    /// Finds the first word at or after `from`.
     pub(super) fn find(&self, text: &[u8], from: usize) -> Option<Range<usize>> {
-        let fitting = self.fitting.first_chunk::<256>()?;
-        let fit = |groups: u128, (at, byte): (usize, &u8)| groups & fitting[usize::from(*byte)][at];
-        (from..text.len()).find_map(|start| {
+        // With a fixed size, the lookups need no bounds checks.
+        let masks = self.masks.first_chunk::<256>()?;
+        for start in from..text.len() {
             let rest = &text[start..];
-            let groups = match rest.first_chunk::<PREFIX>() {
-                Some(first) => first.iter().enumerate().fold(u128::MAX, fit),
-                None => fitting[usize::from(rest[0])][0],
-            };
-            (groups != 0)
-                .then(|| self.first_word(rest, groups))?
-                .map(|word| start..start + word.len())
-        })
+            let mut groups = masks[usize::from(rest[0])][0];
+            if let Some(prefix) = rest.first_chunk::<PREFIX>() {
+                for index in 1..PREFIX {
+                    groups &= masks[usize::from(prefix[index])][index];
+                }
+            }
+
+            if groups != 0
+                && let Some(word) = self.first_word(rest, groups)
+            {
+                return Some(start..start + word.len());
+            }
+        }
+        None
     }
 
     /// Whether the text begins with one of the words.
     pub(super) fn begins(&self, text: &[u8]) -> bool {
-        let first = text.iter().take(PREFIX).enumerate();
-        let groups = first.fold(u128::MAX, |groups, (at, byte)| {
-            groups & self.fitting[usize::from(*byte)][at]
-        });
+        let mut groups = u128::MAX;
+        for (index, byte) in text.iter().take(PREFIX).enumerate() {
+            groups &= self.masks[usize::from(*byte)][index];
+        }
         groups != 0 && self.first_word(text, groups).is_some()
     }
 
     /// A word of these groups with which the text begins.
     #[cold]
     fn first_word(&self, text: &[u8], mut groups: u128) -> Option<&'static str> {
-        let begins = |word: &&str| {
-            text.get(..word.len())
-                .is_some_and(|it| it.eq_ignore_ascii_case(word.as_bytes()))
-        };
         while let Some(words) = self.groups.get(groups.trailing_zeros() as usize) {
-            if let Some(word) = words.iter().copied().find(begins) {
+            if let Some(word) = words
+                .iter()
+                .find(|word| starts_with_ignore_case(text, word))
+            {
                 return Some(word);
             }
+            // Clear the lowest bit.
             groups &= groups - 1;
         }
         None
     }
+}
+
+fn add_word(masks: &mut [[u128; PREFIX]], word: &str, group_bit: u128) {
+    for index in 0..PREFIX {
+        if let Some(byte) = word.as_bytes().get(index) {
+            masks[usize::from(byte.to_ascii_lowercase())][index] |= group_bit;
+            masks[usize::from(byte.to_ascii_uppercase())][index] |= group_bit;
+        } else {
+            // Any byte may follow a short word.
+            for mask in masks.iter_mut() {
+                mask[index] |= group_bit;
+            }
+        }
+    }
+}
+
+fn starts_with_ignore_case(text: &[u8], word: &str) -> bool {
+    text.get(..word.len())
+        .is_some_and(|start| start.eq_ignore_ascii_case(word.as_bytes()))
 }
 
 #[cfg(test)]

@@ -1,24 +1,24 @@
 //! Secrets that are known by their value, such as the passwords of one service.
 
 use crate::literals::{Literals, is_distinctive};
-use crate::marks::{marked, removed};
+use crate::marks::{find_removed, replace_ranges};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 /// A shorter value would be found in any text.
-const SHORTEST: usize = 4;
-/// What is encoded in a URL (RFC 3986, section 2.3).
+const MIN_LENGTH: usize = 4;
+/// The characters that are percent-encoded in a URL (RFC 3986, section 2.3).
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')
     .remove(b'~');
 
-/// Values that are taken out of texts wherever they stand, also in a quoted string or in a URL.
+/// Values to remove from any text, even if they are escaped in a string or encoded in a URL.
 #[derive(Clone, Default)]
 pub struct Secrets(Literals);
 
 impl Secrets {
-    /// Whether none is known.
+    /// Whether no secret is known.
     pub fn is_empty(&self) -> bool {
         self.0.texts().is_empty()
     }
@@ -26,33 +26,37 @@ impl Secrets {
     /// Adds one value, with the parts of it that a program may print alone.
     pub fn add(&mut self, value: &str) {
         for line in value.lines().map(str::trim) {
-            self.add_forms(line);
-            self.add_forms(line.trim_matches(['"', '\'']));
+            self.add_with_encodings(line);
+            self.add_with_encodings(line.trim_matches(['"', '\'']));
+
             // The password of `user:password`, and the token of `Bearer token`.
-            let last = line
+            let credential = line
                 .strip_prefix("Bearer ")
                 .or(line.split_once(':').map(|(_, password)| password));
-            self.add_forms(last.filter(|last| !last.contains(' ')).unwrap_or_default());
-            // A parser of URLs ends the password at one of these, and quotes that much as a wrong port.
-            let cut = last
-                .unwrap_or(line)
-                .split_once(['#', '/', '?'])
-                .map(|(start, _)| start);
-            self.add_forms(
-                cut.filter(|start| is_distinctive(start) && !start.contains([':', ' ']))
-                    .unwrap_or_default(),
-            );
+            if let Some(credential) = credential
+                && !credential.contains(' ')
+            {
+                self.add_with_encodings(credential);
+            }
+
+            // A URL parser ends the password at one of these characters, and quotes the start of it as an invalid port.
+            if let Some((start, _)) = credential.unwrap_or(line).split_once(['#', '/', '?'])
+                && is_distinctive(start)
+                && !start.contains([':', ' '])
+            {
+                self.add_with_encodings(start);
+            }
         }
     }
 
     /// Adds what [`crate::redact`] took out of a text.
     pub fn add_removed(&mut self, whole: &str, redacted: &str) {
-        for place in removed(whole, redacted) {
+        for place in find_removed(whole, redacted) {
             self.add(&whole[place]);
         }
     }
 
-    /// Adds the others.
+    /// Adds the secrets of another set.
     pub fn extend(&mut self, others: &Self) {
         self.0.texts_mut().extend(others.0.texts().iter().cloned());
     }
@@ -62,30 +66,31 @@ impl Secrets {
         self.0.forget_those_in(public);
     }
 
-    /// Forgets the values that a text may have by chance, where `is_forgotten` says so.
+    /// Forgets the values that `is_forgotten` selects, among those that could appear in a text by chance.
     pub fn forget_plain_words(&mut self, is_forgotten: impl Fn(&str) -> bool) {
         self.0
             .texts_mut()
             .retain(|value| is_distinctive(value) || !is_forgotten(value));
     }
 
-    /// Whether a text has one of them.
+    /// Whether a text contains any of the secrets.
     pub fn are_in(&self, text: &str) -> bool {
         !self.0.places(text).is_empty()
     }
 
-    /// The text with `***` in their place.
+    /// Replaces each secret in a text with `***`.
     pub fn mask(&self, text: &str) -> String {
-        marked(text, self.0.places(text), "***")
+        replace_ranges(text, self.0.places(text), "***")
     }
 
-    fn add_forms(&mut self, value: &str) {
+    fn add_with_encodings(&mut self, value: &str) {
         // With the password `password`, "password authentication failed" would lose its meaning and give the password away.
         let is_common = value.chars().all(char::is_alphabetic)
             && (crate::is_ordinary(value) || value.eq_ignore_ascii_case("password"));
-        if value.len() < SHORTEST || is_common || value.parse::<u16>().is_ok() {
+        if value.len() < MIN_LENGTH || is_common || value.parse::<u16>().is_ok() {
             return;
         }
+
         let escape = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
         let forms = [
             value.to_owned(),
@@ -100,7 +105,7 @@ impl Secrets {
         ];
         self.0
             .texts_mut()
-            .extend(forms.into_iter().filter(|form| form.len() >= SHORTEST));
+            .extend(forms.into_iter().filter(|form| form.len() >= MIN_LENGTH));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Which lines may hold a secret: all others, which are most of a log, are skipped.
+//! Finds the lines that may hold a secret, so that the others, which are most of a log, can be skipped.
 
 use super::search::Search;
 use super::{logins, names, tokens};
@@ -6,8 +6,8 @@ use memchr::{memchr, memrchr};
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// What is in the line of every secret, or in one shortly before, beside the words of the other tables.
-const MARKS: &[&str] = &[
+/// Every secret has a trigger on its line or shortly before it: one of these, a stem of a name, a token prefix or a program.
+const TRIGGERS: &[&str] = &[
     // Swarm tokens and unlock keys, and private keys.
     "SWM",
     "-----BEGIN ",
@@ -26,7 +26,7 @@ const MARKS: &[&str] = &[
     "$2y$",
     "$argon2",
     ".atlasv1.",
-    // What SQL takes for a password.
+    // Passwords in SQL.
     "identified by",
     // The users of JAAS.
     "LoginModule",
@@ -37,14 +37,14 @@ const MARKS: &[&str] = &[
     "add_user ",
 ];
 
-/// How far behind a mark its secret may begin, in bytes: the password of a list of arguments is on a line of its own.
+/// How many bytes after a trigger its secret may begin. In a list of arguments, the password is on a line of its own.
 const REACH: usize = 512;
 
-static MARKED: LazyLock<Search> = LazyLock::new(|| {
-    let words = names::STEMS.iter().copied().chain(MARKS.iter().copied());
+static TRIGGER_SEARCH: LazyLock<Search> = LazyLock::new(|| {
+    let words = names::STEMS.iter().copied().chain(TRIGGERS.iter().copied());
     Search::new(
         words
-            .chain(tokens::beginnings())
+            .chain(tokens::prefixes())
             .chain(logins::programs())
             .collect(),
     )
@@ -53,8 +53,7 @@ static MARKED: LazyLock<Search> = LazyLock::new(|| {
 /// The parts of a text that may hold secrets, in order. Each begins at the start of a line, or where the one before ends.
 pub(super) struct Suspects<'t> {
     text: &'t [u8],
-    /// The next mark.
-    mark: Option<Range<usize>>,
+    next_trigger: Option<Range<usize>>,
     /// Where the last part ends.
     end: usize,
 }
@@ -64,7 +63,7 @@ impl<'t> Suspects<'t> {
         let text = text.as_bytes();
         Self {
             text,
-            mark: MARKED.find(text, 0),
+            next_trigger: TRIGGER_SEARCH.find(text, 0),
             end: 0,
         }
     }
@@ -74,26 +73,27 @@ impl Iterator for Suspects<'_> {
     type Item = Range<usize>;
 
     fn next(&mut self) -> Option<Range<usize>> {
-        // An answer of the engine is one line, so its first mark makes all of it suspect.
+        // An answer of the engine is one line, so its first trigger makes all of it suspect and ends the search.
         while self.end < self.text.len() {
             let next = self
-                .mark
+                .next_trigger
                 .as_ref()
-                .map_or(self.text.len(), |mark| mark.start);
+                .map_or(self.text.len(), |next_trigger| next_trigger.start);
             let before = self.text.get(self.end..next).unwrap_or_default();
-            if let Some(login) = login_line(before) {
+            if let Some(login) = find_pgpass_line(before) {
                 let part = self.end + login.start..self.end + login.end;
                 self.end = part.end;
                 return Some(part);
             }
-            let found = self.mark.take()?;
-            self.mark = MARKED.find(self.text, found.end);
+
+            let found = self.next_trigger.take()?;
+            self.next_trigger = TRIGGER_SEARCH.find(self.text, found.end);
             let reach = (found.end + REACH).min(self.text.len());
             if reach > self.end {
-                // No byte is looked at twice, however long its line is.
-                let start = memrchr(b'\n', before).map_or(self.end, |at| self.end + at + 1);
-                self.end =
-                    memchr(b'\n', &self.text[reach..]).map_or(self.text.len(), |at| reach + at + 1);
+                // Extend the part to whole lines. Searching only `before` keeps the time linear, however long the line is.
+                let start = memrchr(b'\n', before).map_or(self.end, |pos| self.end + pos + 1);
+                self.end = memchr(b'\n', &self.text[reach..])
+                    .map_or(self.text.len(), |pos| reach + pos + 1);
                 return Some(start..self.end);
             }
         }
@@ -101,21 +101,23 @@ impl Iterator for Suspects<'_> {
     }
 }
 
-/// The first line of `.pgpass`, which has no mark: `host:port:database:user:password`.
-fn login_line(text: &[u8]) -> Option<Range<usize>> {
+/// Finds the first line that starts like `host:port:database:user:password`. Such a line has no trigger.
+fn find_pgpass_line(text: &[u8]) -> Option<Range<usize>> {
     let mut start = 0;
     while start < text.len() {
-        let end = memchr(b'\n', &text[start..]).map_or(text.len(), |at| start + at + 1);
-        let line = &text[start..end];
-        let host = line
-            .iter()
-            .position(|b| b.is_ascii_whitespace() || b"\"'{}[]/:".contains(b))
-            .unwrap_or(0);
-        let is_port = |b: Option<&u8>| b.is_some_and(|b| b.is_ascii_digit() || *b == b'*');
-        if host > 0 && line[host] == b':' && is_port(line.get(host + 1)) {
+        let end = memchr(b'\n', &text[start..]).map_or(text.len(), |pos| start + pos + 1);
+        if starts_with_host_and_port(&text[start..end]) {
             return Some(start..end);
         }
         start = end;
     }
     None
+}
+
+fn starts_with_host_and_port(line: &[u8]) -> bool {
+    let host_length = line
+        .iter()
+        .position(|b| b.is_ascii_whitespace() || b"\"'{}[]/:".contains(b))
+        .unwrap_or(0);
+    host_length > 0 && matches!(line[host_length..], [b':', b'0'..=b'9' | b'*', ..])
 }

@@ -1,11 +1,11 @@
-//! Tokens that are known by their looks, wherever they stand.
+//! Finds tokens that can be recognized by their own shape, wherever they appear.
 
-use super::scan::{begins, run};
+use super::scan::{begins, skip_while};
 use super::search::Search;
 use std::ops::Range;
 use std::sync::LazyLock;
 
-/// How a token begins that tells of nothing else, and how long the rest of it is at least.
+/// The prefix of each kind of token, and the minimum length of the rest.
 const TOKENS: &[(&str, usize)] = &[
     ("AKIA", 16),
     ("ASIA", 16),
@@ -52,7 +52,7 @@ const TOKENS: &[(&str, usize)] = &[
     ("sq0csp-", 20),
 ];
 
-/// Addresses of webhooks: what follows lets anyone post.
+/// The starts of webhook URLs. The rest of such a URL lets anyone post.
 const WEBHOOKS: &[&str] = &[
     "hooks.slack.com/services/",
     "discord.com/api/webhooks/",
@@ -65,82 +65,92 @@ const WEBHOOKS: &[&str] = &[
     "hooks/",
 ];
 
-/// How each of these tokens and addresses begins.
-pub(super) fn beginnings() -> impl Iterator<Item = &'static str> {
+pub(super) fn prefixes() -> impl Iterator<Item = &'static str> {
     TOKENS
         .iter()
-        .map(|(begin, _)| *begin)
+        .map(|(prefix, _)| *prefix)
         .chain(WEBHOOKS.iter().copied())
 }
 
-/// A token of a known kind, a JSON web token, or what bears one in a header.
-pub(super) fn token(text: &str, at: usize) -> Option<Range<usize>> {
-    static ANY: LazyLock<Search> =
-        LazyLock::new(|| Search::new(beginnings().chain(["bearer ", "eyJ"]).collect()));
-    let rest = &text[at..];
-    if !ANY.begins(rest.as_bytes())
-        || text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
+/// Finds a token of a known kind, the secret part of a webhook URL, a bearer token or a JSON web token.
+pub(super) fn token(text: &str, pos: usize) -> Option<Range<usize>> {
+    static ANY_PREFIX: LazyLock<Search> =
+        LazyLock::new(|| Search::new(prefixes().chain(["bearer ", "eyJ"]).collect()));
+    let rest = &text[pos..];
+    if !ANY_PREFIX.begins(rest.as_bytes())
+        || text[..pos].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
     {
         return None;
     }
-    let of_token = |from: usize| {
-        let is_of_token = |b: u8| b.is_ascii_alphanumeric() || b"-_.~+/=".contains(&b);
-        run(text, from, is_of_token)
-    };
+
     if let Some(address) = WEBHOOKS.iter().find(|address| begins(rest, address)) {
-        let start = at + address.len();
-        let end = run(text, start, |b| {
+        let start = pos + address.len();
+        let end = skip_while(text, start, |b| {
             b.is_ascii_alphanumeric() || b"-_/@.:".contains(&b)
         });
         return (end - start >= 8).then_some(start..end);
     }
-    if let Some(word) = ["Bearer ", "bearer "]
-        .iter()
-        .find(|word| begins(rest, word))
-    {
-        let start = at + word.len();
-        let end = of_token(start);
-        let is_word = text[start..end].bytes().all(|b| b.is_ascii_lowercase());
-        return (end - start >= 8 && !is_word || end - start >= 20).then_some(start..end);
+    if begins(rest, "Bearer ") || begins(rest, "bearer ") {
+        return bearer_token(text, pos + "Bearer ".len());
     }
     if rest.starts_with("eyJ") {
-        // The head ends at the first dot; only where a body follows is the rest read.
-        let head = run(text, at, |b| {
-            b.is_ascii_alphanumeric() || b"-_".contains(&b)
-        });
-        if head - at <= 8 || !text[head..].starts_with(".eyJ") {
-            return None;
-        }
-        let end = of_token(at);
-        let parts: Vec<&str> = text[at..end].splitn(3, '.').collect();
-        return matches!(parts[..], [head, body, _] if head.len() > 8 && body.starts_with("eyJ"))
-            .then_some(at..end);
+        return json_web_token(text, pos);
     }
-    let (begin, least) = TOKENS.iter().find(|(begin, _)| begins(rest, begin))?;
-    let end = of_token(at);
-    (end - at >= begin.len() + least).then_some(at..end)
+
+    let (prefix, min_length) = TOKENS.iter().find(|(prefix, _)| begins(rest, prefix))?;
+    let end = token_end(text, pos);
+    (end - pos >= prefix.len() + min_length).then_some(pos..end)
 }
 
-/// The token of a Telegram bot, from the colon behind its number.
-pub(super) fn bot_token(text: &str, at: usize) -> Option<Range<usize>> {
+fn token_end(text: &str, start: usize) -> usize {
+    skip_while(text, start, |b| {
+        b.is_ascii_alphanumeric() || b"-_.~+/=".contains(&b)
+    })
+}
+
+fn bearer_token(text: &str, start: usize) -> Option<Range<usize>> {
+    let end = token_end(text, start);
+    // A lowercase word may be prose, as in "Bearer authentication".
+    let is_word = text[start..end].bytes().all(|b| b.is_ascii_lowercase());
+    let min_length = if is_word { 20 } else { 8 };
+    (end - start >= min_length).then_some(start..end)
+}
+
+/// A JSON web token is `header.payload.signature`, and its first two parts start with `eyJ`.
+fn json_web_token(text: &str, start: usize) -> Option<Range<usize>> {
+    let header_end = skip_while(text, start, |b| {
+        b.is_ascii_alphanumeric() || b"-_".contains(&b)
+    });
+    if header_end - start <= 8 || !text[header_end..].starts_with(".eyJ") {
+        return None;
+    }
+
+    let end = token_end(text, start);
+    let has_signature = text[header_end + 1..end].contains('.');
+    has_signature.then_some(start..end)
+}
+
+/// Finds the token of a Telegram bot, `NUMBER:AA...`, from its colon.
+pub(super) fn bot_token(text: &str, pos: usize) -> Option<Range<usize>> {
     const LENGTH: usize = 35;
-    let number = text.as_bytes()[..at]
+    let digits = text.as_bytes()[..pos]
         .iter()
         .rev()
         .take_while(|b| b.is_ascii_digit())
         .take(LENGTH)
         .count();
-    if number < 8 || !text[at + 1..].starts_with("AA") {
+    if digits < 8 || !text[pos + 1..].starts_with("AA") {
         return None;
     }
-    let end = run(text, at + 1, |b| {
+
+    let end = skip_while(text, pos + 1, |b| {
         b.is_ascii_alphanumeric() || b"-_".contains(&b)
     });
-    (end - at > LENGTH - 1).then_some(at + 1..end)
+    (end - pos >= LENGTH).then_some(pos + 1..end)
 }
 
-/// The salt and hash behind `$6$`, `$apr1$` or `$2y$`, in a compose file with doubled dollars; a token behind `.atlasv1.`.
-pub(super) fn password_hash(text: &str, at: usize) -> Option<Range<usize>> {
+/// Finds the salt and hash after a prefix such as `$6$` or `$apr1$`, or the token after `.atlasv1.`.
+pub(super) fn password_hash(text: &str, pos: usize) -> Option<Range<usize>> {
     const KINDS: [&str; 10] = [
         "1$",
         "5$",
@@ -153,21 +163,23 @@ pub(super) fn password_hash(text: &str, at: usize) -> Option<Range<usize>> {
         "argon2id$",
         "argon2i$",
     ];
-    const SHORTEST: usize = 20;
-    let rest = &text[at..];
+    const MIN_LENGTH: usize = 20;
+
+    let rest = &text[pos..];
     let start = match rest.strip_prefix(".atlasv1.") {
         Some(token) => text.len() - token.len(),
         None => {
             let kind = rest.strip_prefix('$')?;
-            let start = at + 1 + KINDS.iter().find(|name| kind.starts_with(**name))?.len();
-            // Of a doubled dollar both stay: one alone is an error in a compose file.
+            let start = pos + 1 + KINDS.iter().find(|name| kind.starts_with(**name))?.len();
+            // A compose file doubles each dollar. Both are kept, because a single one would be an error there.
             start + usize::from(text[start..].starts_with('$'))
         }
     };
-    let end = run(text, start, |b| {
+
+    let end = skip_while(text, start, |b| {
         b.is_ascii_alphanumeric() || b"./$=,+-_".contains(&b)
     });
-    (end - start >= SHORTEST).then_some(start..end)
+    (end - start >= MIN_LENGTH).then_some(start..end)
 }
 
 #[cfg(test)]

@@ -1,30 +1,30 @@
 //! Takes the words that were withheld from values out of texts that quote those values.
 //!
-//! Most withheld words are no secrets, and some are plain English. A distinctive word is replaced wherever it stands. Any other
-//! word is replaced only beside the words that it has around it in its value.
+//! Most withheld words are not secrets, and some are plain English. So only a distinctive word is replaced everywhere. Any other
+//! word is replaced only in a phrase, that is, next to the same words that surround it in its value.
 
 use crate::WITHHELD;
 use crate::literals::{Literals, is_distinctive};
-use crate::marks::{marked, removed};
+use crate::marks::{find_removed, replace_ranges};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
 /// How many runs of letters and digits in a row show that a text quotes a value. Three, as in "does not exist", can be chance.
-const PHRASE: usize = 4;
-/// A shorter word is no secret.
-const SHORTEST: usize = 4;
+const PHRASE_LENGTH: usize = 4;
+/// A shorter word is not treated as a secret.
+const MIN_WORD_LENGTH: usize = 4;
 
-/// What [`crate::Harmless`] withheld.
+/// The words and phrases that [`crate::Harmless`] withheld.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Withheld {
     words: Literals,
     /// Runs in a row, joined by blanks, and which of them are withheld.
-    phrases: BTreeMap<String, [bool; PHRASE]>,
+    phrases: BTreeMap<String, [bool; PHRASE_LENGTH]>,
     /// The first run of each phrase.
     beginnings: BTreeSet<String>,
     /// Values of one word with nothing before them. They form a phrase with the argument that follows.
-    alone: BTreeSet<String>,
+    single_words: BTreeSet<String>,
 }
 
 impl Withheld {
@@ -55,21 +55,21 @@ impl Withheld {
         }
     }
 
-    /// The same without the short phrases, such as a name with its value.
+    /// Like [`Self::forget_phrases_in`], but keeps short phrases, such as a name with its value.
     pub fn forget_sentences_in(&mut self, shown: &str) {
         for (phrase, _) in self.phrases_in(shown) {
-            if phrase.split(' ').count() == PHRASE {
+            if phrase.split(' ').count() == PHRASE_LENGTH {
                 self.phrases.remove(&phrase);
             }
         }
     }
 
-    /// The text with [`WITHHELD`] in place of the withheld words.
+    /// Replaces the withheld words in a text with [`WITHHELD`].
     pub fn mask(&self, text: &str) -> String {
-        marked(text, self.places(text), WITHHELD)
+        replace_ranges(text, self.places(text), WITHHELD)
     }
 
-    /// Where a text has withheld words. The places may overlap.
+    /// Finds the withheld words in a text. The ranges may overlap.
     pub fn places(&self, text: &str) -> Vec<Range<usize>> {
         let mut places = self.words.places(text);
         places.extend(
@@ -77,60 +77,77 @@ impl Withheld {
                 .into_iter()
                 .flat_map(|(_, places)| places),
         );
+
         // A line that was cut may end in the middle of a word.
         for (end, _) in text.match_indices('…') {
-            let begun = text[..end]
+            let fragment = text[..end]
                 .rsplit(|char| ends_word(char) || "…=:,(".contains(char))
                 .next()
                 .unwrap_or_default();
-            let next = self.words.texts().range(begun.to_owned()..).next();
-            if begun.len() >= SHORTEST && next.is_some_and(|word| word.starts_with(begun)) {
-                places.push(end - begun.len()..end);
+            let next = self.words.texts().range(fragment.to_owned()..).next();
+            if fragment.len() >= MIN_WORD_LENGTH
+                && next.is_some_and(|word| word.starts_with(fragment))
+            {
+                places.push(end - fragment.len()..end);
             }
         }
         places
     }
 
-    /// Learns from a value and what is kept of it. `before` is its name, or the arguments before it.
+    /// Learns the words of `whole` that are missing in `kept`. `before` is the value's name, or the argument before it.
     pub(crate) fn learn(&mut self, before: &str, whole: &str, kept: &str) {
-        if whole == kept && self.alone.is_empty() {
+        if whole == kept && self.single_words.is_empty() {
             return;
         }
+
+        let is_withheld = self.learn_words(whole, kept);
+        self.learn_assignments(whole, &is_withheld);
+        self.learn_phrases(before, whole, &is_withheld);
+    }
+
+    /// Learns the distinctive words. Returns for each byte whether it is in one of the other withheld words, which need a phrase.
+    fn learn_words(&mut self, whole: &str, kept: &str) -> Vec<bool> {
         let mut is_withheld = vec![false; whole.len()];
-        for place in removed(whole, kept) {
+        for place in find_removed(whole, kept) {
             let mut start = place.start;
             for piece in whole[place].split_inclusive(ends_word) {
                 let word = piece.trim_end_matches(ends_word);
-                is_withheld[start..start + word.len()]
-                    .fill(word.len() >= SHORTEST && !self.learn_word(word));
+                let needs_phrase = word.len() >= MIN_WORD_LENGTH && !self.learn_word(word);
+                is_withheld[start..start + word.len()].fill(needs_phrase);
                 start += piece.len();
             }
         }
-        // One `name=word` of a longer value, such as an option of a mount, may be quoted alone.
+        is_withheld
+    }
+
+    /// One `name=word` of a longer value, such as an option of a mount, may be quoted alone.
+    fn learn_assignments(&mut self, whole: &str, is_withheld: &[bool]) {
         for pair in runs(whole).windows(2) {
-            if is_withheld[pair[1].start] && &whole[pair[0].end..pair[1].start] == "=" {
-                self.add_phrase(
-                    whole[pair[0].start..pair[1].end].replace('=', " "),
-                    [false, true],
-                );
+            if let [name, word] = pair
+                && is_withheld[word.start]
+                && &whole[name.end..word.start] == "="
+            {
+                let phrase = whole[name.start..word.end].replace('=', " ");
+                self.add_phrase(phrase, [false, true]);
             }
         }
-        let mut row: Vec<(&str, bool)> = Vec::new();
-        row.extend(
-            runs(before)
-                .into_iter()
-                .map(|run| &before[run])
-                .map(|run| (run, self.alone.contains(run))),
-        );
-        row.extend(
-            runs(whole)
-                .into_iter()
-                .map(|run| (&whole[run.clone()], is_withheld[run.start])),
-        );
-        if let [(only, true)] = row[..] {
-            self.alone.insert(only.to_owned());
+    }
+
+    fn learn_phrases(&mut self, before: &str, whole: &str, is_withheld: &[bool]) {
+        // Each run, and whether it is withheld.
+        let mut sequence: Vec<(&str, bool)> = Vec::new();
+        for run in runs(before) {
+            let word = &before[run];
+            sequence.push((word, self.single_words.contains(word)));
         }
-        for window in row.windows(row.len().clamp(2, PHRASE)) {
+        for run in runs(whole) {
+            sequence.push((&whole[run.clone()], is_withheld[run.start]));
+        }
+
+        if let [(only, true)] = sequence[..] {
+            self.single_words.insert(only.to_owned());
+        }
+        for window in sequence.windows(sequence.len().clamp(2, PHRASE_LENGTH)) {
             let (runs, withheld): (Vec<&str>, Vec<bool>) = window.iter().copied().unzip();
             if withheld.contains(&true) {
                 self.add_phrase(runs.join(" "), withheld);
@@ -151,36 +168,31 @@ impl Withheld {
     fn add_phrase(&mut self, phrase: String, withheld: impl IntoIterator<Item = bool>) {
         self.beginnings
             .extend(phrase.split(' ').next().map(str::to_owned));
-        for (known, new) in self
-            .phrases
-            .entry(phrase)
-            .or_default()
-            .iter_mut()
-            .zip(withheld)
-        {
+        let flags = self.phrases.entry(phrase).or_default();
+        for (known, new) in flags.iter_mut().zip(withheld) {
             *known |= new;
         }
     }
 
     /// The phrases in a text, each with the places of its withheld runs.
     fn phrases_in(&self, text: &str) -> Vec<(String, Vec<Range<usize>>)> {
+        if self.phrases.is_empty() {
+            return Vec::new();
+        }
+
         let mut found = Vec::new();
-        let runs = if self.phrases.is_empty() {
-            Vec::new()
-        } else {
-            runs(text)
-        };
-        for (at, first) in runs.iter().enumerate() {
+        let runs = runs(text);
+        for (pos, first) in runs.iter().enumerate() {
             let Some(mut phrase) = self.beginnings.get(&text[first.clone()]).cloned() else {
                 continue;
             };
-            for next in runs[at..].iter().take(PHRASE).skip(1) {
+            for next in runs[pos..].iter().take(PHRASE_LENGTH).skip(1) {
                 phrase.push(' ');
                 phrase.push_str(&text[next.clone()]);
                 let Some(withheld) = self.phrases.get(&phrase) else {
                     continue;
                 };
-                let places = runs[at..]
+                let places = runs[pos..]
                     .iter()
                     .zip(withheld)
                     .filter(|(_, is_withheld)| **is_withheld);
@@ -206,14 +218,14 @@ fn ends_word(char: char) -> bool {
 /// The places of the runs of letters and digits, without escapes such as `\n`.
 fn runs(text: &str) -> Vec<Range<usize>> {
     let mut runs: Vec<Range<usize>> = Vec::new();
-    for (at, char) in text
+    for (pos, char) in text
         .char_indices()
         .filter(|(_, char)| char.is_alphanumeric())
     {
         match runs.last_mut() {
-            Some(run) if run.end == at => run.end += char.len_utf8(),
-            _ if "nrt".contains(char) && text[..at].ends_with('\\') => {}
-            _ => runs.push(at..at + char.len_utf8()),
+            Some(run) if run.end == pos => run.end += char.len_utf8(),
+            _ if "nrt".contains(char) && text[..pos].ends_with('\\') => {}
+            _ => runs.push(pos..pos + char.len_utf8()),
         }
     }
     runs
@@ -229,8 +241,8 @@ mod tests {
         harmless.entry("NOTE=tulip");
         harmless.entry("OTHER=MADE-UP-WORD");
         let arguments = ["crocus", "db:5433", "daisy"].map(str::to_owned);
-        for (at, argument) in arguments.iter().enumerate() {
-            harmless.argument(&arguments[..at], argument);
+        for (pos, argument) in arguments.iter().enumerate() {
+            harmless.argument(&arguments[..pos], argument);
         }
         for (text, masked) in [
             ("it has NOTE=\"tulip\"", "it has NOTE=\"****\""),

@@ -1,9 +1,8 @@
-//! What the name of a value says about it.
+//! Classifies a value by the last word of its name, such as the `HOST` in `DB_HOST`.
 
 use super::forms::is_among;
 use crate::names::{is_secret, words};
 
-/// What a value is, by its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ValueKind {
     /// A secret or a login: not even a number is harmless.
@@ -31,7 +30,7 @@ const QUANTITY: &str = "buffer bytes count delay gid interval limit max maxmemor
                         timeout ttl uid";
 
 impl ValueKind {
-    /// The kind of the values under a name. `is_setting` knows more names whose values are no secrets.
+    /// `is_setting` recognizes further names whose values are not secret.
     pub(super) fn new(name: &str, is_setting: fn(&str) -> bool) -> Self {
         let words = words(name);
         let is_word = |word: &&String| !word.bytes().all(|byte| byte.is_ascii_digit());
@@ -39,14 +38,15 @@ impl ValueKind {
             .iter()
             .rfind(is_word)
             .map(|word| word.trim_end_matches(char::is_numeric));
-        let is = |list: &str| last.is_some_and(|last| is_among(list, last));
-        if is_secret(name) || is(SECRET) {
+        let ends_in = |list: &str| last.is_some_and(|last| is_among(list, last));
+
+        if is_secret(name) || ends_in(SECRET) {
             Self::Secret
-        } else if is(HOST) {
+        } else if ends_in(HOST) {
             Self::Host
-        } else if is(QUANTITY) {
+        } else if ends_in(QUANTITY) {
             Self::Quantity
-        } else if is(CHOICE) || is_setting(name) {
+        } else if ends_in(CHOICE) || is_setting(name) {
             Self::Choice
         } else {
             Self::Other

@@ -1,58 +1,65 @@
 //! Finds the value of a secret name in environments, command lines, JSON, YAML, XML and the output of Go programs.
 
 use crate::names::is_secret;
-use crate::scan::{Cursor, Quote, bare_end, floor, name_before, next_item, run, value};
+use crate::scan::{
+    Cursor, Quote, bare_end, bare_next_item, floor_char_boundary, is_name_char, name_before,
+    quoted_next_item, skip_while, value, word_value,
+};
 use std::ops::Range;
 
-/// `NAME=value`, be it in an environment, a configuration file, a query or a log.
-pub(super) fn assigned(here: &Cursor<'_>) -> Option<Range<usize>> {
-    let (text, at) = (here.text, here.at);
-    let (name, is_spaced) = match text[..at].strip_suffix(' ') {
-        Some(before) => (name_before(text, before.trim_end_matches(' ').len()), true),
-        None => (name_before(text, at), false),
-    };
-    // The working directory has the name of a password, and begins with a stroke.
-    let is_password =
-        text[name.clone()].eq_ignore_ascii_case("pwd") && !text[at + 1..].starts_with(['/', '"']);
-    let is_pair =
-        || &text[name.clone()] == "value" && attribute(text[..name.start].trim_end()).is_some();
-    if !is_password
-        && !is_secret(&text[name.clone()])
-        && !is_pair()
-        && !is_jaas_user(text, name.clone())
-        || text[at + 1..].starts_with("-----BEGIN ")
-    {
+/// Finds the value of `NAME=value` in an environment, a configuration file, a query or a log.
+pub(super) fn assigned_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    let before = text[..pos].trim_end_matches(' ');
+    let after = &text[pos + 1..];
+    let name = name_before(text, before.len());
+    // A PEM block has a rule of its own.
+    if !is_secret_variable(text, name.clone(), after) || after.starts_with("-----BEGIN ") {
         return None;
     }
-    // A placement constraint compares.
-    if text[at + 1..].starts_with('=') && text[name.clone()].contains(".labels.") {
+
+    // A placement constraint such as `node.labels.key==value` holds no secret, even in quotes.
+    let is_comparison = after.starts_with('=');
+    if is_comparison && text[name.clone()].contains(".labels.") {
         return None;
     }
+
+    let is_spaced = before.len() < pos;
     let start = if is_spaced {
-        run(text, at + 1, |b| b == b' ')
+        skip_while(text, pos + 1, |b| b == b' ')
     } else {
-        at + 1
+        pos + 1
     };
+    // If the whole assignment is quoted, the value runs to the closing quote.
     if let Some(opened) = Quote::before(text, name.start) {
         return Some(start..opened.end(text, start));
     }
     if text[..name.start].ends_with('\'') {
         return Some(start..bare_end(text, start, |b| b == b'\''));
     }
-    // Two of them compare.
-    let compares = text[at + 1..].starts_with('=');
-    (!compares).then(|| value(here, start, |b| b.is_ascii_whitespace()))
+    if is_comparison {
+        return None;
+    }
+    Some(word_value(cursor, start))
 }
 
-/// The text shortly before a place, which tells what a name there means.
-fn context(text: &str, at: usize) -> &str {
+fn is_secret_variable(text: &str, range: Range<usize>, value: &str) -> bool {
+    let name = &text[range.clone()];
+    // `PWD` is also the working directory, whose value starts with a slash.
+    let is_password = name.eq_ignore_ascii_case("pwd") && !value.starts_with(['/', '"']);
+    let is_xml_pair = name == "value" && ends_with_secret_attribute(text[..range.start].trim_end());
+    is_password || is_xml_pair || is_secret(name) || is_jaas_user(text, range)
+}
+
+fn preceding_text(text: &str, pos: usize) -> &str {
     const REACH: usize = 400;
-    &text[floor(text, at.saturating_sub(REACH))..at]
+    &text[floor_char_boundary(text, pos.saturating_sub(REACH))..pos]
 }
 
 /// `user_NAME` in a login module of Kafka or ZooKeeper: its value is the password of that user.
 fn is_jaas_user(text: &str, name: Range<usize>) -> bool {
-    text[name.clone()].starts_with("user_") && context(text, name.start).contains("LoginModule")
+    text[name.clone()].starts_with("user_")
+        && preceding_text(text, name.start).contains("LoginModule")
 }
 
 /// A key of the object `tokens` in the configuration of Consul.
@@ -66,84 +73,80 @@ fn is_consul_token(text: &str, name: Range<usize>) -> bool {
         "default",
         "replication",
     ];
-    let is_open = |(_, object): (&str, &str)| !object.contains('}');
-    KEYS.contains(&&text[name.clone()])
-        && context(text, name.start)
-            .rsplit_once("\"tokens")
-            .is_some_and(is_open)
+
+    if !KEYS.contains(&&text[name.clone()]) {
+        return false;
+    }
+    preceding_text(text, name.start)
+        .rsplit_once("\"tokens")
+        .is_some_and(|(_, object)| !object.contains('}'))
 }
 
-/// `--password value`, be it in a command, in a list of JSON or YAML.
-pub(super) fn flag_value(here: &Cursor<'_>) -> Option<Range<usize>> {
-    let (text, at) = (here.text, here.at);
-    if text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.')) {
+/// Finds the value of `--password value` in a command, or in a JSON or YAML list.
+pub(super) fn flag_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    if text[..pos].ends_with(is_name_char) {
         return None;
     }
-    let start = run(text, at, |b| b == b'-');
-    let end = run(text, start, |b| {
+
+    let start = skip_while(text, pos, |b| b == b'-');
+    let end = skip_while(text, start, |b| {
         b.is_ascii_alphanumeric() || b"-_.".contains(&b)
     });
     let name = &text[start..end];
     if !is_secret(name) || name.ends_with("stdin") {
         return None;
     }
-    let is_in_list = here.has_bracket || here.is_list_item();
+
+    let is_in_list = cursor.has_bracket || cursor.is_list_item();
     let value = match Quote::after(text, end) {
-        Some(closed) => {
-            let opened = Quote::after(text, next_item(text, closed.start)?)?;
-            opened.start..opened.end(text, opened.start)
+        Some(closed) => quoted_next_item(text, &closed)?,
+        None if text[end..].starts_with(' ') => {
+            word_value(cursor, skip_while(text, end, |b| b == b' '))
         }
-        None if text[end..].starts_with(' ') => value(here, run(text, end, |b| b == b' '), |b| {
-            b.is_ascii_whitespace()
-        }),
-        None if is_in_list => {
-            let closed = end + usize::from(text[end..].starts_with('\''));
-            value(here, next_item(text, closed)?, |b| {
-                b.is_ascii_whitespace() || b",]".contains(&b)
-            })
-        }
+        None if is_in_list => bare_next_item(cursor, end)?,
         None => return None,
     };
-    // Another flag is no value, and a token of the swarm is known by itself.
+
+    // Another flag is not a value, and a swarm token has a rule of its own.
     let shown = &text[value.clone()];
     (!shown.starts_with('-') && !shown.starts_with("SWM")).then_some(value)
 }
 
-/// `"name": "value"`, also where this JSON stands inside a string itself; and `"name": "DB_PASSWORD", "value": "..."`.
-pub(super) fn json_value(text: &str, at: usize) -> Option<Range<usize>> {
-    let closed = Quote::before(text, text[..at].trim_end_matches(' ').len())?;
+/// Finds the value of `"password": "..."` or of `"name": "DB_PASSWORD", "value": "..."`. The JSON may itself be inside a string.
+pub(super) fn json_value(text: &str, pos: usize) -> Option<Range<usize>> {
+    let closed = Quote::before(text, text[..pos].trim_end_matches(' ').len())?;
     let name = name_before(text, closed.start);
     let opening = Quote::before(text, name.start)?;
     if opening.depth != closed.depth {
         return None;
     }
-    let is_pair = || {
-        let is_value = text[name.clone()].eq_ignore_ascii_case("value");
-        is_value && pair_name(text, opening.start).is_some_and(is_secret)
-    };
-    let is_password = text[name.clone()].eq_ignore_ascii_case("pwd");
-    if !is_password
-        && !is_secret(&text[name.clone()])
-        && !is_pair()
-        && !is_consul_token(text, name.clone())
-    {
+
+    let key = &text[name.clone()];
+    let is_pair = key.eq_ignore_ascii_case("value")
+        && json_pair_name(text, opening.start).is_some_and(is_secret);
+    let is_password = key.eq_ignore_ascii_case("pwd");
+    let holds_secret = is_password || is_pair || is_secret(key) || is_consul_token(text, name);
+    if !holds_secret {
         return None;
     }
-    let start = run(text, at + 1, |b| b.is_ascii_whitespace());
+
+    let start = skip_while(text, pos + 1, |b| b.is_ascii_whitespace());
     let opened = Quote::after(text, start)?;
-    // The working directory has this name, too.
+    // `PWD` is also the working directory.
     if is_password && text[opened.start..].starts_with('/') {
         return None;
     }
-    Some(opened.start..opened.end(text, opened.start))
+    Some(opened.content(text))
 }
 
-/// The string before the key that begins here, if its own key is `name` or `key`: `"name": "DB_PASSWORD", ` before `"value"`.
-fn pair_name(text: &str, at: usize) -> Option<&str> {
-    let before = text[..at].trim_end().strip_suffix(',')?.trim_end();
+/// Returns `DB_PASSWORD` if `"name": "DB_PASSWORD",` or `"key": "DB_PASSWORD",` precedes this position.
+fn json_pair_name(text: &str, pos: usize) -> Option<&str> {
+    let before = text[..pos].trim_end().strip_suffix(',')?.trim_end();
     let closed = Quote::before(text, before.len())?;
     let name = name_before(text, closed.start);
     let opening = Quote::before(text, name.start)?;
+
     let key = text[..opening.start]
         .trim_end()
         .strip_suffix(':')?
@@ -155,62 +158,78 @@ fn pair_name(text: &str, at: usize) -> Option<&str> {
     is_name.then(|| &text[name])
 }
 
-/// `name: value` on a line of its own, as in YAML, also in a string where `\n` ends lines; a header of HTTP anywhere.
-pub(super) fn yaml_value(here: &Cursor<'_>) -> Option<Range<usize>> {
-    let (text, at) = (here.text, here.at);
-    let name = name_before(text, at);
-    if !text[at + 1..].starts_with(' ') {
+/// Finds the value of `name: value` in YAML, which may be inside a string with `\n` for its line breaks, or in an HTTP header.
+pub(super) fn yaml_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    let name = name_before(text, pos);
+    if !text[pos + 1..].starts_with(' ') {
         return None;
     }
-    // Python names the key that is missing, not a value.
+    // Python's `KeyError: x` names a missing key, not a secret.
     if &text[name.clone()] == "KeyError" {
         return None;
     }
-    let named = text[name.clone()].to_ascii_lowercase();
+
+    let lowercase_name = text[name.clone()].to_ascii_lowercase();
     // `- name: DB_PASSWORD` and `value: ...` on the next line.
-    let is_pair = named == "value" && pair_line(text, name.start).is_some_and(is_secret);
+    let is_pair =
+        lowercase_name == "value" && yaml_pair_name(text, name.start).is_some_and(is_secret);
     if !is_secret(&text[name.clone()]) && !is_pair {
         return None;
     }
-    let escaped = text[..name.start]
+
+    let follows_escaped_newline = text[..name.start]
         .trim_end_matches([' ', '-'])
         .ends_with("\\n");
-    let begins_string = text[..name.start].ends_with('"') && named.contains("passw");
-    let is_alone = here.is_first_word(name.start) || escaped || begins_string;
-    // `{name: value, ...}` stands on one line.
-    let is_flow = text[here.line..name.start].trim_end().ends_with(['{', ',']);
-    let is_header = named.starts_with("x-")
-        || ["authorization", "-auth", "-token", "api-key", "cookie"]
-            .iter()
-            .any(|end| named.ends_with(end));
-    let start = run(text, at + 1, |b| b == b' ');
-    if is_alone && let Some(block) = yaml_block(text, name.start - here.line, start) {
+    let begins_string = text[..name.start].ends_with('"') && lowercase_name.contains("passw");
+    let starts_line = cursor.is_first_word(name.start) || follows_escaped_newline || begins_string;
+    // YAML's flow style: `{name: value, ...}`.
+    let is_flow = text[cursor.line_start..name.start]
+        .trim_end()
+        .ends_with(['{', ',']);
+
+    let start = skip_while(text, pos + 1, |b| b == b' ');
+    if starts_line && let Some(block) = yaml_block(text, name.start - cursor.line_start, start) {
         return Some(block);
     }
-    (is_alone || is_header || is_flow)
-        .then(|| value(here, start, |byte| is_flow && b",}".contains(&byte)))
+    if starts_line || is_flow || is_http_header(&lowercase_name) {
+        return Some(value(cursor, start, |byte| {
+            is_flow && b",}".contains(&byte)
+        }));
+    }
+    None
 }
 
-/// The lines behind `name: |` that are indented deeper than the name.
-fn yaml_block(text: &str, indent: usize, at: usize) -> Option<Range<usize>> {
-    let mark = text[at..]
+fn is_http_header(lowercase_name: &str) -> bool {
+    let endings = ["authorization", "-auth", "-token", "api-key", "cookie"];
+    lowercase_name.starts_with("x-")
+        || endings
+            .iter()
+            .any(|ending| lowercase_name.ends_with(ending))
+}
+
+/// The lines after `name: |` that are indented deeper than the name.
+fn yaml_block(text: &str, indent: usize, pos: usize) -> Option<Range<usize>> {
+    let block = text[pos..]
         .strip_prefix(['|', '>'])?
         .trim_start_matches(['+', '-'])
         .strip_prefix('\n')?;
-    let first = text.len() - mark.len();
-    let spaces = |from: usize| run(text, from, |b| b == b' ') - from;
+    let first = text.len() - block.len();
+    let spaces = |from: usize| skip_while(text, from, |b| b == b' ') - from;
+
     let mut end = first;
     while end < text.len() && spaces(end) > indent {
-        end = run(text, end, |b| b != b'\n');
+        end = skip_while(text, end, |b| b != b'\n');
         end += usize::from(end < text.len());
     }
+
     let start = first + spaces(first);
     (end > start).then(|| start..start + text[start..end].trim_end().len())
 }
 
-/// The value of `name:` on the line before the key that begins here.
-fn pair_line(text: &str, at: usize) -> Option<&str> {
-    let before = text[..at].trim_end_matches([' ', '\t']);
+/// Returns `DB_PASSWORD` if the previous line ends with `name: DB_PASSWORD` or `key: DB_PASSWORD`.
+fn yaml_pair_name(text: &str, pos: usize) -> Option<&str> {
+    let before = text[..pos].trim_end_matches([' ', '\t']);
     let before = before
         .strip_suffix('\n')
         .or_else(|| before.strip_suffix("\\n"))?;
@@ -218,50 +237,56 @@ fn pair_line(text: &str, at: usize) -> Option<&str> {
     let key = text[..name.start]
         .trim_end_matches([' ', '"', '\''])
         .strip_suffix(':')?;
-    ["name", "key"]
-        .contains(&&text[name_before(text, key.len())])
-        .then(|| &text[name])
+    let key = &text[name_before(text, key.len())];
+    matches!(key, "name" | "key").then(|| &text[name])
 }
 
 /// `map[password:value user:x]` and `{Password:value User:x}`, as Go's `%v` and `%+v` print them.
-pub(super) fn go_value(here: &Cursor<'_>) -> Option<Range<usize>> {
-    let (text, at) = (here.text, here.at);
-    let name = name_before(text, at);
+pub(super) fn go_value(cursor: &Cursor<'_>) -> Option<Range<usize>> {
+    let Cursor { text, pos, .. } = *cursor;
+    let name = name_before(text, pos);
     let before = text[..name.start].bytes().next_back()?;
     // `${NAME:-default}` is a variable of a shell or a compose file.
     let is_variable = text[..name.start].ends_with("${");
-    let starts =
-        matches!(before, b'[' | b'{') && !is_variable || before == b' ' && here.has_bracket;
-    if !starts || text[at + 1..].starts_with([' ', ':', '/']) || !is_secret(&text[name]) {
+    let starts_field = match before {
+        b'[' | b'{' => !is_variable,
+        b' ' => cursor.has_bracket,
+        _ => false,
+    };
+    if !starts_field || text[pos + 1..].starts_with([' ', ':', '/']) || !is_secret(&text[name]) {
         return None;
     }
-    if let Some(opened) = Quote::after(text, at + 1) {
-        return Some(opened.start..opened.end(text, opened.start));
+
+    if let Some(opened) = Quote::after(text, pos + 1) {
+        return Some(opened.content(text));
     }
-    let end = bare_end(text, at + 1, |b| {
+    let end = bare_end(text, pos + 1, |b| {
         b.is_ascii_whitespace() || b"]},".contains(&b)
     });
-    (end > at + 1).then_some(at + 1..end)
+    (end > pos + 1).then_some(pos + 1..end)
 }
 
 /// `<password>value</password>`, `<property name="password">value</property>`.
-pub(super) fn xml_value(text: &str, at: usize) -> Option<Range<usize>> {
-    let name = name_before(text, at);
+pub(super) fn xml_value(text: &str, pos: usize) -> Option<Range<usize>> {
+    let name = name_before(text, pos);
     let is_element = text[..name.start].ends_with('<') && is_secret(&text[name]);
-    if !is_element && attribute(&text[..at]).is_none() {
+    if !is_element && !ends_with_secret_attribute(&text[..pos]) {
         return None;
     }
-    let end = bare_end(text, at + 1, |b| b == b'<');
-    (end > at + 1).then_some(at + 1..end)
+    let end = bare_end(text, pos + 1, |b| b == b'<');
+    (end > pos + 1).then_some(pos + 1..end)
 }
 
-/// The secret name in the attribute that ends here: `name="password"` or `key="password"`.
-fn attribute(before: &str) -> Option<&str> {
-    const LONGEST: usize = 100;
-    let value = before.strip_suffix('"')?;
-    let near = &value[floor(value, value.len().saturating_sub(LONGEST))..];
-    let (rest, name) = near.rsplit_once('"')?;
-    (rest.ends_with("name=") || rest.ends_with("key="))
-        .then_some(name)
-        .filter(|name| is_secret(name))
+/// Whether the text ends with an XML attribute such as `name="password"` or `key="password"`.
+fn ends_with_secret_attribute(text: &str) -> bool {
+    const MAX_ATTRIBUTE_BYTES: usize = 100;
+    let Some(text) = text.strip_suffix('"') else {
+        return false;
+    };
+
+    let near = &text[floor_char_boundary(text, text.len().saturating_sub(MAX_ATTRIBUTE_BYTES))..];
+    let Some((rest, name)) = near.rsplit_once('"') else {
+        return false;
+    };
+    (rest.ends_with("name=") || rest.ends_with("key=")) && is_secret(name)
 }

@@ -1,65 +1,80 @@
 //! Finds the login in a URL or in a connection string.
 
-use crate::scan::{name_before, run};
+use crate::scan::{name_before, skip_while};
 use std::ops::Range;
 
-/// `user:password` of a URL; a user alone too where it may be a token, as for HTTP.
-pub(super) fn userinfo(text: &str, at: usize) -> Option<Range<usize>> {
-    let rest = text[at..].strip_prefix("://")?;
-    let start = at + 3;
-    // Another URL ends this one, so that no text is read for more than one of them.
+/// Finds the `user:password` of a URL. With HTTP a user alone counts too, because it may be a token.
+pub(super) fn userinfo(text: &str, pos: usize) -> Option<Range<usize>> {
+    let rest = text[pos..].strip_prefix("://")?;
+    let start = pos + 3;
+    // Stopping at the next URL keeps the time linear.
     let rest = rest.split("://").next().unwrap_or_default();
-    let end = rest
-        .char_indices()
-        .find(|(index, char)| match char {
-            '/' | '?' | '#' | '"' | '\'' | '<' | '>' | '`' => true,
-            '\\' => !rest[*index..].starts_with("\\u"),
-            char => char.is_whitespace(),
-        })
-        .map_or(rest.len(), |(index, _)| index);
-    let Some(info) = rest[..end].rfind('@') else {
-        // A password with a stroke in it, which leaves no number behind the colon.
-        let port = rest[..end].split_once(':')?.1;
-        let whole = start
-            + run(rest, 0, |b| {
-                b.is_ascii_graphic() && !b"\"'<>`\\".contains(&b)
-            });
-        let info = text[start..whole]
-            .rfind('@')
-            .or_else(|| with_spaces(rest, end))?;
-        let is_port = !port.is_empty() && port.bytes().all(|b| b.is_ascii_digit());
-        return (!is_port).then_some(start..start + info);
-    };
-    let is_http = text[..at].ends_with("http") || text[..at].ends_with("https");
-    (is_http || rest[..info].contains(':')).then_some(start..start + info)
+    let authority = &rest[..authority_length(rest)];
+
+    if let Some((login, _server)) = authority.rsplit_once('@') {
+        let is_http = text[..pos].ends_with("http") || text[..pos].ends_with("https");
+        return (is_http || login.contains(':')).then_some(start..start + login.len());
+    }
+
+    // The password may contain a slash or a space, which ended the authority early. Digits alone after the colon are a port.
+    let (_, after_colon) = authority.split_once(':')?;
+    if !after_colon.is_empty() && after_colon.bytes().all(|b| b.is_ascii_digit()) {
+        return None;
+    }
+
+    let url_length = skip_while(rest, 0, |b| {
+        b.is_ascii_graphic() && !b"\"'<>`\\".contains(&b)
+    });
+    let login_length = rest[..url_length]
+        .rfind('@')
+        .or_else(|| end_of_spaced_password(rest, authority.len()))?;
+    Some(start..start + login_length)
 }
 
-/// The `@` behind a password with spaces, of which the first is at `space`. What begins like a port or a variable is none.
-fn with_spaces(rest: &str, space: usize) -> Option<usize> {
-    let (user, begun) = rest[..space].split_once(':')?;
-    let is_port = begun
+/// The length of the `user:password@host:port` at the start of a text.
+fn authority_length(text: &str) -> usize {
+    for (index, char) in text.char_indices() {
+        let is_end = match char {
+            '/' | '?' | '#' | '"' | '\'' | '<' | '>' | '`' => true,
+            '\\' => !text[index..].starts_with("\\u"),
+            _ => char.is_whitespace(),
+        };
+        if is_end {
+            return index;
+        }
+    }
+    text.len()
+}
+
+/// Finds the `@` after a password that contains spaces, the first of which is at `space`.
+fn end_of_spaced_password(rest: &str, space: usize) -> Option<usize> {
+    let (user, after_colon) = rest[..space].split_once(':')?;
+    let is_port = after_colon
         .trim_end_matches(|c: char| c.is_ascii_punctuation())
         .bytes()
         .all(|b| b.is_ascii_digit());
-    if is_port || begun.starts_with(['$', '%', '{']) || user.starts_with('[') || user.contains("${")
-    {
+    let is_variable = after_colon.starts_with(['$', '%', '{']) || user.contains("${");
+    let is_ipv6 = user.starts_with('[');
+    if is_port || is_variable || is_ipv6 {
         return None;
     }
-    let end = run(rest, space, |b| {
+
+    let end = skip_while(rest, space, |b| {
         !b.is_ascii_control() && !b"\"'<>`\\/".contains(&b)
     });
     rest[..end].rfind('@')
 }
 
-/// `user:password@host` without a scheme, as drivers of databases and proxies take it.
-pub(super) fn bare_userinfo(text: &str, at: usize) -> Option<Range<usize>> {
+/// Finds the password in `user:password@host` without a scheme, as database drivers and proxies accept it.
+pub(super) fn bare_userinfo(text: &str, pos: usize) -> Option<Range<usize>> {
     let is_plain = |b: u8| b.is_ascii_graphic() && !b"\"'<>`\\@:/,;=()[]{}".contains(&b);
-    let user = name_before(text, at);
+    let user = name_before(text, pos);
     // In `${NAME:-default@host}` the sign after the colon belongs to the variable.
-    let start = at + 1 + usize::from(text[..user.start].ends_with("${"));
-    let end = run(text, at + 1, is_plain);
+    let start = pos + 1 + usize::from(text[..user.start].ends_with("${"));
+    let end = skip_while(text, pos + 1, is_plain);
     let host = text[end..].strip_prefix('@')?;
-    // An image is named by a tag and a digest, too.
+
+    // `image:tag@sha256:...` has the same form.
     let is_digest = host.starts_with("sha256:") || host.starts_with("sha512:");
     let is_host = host.starts_with(|c: char| c.is_ascii_alphanumeric());
     (!user.is_empty() && end > start && is_host && !is_digest).then_some(start..end)
