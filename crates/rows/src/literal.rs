@@ -7,47 +7,46 @@ const SPECIAL: &str = r"\.+*?()|[]{}^$";
 
 #[derive(Debug)]
 pub(super) struct Literal {
-    /// In lower case, unless the case counts.
+    /// In lower case, unless the pattern is case-sensitive.
     pub(super) words: String,
-    case_counts: bool,
+    is_case_sensitive: bool,
     at_start: bool,
     at_end: bool,
 }
 
 impl Literal {
+    /// Returns `None` if the pattern needs a real regular expression.
     pub(super) fn parse(pattern: &str) -> Option<Self> {
-        let (case_counts, rest) = pattern
-            .strip_prefix("(?-i)")
-            .map_or((false, pattern), |rest| (true, rest));
-        let (at_start, rest) = rest
-            .strip_prefix('^')
-            .map_or((false, rest), |rest| (true, rest));
-        let (mut words, mut at_end) = (String::with_capacity(rest.len()), false);
+        let is_case_sensitive = pattern.starts_with("(?-i)");
+        let rest = pattern.strip_prefix("(?-i)").unwrap_or(pattern);
+        let at_start = rest.starts_with('^');
+        let rest = rest.strip_prefix('^').unwrap_or(rest);
+
+        let mut words = String::with_capacity(rest.len());
+        let mut at_end = false;
         let mut chars = rest.chars();
         while let Some(char) = chars.next() {
             match char {
                 'a'..='z' | ' ' => words.push(char),
                 '\\' => words.push(chars.next().filter(|escaped| SPECIAL.contains(*escaped))?),
                 '$' if chars.as_str().is_empty() => at_end = true,
-                // Only ASCII letters are put in lower case.
+                // Texts are only lowercased as ASCII, so other letters need the regular expression.
                 _ if SPECIAL.contains(char) || !char.is_ascii() => return None,
-                _ => words.push(if case_counts {
-                    char
-                } else {
-                    char.to_ascii_lowercase()
-                }),
+                _ if is_case_sensitive => words.push(char),
+                _ => words.push(char.to_ascii_lowercase()),
             }
         }
+
         (!words.is_empty()).then_some(Self {
             words,
-            case_counts,
+            is_case_sensitive,
             at_start,
             at_end,
         })
     }
 
     pub(super) fn is_in(&self, form: &Form) -> bool {
-        let text: &str = if self.case_counts {
+        let text: &str = if self.is_case_sensitive {
             &form.written
         } else {
             form.lower()
@@ -65,8 +64,9 @@ impl Literal {
     }
 }
 
-/// [`str::contains`] for a part that is rarely there. The standard library searches with SIMD for up to 32 bytes, and prepares
-/// tables for each longer search.
+/// A faster [`str::contains`] for a part that is rarely there.
+///
+/// The standard library uses SIMD for parts of up to 32 bytes, but builds tables for longer ones, so the first 32 are tried first.
 pub fn has_part(text: &str, part: &str) -> bool {
     text.len() >= part.len()
         && part.get(..32).is_none_or(|start| text.contains(start))

@@ -11,13 +11,13 @@ use std::sync::OnceLock;
 #[derive(Debug, Deserialize)]
 #[serde(try_from = "String")]
 pub struct Pattern {
-    /// As it is written.
+    /// The source text.
     pub written: String,
-    /// Each match has one of these, in lower case. Empty where no words are certain.
+    /// Every match contains one of these lowercase phrases. Empty if no words are certain.
     pub phrases: Vec<String>,
     /// The length of its shortest match.
     pub length: usize,
-    /// What it is, if it needs no regular expression.
+    /// Set if the pattern needs no regular expression.
     literal: Option<Literal>,
     regex: OnceLock<Result<Regex, regex::Error>>,
 }
@@ -28,25 +28,22 @@ impl TryFrom<String> for Pattern {
     fn try_from(written: String) -> Result<Self, String> {
         // Most patterns are words, and parsing them all would take a twentieth of a run.
         if let Some(literal) = Literal::parse(&written) {
-            let (phrases, length) = (
-                vec![literal.words.to_ascii_lowercase()],
-                literal.words.len(),
-            );
             return Ok(Self {
                 written,
-                phrases,
-                length,
+                phrases: vec![literal.words.to_ascii_lowercase()],
+                length: literal.words.len(),
                 literal: Some(literal),
                 regex: OnceLock::new(),
             });
         }
+
         let hir = regex_syntax::parse(&written).map_err(|error| match error {
             regex_syntax::Error::Parse(error) => {
                 format!("not a regular expression: {}", error.kind())
             }
             other => format!("not a regular expression: {other}"),
         })?;
-        let phrases = phrases(&hir).unwrap_or_default();
+        let phrases = required_phrases(&hir).unwrap_or_default();
         let length = hir.properties().minimum_len().unwrap_or(0);
         Ok(Self {
             written,
@@ -61,24 +58,26 @@ impl TryFrom<String> for Pattern {
 impl Pattern {
     /// The compiled expression; `None` for plain words.
     pub fn regex(&self) -> Option<&Result<Regex, regex::Error>> {
-        let compile = || {
-            RegexBuilder::new(&self.written)
-                .case_insensitive(true)
-                .dot_matches_new_line(true)
-                .build()
-        };
-        self.literal
-            .is_none()
-            .then(|| self.regex.get_or_init(compile))
+        if self.literal.is_some() {
+            return None;
+        }
+        Some(self.regex.get_or_init(|| self.compile()))
     }
 
-    /// What it matches, if that is only words. They are in lower case, unless the case counts.
+    fn compile(&self) -> Result<Regex, regex::Error> {
+        RegexBuilder::new(&self.written)
+            .case_insensitive(true)
+            .dot_matches_new_line(true)
+            .build()
+    }
+
+    /// The words of a literal pattern. They are in lower case, unless the pattern is case-sensitive.
     pub fn words(&self) -> Option<&str> {
         self.literal.as_ref().map(|literal| literal.words.as_str())
     }
 
-    /// The form of the text that matches.
-    fn form<'t>(&self, text: &'t Text) -> Option<&'t str> {
+    /// Returns the text as given if that matches, or else its unwrapped form if that does.
+    fn matching_form<'t>(&self, text: &'t Text) -> Option<&'t str> {
         if self.is_in_form(&text.given) {
             return Some(&text.given.written);
         }
@@ -92,6 +91,7 @@ impl Pattern {
         if let Some(literal) = &self.literal {
             return literal.is_in(form);
         }
+
         let has_phrase = self.phrases.is_empty()
             || self
                 .phrases
@@ -100,60 +100,60 @@ impl Pattern {
         has_phrase && matches!(self.regex(), Some(Ok(regex)) if regex.is_match(&form.written))
     }
 
-    /// What the group with this name matches in a line.
+    /// Captures the group with this name in a line.
     pub fn value<'t>(&self, name: &str, line: &'t str) -> Option<&'t str> {
-        Some(
-            self.regex()?
-                .as_ref()
-                .ok()?
-                .captures(line)?
-                .name(name)?
-                .as_str(),
-        )
+        let regex = self.regex()?.as_ref().ok()?;
+        let group = regex.captures(line)?.name(name)?;
+        Some(group.as_str())
     }
 
-    /// Whether it matches a text.
     pub fn matches(&self, text: &str) -> bool {
         self.is_in(&Text::of(text))
     }
 
-    /// Whether it matches a prepared text.
+    /// Like [`Self::matches`], for a prepared text.
     pub fn is_in(&self, text: &Text) -> bool {
-        self.form(text).is_some()
+        self.matching_form(text).is_some()
     }
 
-    /// What its named groups match in a text.
+    /// Captures all named groups, as pairs of name and value.
     pub fn values<'a>(&'a self, text: &'a Text) -> Vec<(&'a str, &'a str)> {
-        let Some((form, Ok(regex))) = self.form(text).and_then(|form| Some((form, self.regex()?)))
-        else {
-            return Vec::new();
-        };
-        let found = regex.captures(form);
-        let value = |name| Some((name, found.as_ref()?.name(name)?.as_str()));
-        regex.capture_names().flatten().filter_map(value).collect()
+        let mut values = Vec::new();
+        if let Some(form) = self.matching_form(text)
+            && let Some(Ok(regex)) = self.regex()
+            && let Some(captures) = regex.captures(form)
+        {
+            for name in regex.capture_names().flatten() {
+                if let Some(group) = captures.name(name) {
+                    values.push((name, group.as_str()));
+                }
+            }
+        }
+        values
     }
 }
 
-/// Phrases of which each match has one.
-fn phrases(hir: &Hir) -> Option<Vec<String>> {
+/// Finds phrases of which every match must contain at least one.
+fn required_phrases(hir: &Hir) -> Option<Vec<String>> {
     match hir.kind() {
-        // Only ASCII letters are put in lower case.
+        // Texts are only lowercased as ASCII, so other letters cannot be compared.
         HirKind::Literal(words) if words.0.is_ascii() => {
             Some(vec![String::from_utf8_lossy(&words.0).to_ascii_lowercase()])
         }
-        HirKind::Capture(group) => phrases(&group.sub),
-        HirKind::Repetition(repeated) if repeated.min > 0 => phrases(&repeated.sub),
+        HirKind::Capture(group) => required_phrases(&group.sub),
+        HirKind::Repetition(repeated) if repeated.min > 0 => required_phrases(&repeated.sub),
+        // Any part would do. The one whose shortest phrase is longest rules out the most texts.
         HirKind::Concat(parts) => parts
             .iter()
-            .filter_map(phrases)
-            .max_by_key(|all| all.iter().map(String::len).min()),
-        HirKind::Alternation(cases) => Some(
-            cases
-                .iter()
-                .map(phrases)
-                .collect::<Option<Vec<_>>>()?
-                .concat(),
-        ),
+            .filter_map(required_phrases)
+            .max_by_key(|phrases| phrases.iter().map(String::len).min()),
+        HirKind::Alternation(cases) => {
+            let mut phrases = Vec::new();
+            for case in cases {
+                phrases.extend(required_phrases(case)?);
+            }
+            Some(phrases)
+        }
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 use crate::{Pattern, Text};
 use serde::Deserialize;
 
-/// Several wordings of one thing.
+/// The patterns for one message, in all its wordings.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Row<Kind = ()> {
@@ -19,9 +19,9 @@ pub struct Row<Kind = ()> {
     pub unless: Vec<Pattern>,
     /// What the text means to a person, as a clause.
     pub cause: Option<String>,
-    /// Where its words are from.
+    /// Where the wording of the message comes from.
     pub source: String,
-    /// Texts that select it.
+    /// Texts that must select this row.
     pub samples: Vec<String>,
 }
 
@@ -41,12 +41,11 @@ impl<Kind> Row<Kind> {
             .find(|row| selects(&text, &row.patterns, &row.also, &row.unless))
     }
 
-    /// Whether a line selects it.
     pub fn matches(&self, line: &str) -> bool {
         selects(&Text::line(line), &self.patterns, &self.also, &self.unless)
     }
 
-    /// The words of those patterns that are only words, for a search in bulk.
+    /// The words of the literal patterns, for searching a whole log at once.
     pub fn words(&self) -> impl Iterator<Item = &str> {
         self.patterns.iter().filter_map(Pattern::words)
     }

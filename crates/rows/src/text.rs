@@ -3,10 +3,9 @@
 use std::borrow::Cow;
 use std::cell::OnceCell;
 
-/// What patterns are matched against.
 pub struct Text<'t> {
     pub(crate) given: Form<'t>,
-    /// On one line, if it has several.
+    /// The text joined into one line, if it has several.
     pub(crate) unwrapped: Option<Form<'t>>,
 }
 
