@@ -1,112 +1,144 @@
-//! One file of the journal, as <https://systemd.io/JOURNAL_FILE_FORMAT> has it.
+//! Reads one journal file, in the format of <https://systemd.io/JOURNAL_FILE_FORMAT>.
 //!
-//! Nothing in the file is relied on, for journald may be writing to it or may have died doing so. A number beyond
-//! the end of its object reads as zero, which in this format stands for nothing. Objects are only ever appended,
-//! so a chain that leads back is broken.
+//! Nothing in the file is trusted, because journald may be writing to it or may have died doing so. A number beyond the end of
+//! its object reads as zero, which means "none" in this format. Objects are only ever appended, so a chain that points backwards
+//! is broken.
 
 use super::hash;
-use super::payload::unpacked;
+use super::payload::decompress;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
-/// The most one object may have; only the entry arrays of huge journals come near.
+/// Only the entry arrays of huge journals come near this limit.
 const MAX_OBJECT_BYTES: u64 = 32 << 20;
 
 /// Most objects are smaller than this, and then one read is enough.
-const USUAL: usize = 512;
+const USUAL_OBJECT_BYTES: usize = 512;
 
 /// How much is read at a time.
-const BLOCK: u64 = 32 << 10;
+const BLOCK_BYTES: u64 = 32 << 10;
 
 /// The types of objects.
 const DATA: u8 = 1;
 const ENTRY: u8 = 3;
 const ENTRY_ARRAY: u8 = 6;
 
-/// Flags of the header: what a reader has to know to read the file.
+/// The incompatible flags of the header. A file with an unknown one cannot be read.
 const KEYED_HASH: u32 = 1 << 2;
 const COMPACT: u32 = 1 << 4;
-const KNOWN: u32 = (1 << 5) - 1;
+const KNOWN_FLAGS: u32 = (1 << 5) - 1;
+
+// The offsets of fields, in the file's header and in each type of object.
+const HEADER_FLAGS: usize = 8;
+const HEADER_FILE_ID: Range<usize> = 24..40;
+const HEADER_HASH_TABLE_OFFSET: usize = 104;
+const HEADER_HASH_TABLE_SIZE: usize = 112;
+const HEADER_NEWEST_TIME: usize = 192;
+const OBJECT_FLAGS: usize = 1;
+const OBJECT_SIZE: usize = 8;
+const DATA_HASH: usize = 16;
+const DATA_NEXT_IN_BUCKET: usize = 24;
+const DATA_FIRST_ENTRY: usize = 40;
+const DATA_ENTRY_ARRAY: usize = 48;
+const ENTRY_TIME: usize = 24;
+const ENTRY_ITEMS: usize = 64;
+const ARRAY_NEXT: usize = 16;
+const ARRAY_ITEMS: usize = 24;
+
+const BUCKET_BYTES: u64 = 16;
 
 /// One file of the journal.
 #[derive(Debug)]
 pub struct JournalFile {
     file: File,
     size: u64,
-    /// What sets the file apart from all others.
+    /// The unique ID of the file.
     pub id: [u8; 16],
     /// When its newest entry was written, in microseconds.
     pub newest: u64,
     flags: u32,
     hash_table: u64,
     buckets: u64,
-    /// The block that was read last, and its number.
-    near: RefCell<(u64, Vec<u8>)>,
+    /// The index and the content of the block that was read last.
+    cached_block: RefCell<(u64, Vec<u8>)>,
 }
 
 impl JournalFile {
-    /// Opens a file of a journal; one that is something else, or of a newer format, is an error.
+    /// Reads the header. Fails if the file is not a journal, or has a newer format.
     pub fn open(file: File) -> io::Result<Self> {
         let size = file.metadata()?.len();
         let mut header = [0; 208];
         file.read_exact_at(&mut header, 0)?;
         if !header.starts_with(b"LPKSHHRH") {
-            return Err(flaw("it is no journal", 0));
+            return Err(invalid_data("it is no journal", 0));
         }
-        let flags = number(&header, 8) >> 32;
+
+        // The compatible flags are in the low half, and the incompatible ones in the high half.
+        let flags = read_number(&header, HEADER_FLAGS) >> 32;
         let flags = u32::try_from(flags).unwrap_or(u32::MAX);
-        if flags & !KNOWN != 0 {
-            return Err(flaw("it is of a kind that this program does not know", 12));
+        if flags & !KNOWN_FLAGS != 0 {
+            return Err(invalid_data(
+                "it is of a kind that this program does not know",
+                12,
+            ));
         }
+
         let mut id = [0; 16];
-        id.copy_from_slice(&header[24..40]);
-        let buckets = number(&header, 112) / 16;
-        let newest = number(&header, 192);
-        let near = RefCell::new((u64::MAX, Vec::new()));
+        id.copy_from_slice(&header[HEADER_FILE_ID]);
+        let buckets = read_number(&header, HEADER_HASH_TABLE_SIZE) / BUCKET_BYTES;
+        let newest = read_number(&header, HEADER_NEWEST_TIME);
+        let cached_block = RefCell::new((u64::MAX, Vec::new()));
         Ok(Self {
             file,
             size,
             id,
             newest,
             flags,
-            hash_table: number(&header, 104),
+            hash_table: read_number(&header, HEADER_HASH_TABLE_OFFSET),
             buckets,
-            near,
+            cached_block,
         })
     }
 
-    /// Adds the entries that have the value, given as `FIELD=value`, from the oldest to the newest. They are added
-    /// as far as they can be found.
+    /// Appends the offsets of the entries that have `FIELD=value`, from the oldest to the newest.
+    ///
+    /// If the file is damaged, `entries` keeps those that were found before the error.
     pub fn entries_with(&self, value: &str, entries: &mut Vec<u64>) -> io::Result<()> {
-        let Some(data) = self.find(value.as_bytes())? else {
+        let Some(data) = self.find_data_object(value.as_bytes())? else {
             return Ok(());
         };
-        // The first entry has its place in the object itself.
-        entries.push(number(&data, 40));
-        let mut at = number(&data, 48);
-        while at != 0 {
-            let array = self.object(at, ENTRY_ARRAY)?;
-            let width = if self.is(COMPACT) { 4 } else { 8 };
+
+        // The data object holds its first entry itself, and points to a chain of arrays with the others.
+        entries.push(read_number(&data, DATA_FIRST_ENTRY));
+        let mut offset = read_number(&data, DATA_ENTRY_ARRAY);
+        while offset != 0 {
+            let array = self.read_object(offset, ENTRY_ARRAY)?;
+            let width = if self.has_flag(COMPACT) { 4 } else { 8 };
             let items = array
-                .get(24..)
+                .get(ARRAY_ITEMS..)
                 .unwrap_or_default()
                 .chunks_exact(width)
-                .map(|item| number(item, 0));
+                .map(|item| read_number(item, 0));
             entries.extend(items.take_while(|entry| *entry != 0));
+
             // An entry has 64 bytes at least.
             if entries.len() as u64 > self.size / 64 {
-                return Err(flaw("more entries are listed than the file can hold", at));
+                return Err(invalid_data(
+                    "more entries are listed than the file can hold",
+                    offset,
+                ));
             }
-            at = onward(at, number(&array, 16))?;
+            offset = follow_link(offset, read_number(&array, ARRAY_NEXT))?;
         }
         Ok(())
     }
 
-    /// The object that holds the value, where there is one.
-    fn find(&self, value: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let hash = if self.is(KEYED_HASH) {
+    /// Looks up the data object of a value in the hash table.
+    fn find_data_object(&self, value: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        let hash = if self.has_flag(KEYED_HASH) {
             hash::keyed(self.id, value)
         } else {
             hash::unkeyed(value)
@@ -114,16 +146,19 @@ impl JournalFile {
         let Some(bucket) = hash.checked_rem(self.buckets) else {
             return Ok(None);
         };
+
         let mut head = [0; 8];
-        self.file
-            .read_exact_at(&mut head, self.hash_table.saturating_add(bucket * 16))?;
-        let mut at = u64::from_le_bytes(head);
-        while at != 0 {
-            let data = self.object(at, DATA)?;
-            if number(&data, 16) == hash && *self.value(&data)? == *value {
+        self.file.read_exact_at(
+            &mut head,
+            self.hash_table.saturating_add(bucket * BUCKET_BYTES),
+        )?;
+        let mut offset = u64::from_le_bytes(head);
+        while offset != 0 {
+            let data = self.read_object(offset, DATA)?;
+            if read_number(&data, DATA_HASH) == hash && *self.payload(&data)? == *value {
                 return Ok(Some(data));
             }
-            at = onward(at, number(&data, 24))?;
+            offset = follow_link(offset, read_number(&data, DATA_NEXT_IN_BUCKET))?;
         }
         Ok(None)
     }
@@ -133,102 +168,108 @@ impl JournalFile {
         let mut object = [0; 64];
         let read = self.read_at(&mut object, entry)?;
         if object[0] != ENTRY || read < object.len() {
-            return Err(flaw("there is no entry where one should be", entry));
+            return Err(invalid_data("there is no entry where one should be", entry));
         }
-        Ok(number(&object, 24))
+        Ok(read_number(&object, ENTRY_TIME))
     }
 
-    /// Where the fields of the entry are.
+    /// The offsets of an entry's fields, for [`Self::field`].
     pub fn fields(&self, entry: u64) -> io::Result<Vec<u64>> {
-        let object = self.object(entry, ENTRY)?;
-        let items = object.get(64..).unwrap_or_default();
-        Ok(if self.is(COMPACT) {
-            items.chunks_exact(4).map(|item| number(item, 0)).collect()
-        } else {
-            // Behind each stands its hash.
-            items.chunks_exact(16).map(|item| number(item, 0)).collect()
-        })
+        let object = self.read_object(entry, ENTRY)?;
+        let items = object.get(ENTRY_ITEMS..).unwrap_or_default();
+        // In the regular format, each offset is followed by a hash.
+        let width = if self.has_flag(COMPACT) { 4 } else { 16 };
+        Ok(items
+            .chunks_exact(width)
+            .map(|item| read_number(item, 0))
+            .collect())
     }
 
     /// Reads a field, as `FIELD=value`.
-    pub fn field(&self, at: u64) -> io::Result<Vec<u8>> {
-        let object = self.object(at, DATA)?;
-        Ok(self.value(&object)?.into_owned())
+    pub fn field(&self, offset: u64) -> io::Result<Vec<u8>> {
+        let object = self.read_object(offset, DATA)?;
+        Ok(self.payload(&object)?.into_owned())
     }
 
-    fn value<'a>(&self, data: &'a [u8]) -> io::Result<std::borrow::Cow<'a, [u8]>> {
-        let start = if self.is(COMPACT) { 72 } else { 64 };
-        unpacked(
-            data.get(1).copied().unwrap_or_default(),
+    fn payload<'a>(&self, data: &'a [u8]) -> io::Result<std::borrow::Cow<'a, [u8]>> {
+        let start = if self.has_flag(COMPACT) { 72 } else { 64 };
+        decompress(
+            data.get(OBJECT_FLAGS).copied().unwrap_or_default(),
             data.get(start..).unwrap_or_default(),
         )
     }
 
     /// Reads a whole object, which has to be of this type.
-    fn object(&self, at: u64, kind: u8) -> io::Result<Vec<u8>> {
-        let mut object = vec![0; USUAL];
-        let read = self.read_at(&mut object, at)?;
-        let size = number(&object, 8);
-        if !at.is_multiple_of(8) || object[0] != kind || read < 16 {
-            return Err(flaw("there is no such object", at));
+    fn read_object(&self, offset: u64, kind: u8) -> io::Result<Vec<u8>> {
+        let mut object = vec![0; USUAL_OBJECT_BYTES];
+        let read = self.read_at(&mut object, offset)?;
+        let size = read_number(&object, OBJECT_SIZE);
+        if !offset.is_multiple_of(8) || object[0] != kind || read < 16 {
+            return Err(invalid_data("there is no such object", offset));
         }
         if !(16..=MAX_OBJECT_BYTES).contains(&size)
-            || at.checked_add(size).is_none_or(|end| end > self.size)
+            || offset.checked_add(size).is_none_or(|end| end > self.size)
         {
-            return Err(flaw("an object has an impossible size", at));
+            return Err(invalid_data("an object has an impossible size", offset));
         }
+
         let size = size as usize;
         object.resize(size, 0);
         if size > read {
-            self.file.read_exact_at(&mut object, at)?;
+            self.file.read_exact_at(&mut object, offset)?;
         }
         Ok(object)
     }
 
-    /// Reads what the file has there. What one entry leads to is mostly near it, so that one system call serves many reads.
-    fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
-        let mut near = self.near.borrow_mut();
-        let (number, block) = &mut *near;
-        if *number != at / BLOCK {
-            *number = u64::MAX;
-            block.resize(BLOCK as usize, 0);
-            let read = self.file.read_at(block, at - at % BLOCK)?;
+    /// Reads through a cache of one block. The objects of an entry are mostly near it, so one system call serves many reads.
+    fn read_at(&self, into: &mut [u8], offset: u64) -> io::Result<usize> {
+        let mut cached_block = self.cached_block.borrow_mut();
+        let (block_index, block) = &mut *cached_block;
+        if *block_index != offset / BLOCK_BYTES {
+            // The cache must be invalid if the read fails.
+            *block_index = u64::MAX;
+            block.resize(BLOCK_BYTES as usize, 0);
+            let read = self.file.read_at(block, offset - offset % BLOCK_BYTES)?;
             block.truncate(read);
-            *number = at / BLOCK;
+            *block_index = offset / BLOCK_BYTES;
         }
+
         match block
-            .get((at % BLOCK) as usize..)
+            .get((offset % BLOCK_BYTES) as usize..)
             .and_then(|rest| rest.get(..into.len()))
         {
             Some(bytes) => into.copy_from_slice(bytes),
-            None => return self.file.read_at(into, at),
+            None => return self.file.read_at(into, offset),
         }
         Ok(into.len())
     }
 
-    fn is(&self, flag: u32) -> bool {
+    fn has_flag(&self, flag: u32) -> bool {
         self.flags & flag != 0
     }
 }
 
-/// The next object of a chain.
-fn onward(from: u64, to: u64) -> io::Result<u64> {
+/// Returns the offset `to` of the next object in a chain, unless it points backwards.
+fn follow_link(from: u64, to: u64) -> io::Result<u64> {
     if to != 0 && to <= from {
-        return Err(flaw("a chain of objects leads back", from));
+        return Err(invalid_data("a chain of objects leads back", from));
     }
     Ok(to)
 }
 
-/// A number of eight bytes, or of fewer where no more are left.
-pub(super) fn number(bytes: &[u8], at: usize) -> u64 {
-    let bytes = bytes.get(at..).unwrap_or_default();
+/// Reads a little-endian number of eight bytes, or of fewer if no more are left.
+pub(super) fn read_number(bytes: &[u8], offset: usize) -> u64 {
+    let bytes = bytes.get(offset..).unwrap_or_default();
     bytes
         .iter()
         .take(8)
         .rev()
-        .fold(0, |number, byte| number << 8 | u64::from(*byte))
+        .fold(0, |value, byte| (value << 8) | u64::from(*byte))
 }
 
-fn flaw(what: &str, at: u64) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{what}, at byte {at}"))
+fn invalid_data(what: &str, offset: u64) -> io::Error {
+    io::Error::new(
+        io::ErrorKind::InvalidData,
+        format!("{what}, at byte {offset}"),
+    )
 }

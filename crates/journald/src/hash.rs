@@ -1,9 +1,10 @@
-//! How a journal finds the object that holds some value.
+//! The hash functions of a journal's table of values.
 
-/// The hash of a value in a journal whose hashes have a key, which all have since systemd 246.
+/// The hash of journals since systemd 246.
 pub(super) fn keyed(key: [u8; 16], value: &[u8]) -> u64 {
-    let [first, second] = [0, 8].map(|at| super::file::number(&key, at));
-    sip(first, second, value)
+    let first = super::file::read_number(&key, 0);
+    let second = super::file::read_number(&key, 8);
+    siphash(first, second, value)
 }
 
 /// SipHash-2-4.
@@ -11,7 +12,7 @@ pub(super) fn keyed(key: [u8; 16], value: &[u8]) -> u64 {
     deprecated,
     reason = "what replaced it in std may change its algorithm, and a file format cannot"
 )]
-fn sip(first: u64, second: u64, value: &[u8]) -> u64 {
+fn siphash(first: u64, second: u64, value: &[u8]) -> u64 {
     use std::hash::{Hasher, SipHasher};
     let mut hasher = SipHasher::new_with_keys(first, second);
     hasher.write(value);
@@ -34,7 +35,7 @@ pub(super) fn unkeyed(value: &[u8]) -> u64 {
             None => finish(&mut state),
         }
     }
-    u64::from(state[2]) << 32 | u64::from(state[1])
+    (u64::from(state[2]) << 32) | u64::from(state[1])
 }
 
 fn mix([a, b, c]: &mut [u32; 3]) {

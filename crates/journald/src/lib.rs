@@ -1,4 +1,6 @@
-//! Reads the files of systemd-journald without systemd: its libraries need not be here, and nothing is run.
+//! Reads the files of systemd-journald, without systemd's libraries and without running a program.
+//!
+//! [`JournalFile`] finds entries by the value of a field, and reads as much of a damaged file as it can.
 //!
 //! ```no_run
 //! # fn main() -> std::io::Result<()> {

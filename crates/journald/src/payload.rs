@@ -12,7 +12,7 @@ const LZ4: u8 = 2;
 const ZSTD: u8 = 4;
 
 /// Decompresses a value with the method that the `flags` of its object name.
-pub(super) fn unpacked(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
+pub(super) fn decompress(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
     let invalid_data = |message| io::Error::new(io::ErrorKind::InvalidData, message);
     match flags & (XZ | LZ4 | ZSTD) {
         0 => Ok(packed.into()),
@@ -55,11 +55,11 @@ mod tests {
         // Two literals, four and six more of them from two back, and one literal.
         let block = [0x26, b'a', b'b', 2, 0, 0x10, b'c'];
         assert_eq!(
-            unpacked(LZ4, &packed(13, &block)).unwrap(),
+            decompress(LZ4, &packed(13, &block)).unwrap(),
             &b"ababababababc"[..]
         );
         let long = [[0x1f, b'a', 1, 0, 255, 255, 0].as_slice(), &[0]].concat();
-        assert_eq!(unpacked(LZ4, &packed(530, &long)).unwrap().len(), 530);
+        assert_eq!(decompress(LZ4, &packed(530, &long)).unwrap().len(), 530);
         for (size, block) in [
             (12, &block[..]),
             (14, &block),
@@ -71,12 +71,12 @@ mod tests {
             (1, &[]),
         ] {
             assert!(
-                unpacked(LZ4, &packed(size, block)).is_err(),
+                decompress(LZ4, &packed(size, block)).is_err(),
                 "{size} {block:?}"
             );
         }
-        assert!(unpacked(LZ4, b"short").is_err());
-        assert!(unpacked(ZSTD, b"not zstd").is_err());
-        assert!(unpacked(LZ4 | ZSTD, b"both").is_err());
+        assert!(decompress(LZ4, b"short").is_err());
+        assert!(decompress(ZSTD, b"not zstd").is_err());
+        assert!(decompress(LZ4 | ZSTD, b"both").is_err());
     }
 }
