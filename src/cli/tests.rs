@@ -1,5 +1,4 @@
 use super::*;
-use clap::CommandFactory as _;
 
 fn parsed(words: &[&str]) -> Result<Command, String> {
     let words = std::iter::once("swarm-doctor")

@@ -56,6 +56,7 @@ fn no_parts_import_each_other_in_a_circle() {
         "crates/facts/src",
         "crates/model/src",
         "crates/diagnosis/src",
+        "crates/fix/src",
     ] {
         let left = in_circles(imports(source));
         assert!(left.is_empty(), "a circle in {source} is among {left:?}");

@@ -345,16 +345,16 @@ fn build_packet(
 }
 
 /// The addresses, interfaces and routes of this node.
-struct LocalEnd<'address> {
+struct LocalEnd<'a> {
     addr: Option<IpAddr>,
-    interfaces: &'address [Interface],
-    routes: &'address [Route],
+    interfaces: &'a [Interface],
+    routes: &'a [Route],
     /// Empty if the neighbour table is unknown.
-    neighbours: &'address [Neighbour],
+    neighbours: &'a [Neighbour],
 }
 
-impl<'address> LocalEnd<'address> {
-    fn new(host: &'address Host, addr: Option<IpAddr>) -> Result<Self, Gap> {
+impl<'a> LocalEnd<'a> {
+    fn new(host: &'a Host, addr: Option<IpAddr>) -> Result<Self, Gap> {
         let interfaces = &host.interfaces.get()?.value;
         let routes = &host.routes.get()?.value;
         Ok(Self {
