@@ -11,14 +11,14 @@ check! {
     /// The managers refused to create or change a service, secret or config because of what was asked.
     ///
     /// ## Why it matters
-    /// `docker stack deploy` ends at the first refusal: what comes after it in the file is not created or updated. The same
-    /// request is refused each time.
+    /// `docker stack deploy` stops at the first refusal, so the rest of the file is not created or updated. Trying again does
+    /// not help.
     ///
     /// ## How to fix it
     /// Correct what the finding names, and deploy again. `swarm-doctor preflight --stack FILE` finds the line in the file.
     ///
     /// ## When it is wrong
-    /// When the deployment was corrected since. Refusals older than an hour are not reported. Newer engines log only few of them.
+    /// The deployment has been corrected since. Refusals older than an hour are not reported. Newer engines log only a few refusals.
     ///
     /// Source: swarmkit `manager/controlapi/common.go`, `service.go`, `secret.go`, `config.go`; moby `daemon/cluster/networks.go`.
     "service/change-refused": Error, "the managers refuse to create or change a service";
@@ -28,29 +28,32 @@ check! {
     for each Host: run
 }
 
-/// What the docker command writes before the answer of the engine.
-const ANSWER: &str = "Error response from daemon: ";
+/// The docker command prints this before the engine's error.
+const CLI_ERROR_PREFIX: &str = "Error response from daemon: ";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let answers = log
+
+    let cli_errors = log
         .lines
         .iter()
         .filter(|line| line.program == Program::Engine)
         .filter_map(|line| {
-            let (_, reason) = split_at_part(&line.message, ANSWER)?;
+            let (_, reason) = split_at_part(&line.message, CLI_ERROR_PREFIX)?;
             Some((line, line.at?, reason))
         });
     let refused = refused_requests(log).map(|refused| (refused.line, refused.at, refused.reason));
-    let mut seen = BTreeSet::new();
-    for (line, at, reason) in refused.chain(answers) {
+
+    let mut reported_errors = BTreeSet::new();
+    for (line, at, reason) in refused.chain(cli_errors) {
         let Some(error) = ctx.errors.find(ErrorSource::Deployment, reason) else {
             continue;
         };
-        if !is_no_older(at, now, freshness::EVENT) || !seen.insert(&error.row.id) {
+        if !is_no_older(at, now, freshness::EVENT) || !reported_errors.insert(&error.row.id) {
             continue;
         }
+
         let summary = format!("the managers refuse a deployment: {}", error.cause());
         out.report(Subject::Cluster, summary, Evidence::log(log, line))
             .known_error(&error)

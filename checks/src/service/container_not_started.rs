@@ -1,9 +1,9 @@
-use super::start_error::start_step;
+use super::tasks::start_error::start_step;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, first_sign};
-use swarm_facts::log::Line;
+use swarm_facts::log::{Line, Log};
 use swarm_facts::service::Service;
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
 use swarm_model::freshness;
 use swarm_model::phrase::because;
 use swarm_model::tasks::missing_image::is_missing_image;
@@ -18,11 +18,11 @@ check! {
     /// list of tasks; its engine logs why each of them failed.
     ///
     /// ## How to fix it
-    /// Fix on the node what the error says.
+    /// Correct the problem that the error names, on that node.
     ///
     /// ## When it is wrong
-    /// The cause was removed just now. The check wants three failures for one reason in ten minutes, the last one within
-    /// two. Where a manager was examined, `service/task-rejected` and `service/image-unavailable` judge its list of tasks.
+    /// The cause was removed a moment ago. The check needs three failures for one reason in ten minutes, the last within two
+    /// minutes. If a manager was examined, `service/task-rejected` and `service/image-unavailable` use its list of tasks instead.
     ///
     /// The service was removed in the last two minutes. A worker cannot determine that: the attempts also end when the
     /// scheduler avoids a node on which tasks fail. Run `docker service ls` on a manager.
@@ -36,106 +36,144 @@ check! {
     for each Host: run
 }
 
-/// How many failures for one reason within [`COUNTING_WINDOW`] count, if the last is not older than [`MAX_LAST_FAILURE_AGE`].
+/// A finding needs this many failures for one reason within [`COUNTING_WINDOW`], the last within [`MAX_LAST_FAILURE_AGE`].
 const MIN_FAILURES: u32 = 3;
 const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
 const MAX_LAST_FAILURE_AGE: SignedDuration = freshness::RETRIED;
 
 /// Why a container did not start.
 struct Failure {
-    /// The state, as it follows "node2 cannot start web: ".
+    /// Completes the sentence "node2 cannot start web: ...".
     state: String,
     step: Step,
     known: Option<ErrorMatch>,
 }
 
+struct RepeatedFailure<'a> {
+    failure: Failure,
+    count: u32,
+    last: &'a Line,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
+    // Other checks use a manager's list of tasks.
     if ctx.snapshot.tasks.get().is_ok() {
         return Ok(());
     }
-    let now = log.now(ctx.snapshot.taken);
-    let age = |line: &Line| line.at.map(|at| now.duration_since(at));
-    // An image that cannot be pulled and is on the node is used as it is.
-    let recent = || {
-        log.lines
-            .iter()
-            .filter(|line| age(line).is_some_and(|age| age.as_mins() <= COUNTING_WINDOW.as_mins()))
-    };
-    let without_image = tasks_without_image(recent());
-    let starts = |line: &Line| {
-        line.message == "pulling image failed"
-            && !without_image.contains(&line.fields.get("task.id"))
-    };
-    let mut by_state: BTreeMap<String, (Failure, u32, &Line)> = BTreeMap::new();
-    for line in recent().filter(|line| !starts(line)) {
-        let Some(failure) = failure(line, host, ctx) else {
-            continue;
-        };
-        let (_, count, last) = by_state
-            .entry(failure.state.clone())
-            .or_insert((failure, 0, line));
-        *count += line.repeated;
-        *last = line;
-    }
-    let lasting = by_state.into_values().filter(|(_, count, last)| {
-        let is_over =
-            last.is_task_failure() && got_to_its_image(log, last) || has_started_since(last, host);
-        !log.shows_less(*count, MIN_FAILURES)
-            && age(last).is_some_and(|age| age.as_secs() <= MAX_LAST_FAILURE_AGE.as_secs())
-            && !is_over
-    });
-    for (Failure { state, step, known }, _, last) in lasting {
-        // A container that has started since would show that the failure is over.
-        if host.ping.peek().is_some() {
-            host.containers.listed()?;
-        }
 
-        let service = match service_of(last, host) {
-            id if last.fields.get("service.id") == Some(&id) => format!("the service with ID {id}"),
-            name => name,
-        };
-        // Only a manager knows the image.
-        let ask = step
-            .commands()
-            .is_empty()
-            .then(|| step!("shared/ask-manager", Target::AnyManager));
-        let is_quoted = known
-            .as_ref()
-            .is_some_and(|known| known.claim("error").is_some());
-        let why = if is_quoted {
-            format!(": {state}")
-        } else {
-            because(&state)
-        };
-        let summary = format!("{} cannot start {service}{why}", host.name);
-        let finding = out.report(
-            Subject::Node(host.name.clone()),
-            summary,
-            Evidence::log(log, last),
-        );
-        finding.logged_service = last.fields.get("service.id").map(|id| id.as_str().into());
-        finding.known_error(&known).remedy(
-            remedy!("service/let-start", host, service)
-                .then([step])
-                .then(ask),
-        );
+    let now = log.now(ctx.snapshot.taken);
+    for repeated in count_recent_failures(log, now, host, ctx) {
+        if is_still_failing(&repeated, log, now, host) {
+            // A newer container would show that the failure is over, so the list of containers is required.
+            if host.ping.peek().is_some() {
+                host.containers.listed()?;
+            }
+            report(repeated, log, host, out);
+        }
     }
     Ok(())
 }
 
-/// Whether a container of the same service runs that is newer than the failure.
+fn count_recent_failures<'a>(
+    log: &'a Log,
+    now: Timestamp,
+    host: &Host,
+    ctx: &CheckContext<'_>,
+) -> Vec<RepeatedFailure<'a>> {
+    let recent_lines = log.lines.iter().filter(|line| {
+        line.at
+            .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins())
+    });
+    let without_image = tasks_without_image(recent_lines.clone());
+
+    let mut by_state = BTreeMap::new();
+    for line in recent_lines {
+        // A failed pull does no harm if the node already has the image.
+        if line.message == "pulling image failed"
+            && !without_image.contains(&line.fields.get("task.id"))
+        {
+            continue;
+        }
+        if let Some(failure) = parse_start_failure(line, host, ctx) {
+            let repeated = by_state
+                .entry(failure.state.clone())
+                .or_insert(RepeatedFailure {
+                    failure,
+                    count: 0,
+                    last: line,
+                });
+            repeated.count += line.repeated;
+            repeated.last = line;
+        }
+    }
+    by_state.into_values().collect()
+}
+
+fn is_still_failing(
+    repeated: &RepeatedFailure<'_>,
+    log: &Log,
+    now: Timestamp,
+    host: &Host,
+) -> bool {
+    let last = repeated.last;
+    let is_over =
+        (last.is_task_failure() && got_to_its_image(log, last)) || has_started_since(last, host);
+    let is_frequent = !log.shows_less(repeated.count, MIN_FAILURES);
+    let is_recent = last
+        .at
+        .is_some_and(|at| now.duration_since(at).as_secs() <= MAX_LAST_FAILURE_AGE.as_secs());
+    is_frequent && is_recent && !is_over
+}
+
+fn report(repeated: RepeatedFailure<'_>, log: &Sourced<Log>, host: &Host, out: &mut Findings<'_>) {
+    let Failure { state, step, known } = repeated.failure;
+    let last = repeated.last;
+    let service = match service_name_or_id(last, host) {
+        id if last.fields.get("service.id") == Some(&id) => format!("the service with ID {id}"),
+        name => name,
+    };
+
+    // Only a manager knows the image.
+    let ask = step
+        .commands()
+        .is_empty()
+        .then(|| step!("shared/ask-manager", Target::AnyManager));
+
+    let is_quoted = known
+        .as_ref()
+        .is_some_and(|known| known.claim("error").is_some());
+    let why = if is_quoted {
+        format!(": {state}")
+    } else {
+        because(&state)
+    };
+    let summary = format!("{} cannot start {service}{why}", host.name);
+
+    let finding = out.report(
+        Subject::Node(host.name.clone()),
+        summary,
+        Evidence::log(log, last),
+    );
+    finding.logged_service = last.fields.get("service.id").map(|id| id.as_str().into());
+    finding.known_error(&known).remedy(
+        remedy!("service/let-start", host, service)
+            .then([step])
+            .then(ask),
+    );
+}
+
+/// Whether a container of the same service was created after the failure, and still runs.
 fn has_started_since(failure: &Line, host: &Host) -> bool {
+    let (Some(service_id), Some(failed_at)) = (failure.fields.get("service.id"), failure.at) else {
+        return false;
+    };
+
     host.containers.items().iter().any(|container| {
-        failure
-            .fields
-            .get("service.id")
-            .is_some_and(|id| id == container.service.as_str())
-            && container.pid != 0
-            && container
-                .created
-                .zip(failure.at)
-                .is_some_and(|(created, failed)| created.as_second() >= failed.as_second())
+        let is_newer = container
+            .created
+            .is_some_and(|created| created.as_second() >= failed_at.as_second());
+        container.service.as_str() == service_id && container.pid != 0 && is_newer
     })
 }
 
@@ -153,15 +191,17 @@ fn tasks_without_image<'a>(lines: impl Iterator<Item = &'a Line>) -> BTreeSet<Op
             }
             _ => false,
         };
-        tasks.extend(lacks_image.then(|| line.fields.get("task.id")));
+        if lacks_image {
+            tasks.insert(line.fields.get("task.id"));
+        }
     }
     tasks
 }
 
-/// The failure that the line reports, if it is one to start the container of a task.
-fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> {
+fn parse_start_failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> {
     let error = line.error();
     let node = || Target::from(&host.name);
+
     match line.message.as_str() {
         // The agent cancels a start when the task is updated or removed, or the engine stops. Engine 29 logs that as a failure.
         "fatal task error"
@@ -185,7 +225,7 @@ fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> 
         "fatal task error" if !is_end_of_program(error) => {
             let known = ctx.errors.find(ErrorSource::TaskStart, error)?;
             let service = Service {
-                name: service_of(line, host),
+                name: service_name_or_id(line, host),
                 image: "IMAGE".into(),
                 ..Service::default()
             };
@@ -199,7 +239,7 @@ fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> 
     }
 }
 
-/// Whether the container had started, was removed by the engine, or lacks its image, of which an earlier line tells more.
+/// Whether the container had started, was removed by the engine, or lacks its image. An earlier line explains a missing image.
 fn is_end_of_program(error: &str) -> bool {
     let ends = [
         Kind::ProgramEnded,
@@ -210,12 +250,18 @@ fn is_end_of_program(error: &str) -> bool {
     is_missing_image(error) || first_sign(&ends, error).is_some()
 }
 
-/// The service of the task, by name if one of its containers runs here.
-fn service_of(line: &Line, host: &Host) -> String {
+/// The name of the task's service if one of its containers runs here, otherwise its ID.
+fn service_name_or_id(line: &Line, host: &Host) -> String {
     let Some(id) = line.fields.get("service.id") else {
         return "SERVICE".to_owned();
     };
-    let containers = host.containers.get().ok();
-    let known = containers.and_then(|all| all.iter().find(|one| one.service.as_str() == id));
-    known.map_or_else(|| id.clone(), |one| one.service_name.clone())
+
+    let containers = host.containers.items();
+    match containers
+        .iter()
+        .find(|container| container.service.as_str() == id)
+    {
+        Some(container) => container.service_name.clone(),
+        None => id.clone(),
+    }
 }

@@ -6,14 +6,14 @@ check! {
     /// The container of a task is paused, or a signal has stopped its program.
     ///
     /// ## Why it matters
-    /// Swarm counts such a task as running: it replaces the task neither by its state nor, without a health check, because of
-    /// its silence. Connections to the service that reach this task are accepted and get no answer.
+    /// Swarm counts such a task as running, and does not replace it unless a health check fails. Connections that reach this
+    /// task are accepted and get no answer.
     ///
     /// ## How to fix it
     /// Let the container continue, and find what stopped it: a backup or debugging script, or an operator.
     ///
     /// ## When it is wrong
-    /// While a backup pauses the container for a moment.
+    /// A backup has paused the container for a moment.
     ///
     /// Source: moby `daemon/pause.go`; moby `daemon/cluster/executor/container/controller.go` (events of a pause are ignored).
     "service/container-paused": Error, "the container of a task is paused";
@@ -27,7 +27,9 @@ check! {
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     for container in containers.iter().filter(|container| container.pid != 0) {
-        let (name, service) = (&container.name, &container.service_name);
+        let name = &container.name;
+        let service = &container.service_name;
+
         let (state, shown, command) = if container.paused {
             let command = format!("docker unpause {}", shell_quote(name));
             (
@@ -46,6 +48,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             if !netns.stopped {
                 continue;
             }
+
             let shown = format!(
                 "process {} of {name} is in the state T (stopped)",
                 container.pid
@@ -57,6 +60,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
                 command,
             )
         };
+
         let summary = format!(
             "container {name} on {} {state}, but swarm still counts its task as running",
             host.name

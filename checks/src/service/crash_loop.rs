@@ -1,7 +1,7 @@
-use super::exit::{Exit, container};
+use super::tasks::exit::{Exit, find_exited_container};
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::service::{Changed, RestartCondition, Service, Task};
-use swarm_facts::{NodeName, SignedDuration, TaskState};
+use swarm_facts::{NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::phrase::{because, join_names, times};
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::remedies::roll_back::or_roll_back;
@@ -29,7 +29,7 @@ check! {
     /// time that the program needs to start.
     ///
     /// ## When it is wrong
-    /// A program that is meant to exit belongs into a job, or into a service with `--restart-condition none`. Kills from outside,
+    /// A program that is meant to exit belongs in a job, or in a service with `--restart-condition none`. Kills from outside,
     /// such as `docker rm -f`, are a warning once all tasks have run for 90 s. A task that ended with its engine or its host does not count.
     /// Neither do clean exits at least 20 s apart, if the service has no port, client or health check: they are taken for a schedule.
     ///
@@ -44,14 +44,16 @@ check! {
 
 /// The longest time from creation to exit of a task that counts as crashed.
 const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_secs(90);
-/// The same where the task itself names the cause, a failed health check or the memory limit, and where the program
-/// exits with an error.
+/// The limit for a task that exited with an error, failed its health check or reached its memory limit.
 const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
+/// The exit code after SIGKILL.
+const KILLED: i64 = 137;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
+
     for (service, vital) in services.iter().zip(ctx.service_vitals()) {
         if let Some(gap) = vital.gap()
             && ctx.state_of(service).phase == Phase::AfterCrash
@@ -70,11 +72,11 @@ struct CrashLoop<'a> {
     slots: Vec<Slot<'a>>,
     looping_slots: usize,
     /// The exits in the slot that has the most, the newest first.
-    deaths: Vec<&'a Task>,
+    exits: Vec<&'a Task>,
     last: &'a Task,
     nodes: Vec<NodeName>,
-    /// Whether its health check ended a program that exits with 0 on SIGTERM, which leaves a task without an error.
-    is_stopped: bool,
+    /// A program that exits with 0 on SIGTERM leaves no error in its task, even if a failed health check stopped it.
+    is_stopped_by_health_check: bool,
     health: Option<HealthOutput>,
     health_cause: Option<Cause>,
     exit: Exit<'a>,
@@ -86,40 +88,42 @@ impl<'a> CrashLoop<'a> {
         let is_down = is_down_for_good(service, &slots, ctx);
         let looping: Vec<Vec<&Task>> = slots
             .iter()
-            .filter_map(|slot| deaths(service, slot, is_down, ctx))
+            .filter_map(|slot| find_looping_exits(service, slot, is_down, ctx))
             .collect();
-        let deaths = looping.iter().max_by_key(|deaths| deaths.len())?.clone();
-        let last = *deaths.first()?;
+        let exits = looping.iter().max_by_key(|exits| exits.len())?.clone();
+        let last = *exits.first()?;
 
-        // The node that was examined may run another slot.
-        let all: Vec<&Task> = deaths
+        // The examined node may run another slot, so search the exits of all slots.
+        let all_exits: Vec<&Task> = exits
             .iter()
             .chain(looping.iter().flatten())
             .copied()
             .collect();
-        let crashed = container(&all, ctx);
-        let is_stopped = last.state == TaskState::Complete
+        let crashed = find_exited_container(&all_exits, ctx);
+        let is_stopped_by_health_check = last.state == TaskState::Complete
             && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
-        let health = if unhealthy(last) || is_stopped {
-            health_output(&deaths, crashed, ctx)
+        let health = if unhealthy(last) || is_stopped_by_health_check {
+            health_output(&exits, crashed, ctx)
         } else {
             None
         };
         let health_cause = health.as_ref().and_then(|health| Cause::of(&health.text));
-        // A program that waits for a name does not listen yet.
-        let waits = |cause: &Explained<'_>| {
+
+        // A program that waits for a name to resolve does not listen yet, so its health check is refused.
+        let explains_kill = |cause: &Explained<'_>| {
             matches!(health_cause, Some(Cause::Refused(_))) && cause.error.is(Kind::Unresolved)
         };
-        let exit = Exit::new(service, &all, waits, ctx);
+        let exit = Exit::new(service, &all_exits, explains_kill, ctx);
         let nodes = nodes_of(looping.iter().flatten().copied(), ctx);
+
         Some(Self {
             service,
             slots,
             looping_slots: looping.len(),
-            deaths,
+            exits,
             last,
             nodes,
-            is_stopped,
+            is_stopped_by_health_check,
             health,
             health_cause,
             exit,
@@ -127,39 +131,41 @@ impl<'a> CrashLoop<'a> {
     }
 
     fn report(self, ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> CheckResult {
-        let (services, tasks) = (ctx.snapshot.services.get()?, ctx.snapshot.tasks.get()?);
-        let (service, last) = (self.service, self.last);
-        let evidence = |task: &Task| {
-            let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
-            let error = if task.error.is_empty() {
-                "exit code 0"
-            } else {
-                &task.error
-            };
-            Evidence::value(
-                tasks,
-                format!(
-                    "task {}: {} {life} s after it was created: {error}",
-                    task.id, task.state
-                ),
-            )
-        };
+        let services = ctx.snapshot.services.get()?;
+        let tasks = ctx.snapshot.tasks.get()?;
+
+        let evidence = Evidence::value(tasks, describe_exit(self.last, ctx));
         let finding = out.report(
-            Subject::workload(&service.name),
+            Subject::workload(&self.service.name),
             self.summary(ctx),
-            evidence(last),
+            evidence,
         );
-        finding.with_all(
-            self.deaths
-                .iter()
-                .skip(1)
-                .take(2)
-                .map(|task| evidence(task)),
-        );
-        if self.may_pass(ctx) {
+        for task in self.exits.iter().skip(1).take(2) {
+            finding.with(Evidence::value(tasks, describe_exit(task, ctx)));
+        }
+        if self.may_be_temporary(ctx) {
             finding.severity(Severity::Warning);
         }
-        if service.limits.memory_bytes > 0 && last.exit_code == Some(137) && !unhealthy(last) {
+        self.add_kill_evidence(finding, services);
+        self.exit.add_evidence(finding, ctx);
+
+        if self.reason().is_some() || self.meaning_of_code().is_some() {
+            finding.depth = finding.depth.max(Depth::Meaning);
+        }
+        // The program worked until its health check was changed, so its dependencies are not to blame.
+        if unhealthy(self.last) && self.exit.began_with(&Changed::HealthCheck) {
+            finding.role.shows = &[Condition::Healthy];
+        }
+
+        finding.on_nodes(self.nodes.clone());
+        self.add_remedy(finding, ctx);
+        Ok(())
+    }
+
+    /// Shows the memory limit or the health check, if one of them may have killed the task.
+    fn add_kill_evidence(&self, finding: &mut Finding, services: &Sourced<Vec<Service>>) {
+        let Self { service, last, .. } = *self;
+        if service.limits.memory_bytes > 0 && last.exit_code == Some(KILLED) && !unhealthy(last) {
             let mib = service.limits.memory_bytes >> 20;
             finding.with(Evidence::value(
                 services,
@@ -169,47 +175,33 @@ impl<'a> CrashLoop<'a> {
                 finding.confidence(Confidence::Medium);
             }
         }
+
         if let Some(health) = &self.health {
             finding.with(health.evidence.clone());
         } else if unhealthy(last)
             && let [_, command @ ..] = &service.health_test[..]
         {
-            // Its output is on another node.
+            // The output of the health check is on another node, so show its command.
             finding.with(Evidence::value(
                 services,
                 format!("its health check: {}", command.join(" ")),
             ));
         }
-        self.exit.show(finding, ctx);
-        if self.reason().is_some() || self.meaning_of_code().is_some() {
-            finding.depth = finding.depth.max(Depth::Meaning);
-        }
-        // The program worked until its check was changed, so no fault of what it connects to is the reason.
-        if unhealthy(last) && self.exit.began_with(&Changed::HealthCheck) {
-            finding.role.shows = &[Condition::Healthy];
-        }
-        finding.on_nodes(self.nodes.clone());
-        self.add_remedy(finding, ctx);
-        Ok(())
     }
 
     fn summary(&self, ctx: &CheckContext<'_>) -> String {
-        let (what, how) = ending(
-            self.service,
-            self.last,
-            &join_names(&self.nodes),
-            self.is_stopped,
-            self.is_oom(),
-        );
+        let what = self.headline();
+        let how = self.describe_ending();
         let (why, quote) = match self.reason() {
             Some(reason) => (because(&reason), String::new()),
             None => (
                 self.meaning_of_code().map(because).unwrap_or_default(),
-                self.exit.why(),
+                self.exit.summary_suffix(),
             ),
         };
-        let mut count = times(self.deaths.len());
-        if let [last, .., first] = self.deaths[..] {
+
+        let mut count = times(self.exits.len());
+        if let [last, .., first] = self.exits[..] {
             count += &format!(
                 " in {} s",
                 seconds_since(first.created, ctx) - seconds_since(last.since, ctx)
@@ -221,6 +213,52 @@ impl<'a> CrashLoop<'a> {
         format!("{what}{why} ({how} {count}){quote}")
     }
 
+    fn fails_health_check(&self) -> bool {
+        self.is_stopped_by_health_check || unhealthy(self.last)
+    }
+
+    fn headline(&self) -> String {
+        let service = self.service;
+        let name = &service.name;
+        let nodes = join_names(&self.nodes);
+        if self.fails_health_check() {
+            return format!("{name}'s health check fails on {nodes}");
+        }
+
+        match self.last.exit_code {
+            Some(KILLED) if service.limits.memory_bytes > 0 => {
+                let limit = service.limits.memory_bytes / (1 << 20);
+                let probably = if self.is_oom() { "" } else { ", probably" };
+                format!(
+                    "{name} is killed on {nodes}{probably} by the OOM killer at its memory limit of {limit} MiB"
+                )
+            }
+            Some(KILLED) => format!("{name} is killed on {nodes}"),
+            // The task looks the same if the program exited cleanly on SIGTERM.
+            Some(0) if service.health_test.len() > 1 => {
+                format!("{name} exits on {nodes}, by itself or because its health check fails")
+            }
+            Some(0) => format!("{name} exits by itself on {nodes}"),
+            _ => format!("{name} crashes on {nodes}"),
+        }
+    }
+
+    /// How the last task ended, worded to stand before "4 times".
+    fn describe_ending(&self) -> String {
+        if self.fails_health_check() {
+            let how = if self.is_stopped_by_health_check {
+                "stopped"
+            } else {
+                "killed"
+            };
+            return format!("the engine {how} its task");
+        }
+        match self.last.exit_code {
+            Some(code) => format!("exit code {code},"),
+            None => format!("{},", self.last.error),
+        }
+    }
+
     fn reason(&self) -> Option<String> {
         if let Some(server) = self.late_server() {
             return Some(format!(
@@ -228,19 +266,19 @@ impl<'a> CrashLoop<'a> {
             ));
         }
         self.exit
-            .known()
+            .known_cause()
             .or_else(|| self.health_cause.as_ref().map(Cause::state))
     }
 
     fn meaning_of_code(&self) -> Option<&'static str> {
-        if self.is_stopped || unhealthy(self.last) {
+        if self.fails_health_check() {
             None
         } else {
-            meaning(self.last)
+            explain_exit_code(self.last)
         }
     }
 
-    /// The server that it needs, if that came up only after swarm had given up.
+    /// A server that the service needs, and that came up only after swarm had given up.
     fn late_server(&self) -> Option<&'a str> {
         let needed = self.exit.needed.as_ref()?;
         (self.is_given_up() && needed.came_after(self.last)).then_some(needed.service.name.as_str())
@@ -257,33 +295,37 @@ impl<'a> CrashLoop<'a> {
     }
 
     /// Whether the exits may end by themselves, or have ended.
-    fn may_pass(&self, ctx: &CheckContext<'_>) -> bool {
-        // A client that is deployed with its server often exits once or twice before that one answers.
-        if self.deaths.len() < 3 && !is_killed(self.last) && !self.is_given_up() {
+    fn may_be_temporary(&self, ctx: &CheckContext<'_>) -> bool {
+        // A client that is deployed with its server often exits once or twice before the server answers.
+        if self.exits.len() < 3 && !is_killed(self.last) && !self.is_given_up() {
             return true;
         }
+
         let is_steady = |slot: &Slot<'_>| {
             slot.running()
                 .is_some_and(|task| ctx.age_of(task.since) > MAX_CRASH_LIFETIME)
         };
-        let is_from_outside =
-            |task: &&Task| is_killed(task) && !is_explained(self.service, task, ctx);
-        self.deaths.iter().all(is_from_outside) && self.slots.iter().all(is_steady)
+        let is_from_outside = |task: &&Task| {
+            is_killed(task) && !is_ended_by_health_check_or_oom(self.service, task, ctx)
+        };
+        self.exits.iter().all(is_from_outside) && self.slots.iter().all(is_steady)
     }
 
     fn add_remedy(self, finding: &mut Finding, ctx: &CheckContext<'_>) {
-        let (service, is_given_up) = (self.service, self.is_given_up());
+        let service = self.service;
+        let is_given_up = self.is_given_up();
         if self.late_server().is_some() {
             finding.remedy(or_roll_back(without_limit(service), service, ctx));
             return;
         }
+
         let mut remedy = if self.exit.cause.is_none()
             && let Some(cause) = self.health_cause
         {
             finding.known_error(cause.error());
             cause.remedy(&service.name, &service.health_test)
         } else {
-            let is_examined = ctx
+            let is_node_examined = ctx
                 .snapshot
                 .hosts
                 .iter()
@@ -291,8 +333,9 @@ impl<'a> CrashLoop<'a> {
             let node = Target::manager(self.nodes.first().cloned());
             self.exit
                 .remedy(node, ctx)
-                .unwrap_or_else(|| remedy(service, self.last, is_examined, ctx))
+                .unwrap_or_else(|| general_remedy(service, self.last, is_node_examined, ctx))
         };
+
         if is_given_up {
             remedy.steps.push(step!(
                 "service/start-given-up",
@@ -309,124 +352,105 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckCon
     if slots.iter().any(|slot| slot.running().is_some()) {
         return false;
     }
+
     let last: Vec<&Task> = slots
         .iter()
         .filter_map(|slot| slot.ended().next())
         .collect();
     let is_restarting = slots.iter().any(|slot| slot.current().is_some());
-    // Tasks that fail their health check side by side say as much as one that fails it twice.
-    last.iter().filter(|task| unhealthy(task)).count() > 1
-        || is_restarting && Exit::new(service, &last, |_| false, ctx).will_repeat()
+    // Two tasks that fail their health check prove as much as one task that fails it twice.
+    let several_are_unhealthy = last.iter().filter(|task| unhealthy(task)).count() > 1;
+    several_are_unhealthy
+        || (is_restarting && Exit::new(service, &last, |_| false, ctx).will_repeat())
 }
 
 /// The exits in a row that make a loop, the newest first.
-fn deaths<'a>(
+fn find_looping_exits<'a>(
     service: &Service,
     slot: &Slot<'a>,
     is_down: bool,
     ctx: &CheckContext<'_>,
 ) -> Option<Vec<&'a Task>> {
-    let life = |task: &Task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
-    let young = |task: &&Task| {
-        let failed = task.exit_code.is_some_and(|code| code != 0);
-        let most = if failed || is_explained(service, task, ctx) {
-            MAX_EXPLAINED_CRASH_LIFETIME.as_secs()
-        } else {
-            MAX_CRASH_LIFETIME.as_secs()
-        };
-        exited(service, task, ctx)
-            && life(task) <= most
-            && ended_by(task, service, ctx) != EndedBy::Shutdown
-    };
     // Between two exits a container may fail to start at all, for example when memory is short.
-    let deaths: Vec<&Task> = slot
+    let exits: Vec<&Task> = slot
         .ended()
         .filter(|task| !never_started(task))
-        .take_while(young)
+        .take_while(|task| is_crash(service, task, ctx))
         .collect();
     if !slot.refused(ctx).is_empty() {
         return None;
     }
-    // Two kills from outside are no loop, if the next task runs.
-    let fails = |task: &&Task| {
+    let newest = exits.first()?;
+
+    // Two kills from outside are no loop if the next task runs.
+    let all_failed = exits.iter().all(|task| {
         task.state == TaskState::Failed && (slot.running().is_none() || !is_killed(task))
-    };
-    let fails_again = deaths.iter().all(fails);
-    let enough = if fails_again
-        || deaths
-            .first()
-            .is_some_and(|task| is_explained(service, task, ctx))
-    {
+    });
+    let min_exits = if all_failed || is_ended_by_health_check_or_oom(service, newest, ctx) {
         2
     } else {
         3
     };
-    if deaths.is_empty() || deaths.len() < enough && !is_down {
+    if exits.len() < min_exits && !is_down {
         return None;
     }
-    let longest = deaths.iter().map(|task| life(task)).max().unwrap_or(0);
-    // A task that outlived all before it has recovered.
-    let recovered = slot
+
+    // The slot has recovered if its task has clearly outlived the earlier ones.
+    let longest = exits
+        .iter()
+        .map(|task| lifetime_secs(task, ctx))
+        .max()
+        .unwrap_or(0);
+    let has_recovered = slot
         .running()
         .is_some_and(|task| seconds_since(task.since, ctx) > longest + longest / 2 + 10);
-    (!recovered).then_some(deaths)
+    if has_recovered { None } else { Some(exits) }
 }
 
-/// Whether a failed health check or the memory limit ended the task.
-fn is_explained(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
+fn is_crash(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
+    let has_failed = task.exit_code.is_some_and(|code| code != 0);
+    let max_lifetime = if has_failed || is_ended_by_health_check_or_oom(service, task, ctx) {
+        MAX_EXPLAINED_CRASH_LIFETIME
+    } else {
+        MAX_CRASH_LIFETIME
+    };
+
+    exited_unexpectedly(service, task, ctx)
+        && lifetime_secs(task, ctx) <= max_lifetime.as_secs()
+        && ended_by(task, service, ctx) != EndedBy::Shutdown
+}
+
+fn lifetime_secs(task: &Task, ctx: &CheckContext<'_>) -> i64 {
+    seconds_since(task.created, ctx) - seconds_since(task.since, ctx)
+}
+
+fn describe_exit(task: &Task, ctx: &CheckContext<'_>) -> String {
+    let life = lifetime_secs(task, ctx);
+    let error = if task.error.is_empty() {
+        "exit code 0"
+    } else {
+        &task.error
+    };
+    format!(
+        "task {}: {} {life} s after it was created: {error}",
+        task.id, task.state
+    )
+}
+
+fn is_ended_by_health_check_or_oom(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
     matches!(
         ended_by(task, service, ctx),
         EndedBy::HealthCheck | EndedBy::MemoryLimit
     )
 }
 
-/// Whether the program itself exited, and is meant to run.
-fn exited(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
+fn exited_unexpectedly(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
     let has_to_run =
         || service.restart == RestartCondition::Any && purpose(service, ctx) == Purpose::Run;
     shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && has_to_run())
 }
 
-/// The start of the summary, and how the task ended, as it precedes "4 times".
-fn ending(
-    service: &Service,
-    task: &Task,
-    nodes: &str,
-    is_stopped: bool,
-    is_oom: bool,
-) -> (String, String) {
-    let name = &service.name;
-    if is_stopped || unhealthy(task) {
-        let how = if is_stopped { "stopped" } else { "killed" };
-        return (
-            format!("{name}'s health check fails on {nodes}"),
-            format!("the engine {how} its task"),
-        );
-    }
-    let what = match task.exit_code {
-        Some(137) if service.limits.memory_bytes > 0 => {
-            let limit = service.limits.memory_bytes / (1 << 20);
-            let probably = if is_oom { "" } else { ", probably" };
-            format!(
-                "{name} is killed on {nodes}{probably} by the OOM killer at its memory limit of {limit} MiB"
-            )
-        }
-        Some(137) => format!("{name} is killed on {nodes}"),
-        // A program that obeys SIGTERM leaves the same task behind.
-        Some(0) if service.health_test.len() > 1 => {
-            format!("{name} exits on {nodes}, by itself or because its health check fails")
-        }
-        Some(0) => format!("{name} exits by itself on {nodes}"),
-        _ => format!("{name} crashes on {nodes}"),
-    };
-    let how = task
-        .exit_code
-        .map_or_else(|| task.error.clone(), |code| format!("exit code {code}"));
-    (what, format!("{how},"))
-}
-
-/// The cause that an exit code alone shows.
-fn meaning(task: &Task) -> Option<&'static str> {
+fn explain_exit_code(task: &Task) -> Option<&'static str> {
     match task.exit_code? {
         126 => Some("its command cannot be executed"),
         127 => Some("its command, or one in its start script, is not in the image"),
@@ -446,12 +470,9 @@ fn is_interactive(service: &Service) -> bool {
     const IMAGES: &[&str] = &[
         "alpine", "busybox", "centos", "debian", "fedora", "ubuntu", "python", "node",
     ];
-    match service
-        .command
-        .iter()
-        .chain(&service.args)
-        .collect::<Vec<_>>()[..]
-    {
+
+    let command_line: Vec<_> = service.command.iter().chain(&service.args).collect();
+    match command_line[..] {
         [] => IMAGES.contains(&swarm_facts::service::base_name(&service.image)),
         [program] => program
             .rsplit('/')
@@ -461,16 +482,27 @@ fn is_interactive(service: &Service) -> bool {
     }
 }
 
-fn remedy(service: &Service, task: &Task, is_examined: bool, ctx: &CheckContext<'_>) -> Remedy {
+fn general_remedy(
+    service: &Service,
+    task: &Task,
+    is_node_examined: bool,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     let name = &service.name;
     let stop = remedy!("service/stop-crashing", Target::AnyManager, service = name);
-    let step = match task.exit_code {
-        _ if unhealthy(task) && !is_examined => {
-            let wait = step!("service/give-start-period", Target::AnyManager, name).instead();
-            return stop.then([step!("service/see-health-output", Target::AnyManager), wait]);
+    if unhealthy(task) {
+        let wait = step!("service/give-start-period", Target::AnyManager, name);
+        if is_node_examined {
+            return stop.then([wait]);
         }
-        _ if unhealthy(task) => step!("service/give-start-period", Target::AnyManager, name),
-        Some(137) if service.limits.memory_bytes > 0 => {
+        return stop.then([
+            step!("service/see-health-output", Target::AnyManager),
+            wait.instead(),
+        ]);
+    }
+
+    let step = match task.exit_code {
+        Some(KILLED) if service.limits.memory_bytes > 0 => {
             let text = "raise the limit, or reduce the program's memory use. Raise it again if the kills continue";
             Step::update(
                 name,
@@ -485,12 +517,12 @@ fn remedy(service: &Service, task: &Task, is_examined: bool, ctx: &CheckContext<
             step!("service/give-terminal", Target::AnyManager, name)
         }
         Some(0) => step!("service/stay-in-foreground", Target::AnyManager, name),
-        _ if is_examined
+        _ if is_node_examined
             && exit_output::exited(ctx, |ended| ended.service == service.id).is_none() =>
         {
             step!("service/read-missed-lines", Target::AnyManager, name)
         }
-        _ if is_examined => step!("service/read-last-lines", Target::AnyManager, name),
+        _ if is_node_examined => step!("service/read-last-lines", Target::AnyManager, name),
         _ => {
             let steps = [
                 step!("service/read-last-lines", Target::AnyManager, name),

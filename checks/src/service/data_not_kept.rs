@@ -1,6 +1,6 @@
-use swarm_facts::Host;
-use swarm_facts::connection::AnonymousVolume;
+use swarm_facts::connection::{AnonymousVolume, Client};
 use swarm_facts::detail::Unmounted;
+use swarm_facts::{Host, Sourced};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
@@ -29,7 +29,14 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clients = host.clients.get()?;
-    super::unread_files::of_node(clients, out);
+    super::gaps::record_unread_files_on_node(clients, out);
+
+    report_anonymous_volumes(clients, host, out);
+    report_lost_files(host, out);
+    Ok(())
+}
+
+fn report_anonymous_volumes(clients: &Sourced<Vec<Client>>, host: &Host, out: &mut Findings<'_>) {
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let Some(AnonymousVolume {
             path,
@@ -39,6 +46,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         else {
             continue;
         };
+
         let service = &client.service;
         let why = inside
             .as_ref()
@@ -48,12 +56,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             "{service} loses {path} with each new task because it is an anonymous volume{why}"
         );
         let shown = format!("{}: {source} is mounted at {path}", client.name);
-        // Local volumes are side by side, in ROOT/volumes/NAME/_data. A part of the old name keeps the new one from being in use.
-        let [_, old, all] = source.rsplitn(3, '/').collect::<Vec<_>>()[..] else {
+
+        // A local volume is stored in ROOT/volumes/NAME/_data.
+        let [_, old_name, volumes_dir] = source.rsplitn(3, '/').collect::<Vec<_>>()[..] else {
             continue;
         };
-        let volume = format!("{service}-{}", old.get(..6).unwrap_or(old));
-        let copy = format!("{all}/{volume}/_data");
+        // A part of the old name makes the new name unique.
+        let volume = format!("{service}-{}", old_name.get(..6).unwrap_or(old_name));
+        let copy = format!("{volumes_dir}/{volume}/_data");
+
         out.report(
             Subject::Service(service.clone()),
             summary,
@@ -71,15 +82,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             mount = format!("type=volume,source={volume},target={path}")
         ));
     }
-    report_lost_files(host, out);
-    Ok(())
 }
 
-/// Files that the previous task wrote outside any volume. They are looked for only if the user asks about the service.
+/// Reports files that the previous task wrote outside any volume. These are collected only if the user asks about the service.
 fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
     let Ok(details) = host.details.get() else {
         return;
     };
+
     for detail in details.iter() {
         let Some(Unmounted {
             folder,
@@ -90,6 +100,7 @@ fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
         else {
             continue;
         };
+
         let service = &detail.service;
         let shown = format!("files that its previous task left in {folder}: {files}");
         let volume = format!("{service}-{container}");
@@ -106,6 +117,7 @@ fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
             mount,
             from = format!("{container}:{folder}/.")
         );
+
         let summary = format!(
             "{service} loses {folder} with each new task because that folder is in no volume"
         );

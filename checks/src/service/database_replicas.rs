@@ -1,3 +1,4 @@
+use swarm_facts::service::Service;
 use swarm_model::apps::single_server::is_single_server;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
@@ -5,8 +6,8 @@ check! {
     /// A database has several tasks that share nothing.
     ///
     /// ## Why it matters
-    /// Each task is a server with its own data, and the VIP leads each connection to another one: rows seem to appear and vanish.
-    /// Where the tasks share one folder, the servers damage each other's files.
+    /// Each task is a server with its own data, and the VIP sends each connection to a different one, so rows seem to appear and
+    /// vanish. If the tasks share one folder, the servers damage each other's files.
     ///
     /// ## How to fix it
     /// Find the task that has the data to keep, and run only that one. For more servers use the replication of the database.
@@ -28,25 +29,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(replicas) = service.replicas.filter(|replicas| *replicas > 1) else {
             continue;
         };
-        let env = service
-            .env
-            .iter()
-            .flat_map(|(name, value)| [name.as_str(), value.as_str()]);
-        let mounts = service
-            .mounts
-            .iter()
-            .flat_map(|mount| [mount.source.as_str(), mount.target.as_str()]);
-        let words = service
-            .command
-            .iter()
-            .chain(&service.args)
-            .chain(&service.hostname)
-            .map(String::as_str);
-        if service.mounts.is_empty()
-            || !is_single_server(&service.image, env.chain(mounts).chain(words))
-        {
+        if service.mounts.is_empty() || !is_unreplicated_database(service) {
             continue;
         }
+
         let name = &service.name;
         let summary = format!(
             "{name} runs {replicas} independent database servers, so each connection reaches a different one"
@@ -67,4 +53,23 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ));
     }
     Ok(())
+}
+
+fn is_unreplicated_database(service: &Service) -> bool {
+    let env = service
+        .env
+        .iter()
+        .flat_map(|(name, value)| [name.as_str(), value.as_str()]);
+    let mounts = service
+        .mounts
+        .iter()
+        .flat_map(|mount| [mount.source.as_str(), mount.target.as_str()]);
+    let words = service
+        .command
+        .iter()
+        .chain(&service.args)
+        .chain(&service.hostname)
+        .map(String::as_str);
+
+    is_single_server(&service.image, env.chain(mounts).chain(words))
 }

@@ -2,6 +2,7 @@ mod routes;
 
 use super::serving::name_port_setting;
 use std::collections::BTreeMap;
+use swarm_facts::Host;
 use swarm_facts::service::Service;
 use swarm_model::paths::listening::ListenerMismatch;
 use swarm_model::paths::{PathFailure, Trace, client_services, report};
@@ -16,12 +17,12 @@ check! {
     /// The check takes the hosts from the environment, the command, the configuration of nginx, Caddy and HAProxy, Traefik's labels and
     /// files, mounted files, the last lines of output, and sockets that wait for an answer. It resolves and probes each from inside the
     /// container, and names the first hop that fails. For tasks on other nodes a manager reads their output and their configs.
-    /// It is an error where the program is seen to fail there, where a route of a proxy leads there, or where you ask about it.
-    /// It is also one where a running application cannot reach its only database, and where a variable misses a database that it named
-    /// before the last update, or that nothing else in its stack names.
-    /// It is a warning for any other setting alone, for one or two lines about a host that
-    /// no setting names, or for a host outside the swarm.
-    /// At an address of the container's own node it looks at the sockets and the firewall of that node.
+    /// If the target is an address of the container's own node, the check also looks at that node's sockets and firewall.
+    ///
+    /// The finding is an error if the program is seen to fail on that connection, if a proxy's route needs it, or if you ask about
+    /// it. It is also an error if a running application cannot reach its only database, or if a variable misses a database that it
+    /// named before the last update or that nothing else in its stack names. It is a warning for any other setting alone, for one
+    /// or two lines about a host that no setting names, and for a host outside the swarm.
     ///
     /// ## How to fix it
     /// Use the name of the service and the port inside its container, not `localhost` or the published port. Put both on one
@@ -43,40 +44,19 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
-    // A worker has neither list, and judges by service discovery.
-    let lists = [
-        ctx.snapshot.services.get().map(drop),
-        ctx.snapshot.tasks.get().map(drop),
-    ];
-    if let Some(gap) = lists
-        .into_iter()
-        .filter_map(Result::err)
-        .find(|gap| gap.why.is_inconclusive())
-    {
-        return Err(gap);
-    }
+    super::gaps::ensure_manager_lists_were_read(ctx)?;
     for host in &ctx.snapshot.hosts {
-        let seen = host
-            .containers
-            .get()
-            .and_then(|all| all.iter().try_for_each(|it| it.netns.get().map(drop)));
-        let gaps = [
-            seen,
-            host.networks.get().map(drop),
-            host.apps.get().map(drop),
-        ]
-        .into_iter()
-        .filter_map(Result::err);
-        gaps.filter(|gap| gap.why.is_inconclusive())
-            .for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
+        report_unread_facts(host, out);
     }
-    let mut reported = BTreeMap::new();
+
+    let mut finding_indexes = BTreeMap::new();
     for connection in ctx.connection_vitals() {
         if let (Some(gap), Part::Route(to) | Part::Dependency(to)) =
             (connection.vital.gap(), &connection.vital.part)
         {
             out.inconclusive(Subject::workload(&to.server), gap);
         }
+
         let Some(severity) = connection.severity else {
             continue;
         };
@@ -84,36 +64,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         let Some(fault) = &trace.fault else { continue };
-        // One finding says that a server is deaf or stopped, however many clients it has.
-        let (client, to) = match (fault, &trace.server) {
-            (
-                PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) | PathFailure::NoTask,
-                Some(server),
-            ) => ("", server.name),
-            (_, Some(server)) => (trace.client_service.name, server.name),
-            (PathFailure::NoSuchName(None), None) => (
-                trace
-                    .client_service
-                    .service
-                    .and_then(Service::stack)
-                    .unwrap_or(""),
-                trace.dependency.host.as_str(),
-            ),
-            (_, None) => (trace.client_service.name, trace.dependency.host.as_str()),
-        };
-        let at = *reported.entry((client, to)).or_insert(out.found.len());
-        if at == out.found.len() {
-            complete(
-                report(trace, fault, ctx, out).severity(severity),
-                trace,
-                ctx,
-            );
-        } else if let Some(first) = out.found.get_mut(at)
-            && client != trace.client_service.name
-        {
-            first.also_affects(Subject::Service(trace.client_service.name.to_owned()));
+
+        let (client, target) = grouping_key(trace, fault);
+        let index = *finding_indexes
+            .entry((client, target))
+            .or_insert(out.found.len());
+        let is_new = index == out.found.len();
+        if is_new {
+            let finding = report(trace, fault, ctx, out).severity(severity);
+            add_details(finding, trace, ctx);
+        } else if client != trace.client_service.name {
+            out.found[index].also_affects(Subject::Service(trace.client_service.name.to_owned()));
         }
-        let finding = &mut out.found[at];
+
+        let finding = &mut out.found[index];
         finding.severity = finding.severity.max(severity);
         finding.connections.push(trace.ends());
         if trace.is_forwarding() {
@@ -123,8 +87,48 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn report_unread_facts(host: &Host, out: &mut Findings<'_>) {
+    let container_gap = match host.containers.get() {
+        Ok(containers) => containers
+            .iter()
+            .find_map(|container| container.netns.get().err()),
+        Err(gap) => Some(gap),
+    };
+
+    let gaps = [
+        container_gap,
+        host.networks.get().err(),
+        host.apps.get().err(),
+    ];
+    for gap in gaps.into_iter().flatten() {
+        if gap.why.is_inconclusive() {
+            out.inconclusive(Subject::Node(host.name.clone()), gap);
+        }
+    }
+}
+
+/// Returns a client and a target. Connections with the same pair share one finding.
+fn grouping_key<'a: 'c, 'c>(trace: &Trace<'a, 'c>, fault: &PathFailure<'_>) -> (&'c str, &'c str) {
+    const ANY_CLIENT: &str = "";
+
+    let client = trace.client_service;
+    match (fault, &trace.server) {
+        // A server that is stopped, or listens on the wrong address, fails for all of its clients.
+        (
+            PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) | PathFailure::NoTask,
+            Some(server),
+        ) => (ANY_CLIENT, server.name),
+        (_, Some(server)) => (client.name, server.name),
+        (PathFailure::NoSuchName(None), None) => {
+            let stack = client.service.and_then(Service::stack);
+            (stack.unwrap_or(ANY_CLIENT), &trace.dependency.host)
+        }
+        (_, None) => (client.name, &trace.dependency.host),
+    }
+}
+
 /// Adds what is known beyond the broken hop: where packets end, the setting with the port, and the route.
-fn complete(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
+fn add_details(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
     super::lost_packet::add_reason(finding, trace, ctx);
     if let Some(PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports)))) = &trace.fault
         && let Some(server) = trace.server.as_ref().and_then(|server| server.service)

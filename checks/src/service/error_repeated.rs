@@ -1,4 +1,4 @@
-use super::reasons::{reason, refusing, with_reason};
+use super::reasons::{find_reason, find_refusing_server, with_reason};
 use super::serving::{Relayed, known_cause, remedy_for, without_time};
 use swarm_catalogue::Kind;
 use swarm_facts::SignedDuration;
@@ -16,10 +16,10 @@ check! {
     ///
     /// ## Why it matters
     /// A program that retries instead of exiting stays at 1/1 while it does no work: its password is refused, or it may not use the
-    /// socket of the engine. The check knows the same errors as `service/crash-loop` and `explain`, and wants three in five minutes.
-    /// It is an error where the program cannot reach what it needs, or where its clients keep failing too; then once is enough. An error that
-    /// is not known is an info, unless the task missed its database at its start. An error that comes from a database leads to
-    /// that database, its last update and its volume.
+    /// socket of the engine. The check knows the same errors as `service/crash-loop` and `explain`, and needs three in five minutes.
+    /// The finding is an error if the program cannot reach what it needs, or if its clients keep failing too; then one line is enough.
+    /// An unknown error is an info, unless the task could not reach its database at startup. If the error comes from a database,
+    /// the check also looks at that database, its last update and its volume.
     ///
     /// ## How to fix it
     /// Correct what the line names.
@@ -36,75 +36,146 @@ check! {
     for each Cluster: run
 }
 
+/// A service and the task whose output represents it.
+type LoggingTask<'a, 'c> = (&'c ClientService<'a>, &'a Client);
+
+struct KnownError<'a, 'c> {
+    client_service: &'c ClientService<'a>,
+    client: &'a Client,
+    cause: Explained<'a>,
+    is_repeated: bool,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let client_services = client_services(ctx, |subject, gap| out.inconclusive(subject, gap));
-    let tasks = client_services
+    let tasks = tasks_with_errors(&client_services);
+    let mut repeating = tasks.clone();
+    repeating.retain(|(_, client)| !client.repeated.is_empty());
+
+    let mut explained = Vec::new();
+    for (client_service, client) in tasks {
+        let Some(error) = KnownError::find(client_service, client, ctx) else {
+            continue;
+        };
+        if !error.is_repeated && error.cause.error.is(Kind::RequestLimit) {
+            error.report_rejected_request(ctx, out);
+        } else {
+            explained.extend(error.report(&repeating, ctx, out));
+        }
+    }
+
+    for (client_service, client) in repeating {
+        if !explained.contains(&client_service.name) && !is_database(client_service, ctx) {
+            report_unknown_error(client_service, client, ctx, out);
+        }
+    }
+    Ok(())
+}
+
+/// Picks one task of each service, and prefers one that repeats its error.
+fn tasks_with_errors<'a, 'c>(client_services: &'c [ClientService<'a>]) -> Vec<LoggingTask<'a, 'c>> {
+    let mut tasks: Vec<_> = client_services
         .iter()
-        .filter_map(|client_service| Some((client_service, client_service.log_source?.0)));
-    let mut tasks: Vec<_> = tasks
-        .filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty())
+        .filter_map(|client_service| Some((client_service, client_service.log_source?.0)))
+        .filter(|(_, client)| !client.repeated.is_empty() || !client.errors.is_empty())
         .collect();
     tasks.sort_by_key(|(client_service, client)| (client_service.name, client.repeated.is_empty()));
     tasks.dedup_by_key(|(client_service, _)| client_service.name);
-    let repeating = || {
-        tasks
+    tasks
+}
+
+impl<'a, 'c> KnownError<'a, 'c> {
+    /// Finds an error that the task repeats, or else one that matters even if it was written once.
+    fn find(
+        client_service: &'c ClientService<'a>,
+        client: &'a Client,
+        ctx: &CheckContext<'_>,
+    ) -> Option<Self> {
+        // A database also logs the errors of its clients, so only errors about its own resources count.
+        if let Some(cause) = known_cause(&client.repeated, client_service, ctx)
+            && (is_about_own_resources(&cause) || !is_database(client_service, ctx))
+        {
+            return Some(Self {
+                client_service,
+                client,
+                cause,
+                is_repeated: true,
+            });
+        }
+
+        let cause = client
+            .errors
             .iter()
-            .filter(|(_, client)| !client.repeated.is_empty())
-    };
-    let mut explained = Vec::new();
-    for (client_service, client) in &tasks {
-        let Some((cause, is_repeated)) = known_error(client_service, client, ctx) else {
-            continue;
-        };
-        if !is_repeated && cause.error.is(Kind::RequestLimit) {
-            // Anyone can send such a request, and the limit may be meant.
-            let summary = format!(
-                "{} has turned a request away: {}",
-                client_service.name,
-                cause.error.cause()
-            );
-            out.report(
-                Subject::workload(client_service.name),
-                summary,
-                client_service.evidence(cause.line.to_owned()),
-            )
+            .filter_map(|line| known_cause(std::slice::from_ref(line), client_service, ctx))
+            .find(|cause| {
+                is_about_own_resources(cause)
+                    || cause.error.is(Kind::Lasting)
+                    || cause.error.is(Kind::RequestLimit)
+            })?;
+        Some(Self {
+            client_service,
+            client,
+            cause,
+            is_repeated: false,
+        })
+    }
+
+    /// This is only an info, because anyone can send such a request and the limit may be intended.
+    fn report_rejected_request(&self, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
+        let Self {
+            client_service,
+            cause,
+            ..
+        } = self;
+        let summary = format!(
+            "{} has turned a request away: {}",
+            client_service.name,
+            cause.error.cause()
+        );
+        let evidence = client_service.evidence(cause.line.to_owned());
+        out.report(Subject::workload(client_service.name), summary, evidence)
             .severity(Severity::Info)
             .known_error(&cause.error)
-            .remedy(remedy_for(&cause, client_service, ctx));
-            continue;
-        }
-        let failing: Vec<_> = repeating()
-            .filter(|(other, _)| {
-                !cause.error.is(Kind::Lasting) && needs(other, client_service.name, ctx)
-            })
-            .collect();
-        let lasts = cause.error.is(Kind::PrivateFile);
-        let is_lasting = cause.error.is(Kind::Lasting);
-        if !is_repeated && !lasts && !is_lasting && failing.is_empty() {
-            continue;
-        }
+            .remedy(remedy_for(cause, client_service, ctx));
+    }
+
+    /// Reports the error if it does harm. Returns the names of the services that the finding explains.
+    fn report(
+        &self,
+        repeating: &[LoggingTask<'a, 'c>],
+        ctx: &CheckContext<'a>,
+        out: &mut Findings<'_>,
+    ) -> Vec<&'a str> {
+        let Self {
+            client_service,
+            cause,
+            ..
+        } = self;
         let name = client_service.name;
-        let logged = format!("{}: {}", client.name, cause.line);
-        let (state, shown) = if is_lasting {
-            ("has logged an error", logged)
-        } else if is_repeated {
-            ("keeps failing", repeated(client))
-        } else if lasts {
-            ("runs without a file that it refuses", logged)
-        } else {
-            ("runs, but its clients fail", logged)
+        let failing_clients: Vec<_> = repeating
+            .iter()
+            .copied()
+            .filter(|(other, _)| !cause.error.is(Kind::Lasting) && reaches_server(other, name, ctx))
+            .collect();
+        let Some((state, shown)) = self.describe_harm(&failing_clients) else {
+            return Vec::new();
         };
-        let found = client_service
+
+        let reason = client_service
             .service
-            .and_then(|service| reason(&cause, service, ctx));
-        // A server writes the same words about its clients.
-        if cause.error.row.ambiguous && found.is_none() {
-            continue;
+            .and_then(|service| find_reason(cause, service, ctx));
+        let has_reason = reason.is_some();
+        // A server may write the same words about its clients, so the line alone proves nothing.
+        if cause.error.row.ambiguous && !has_reason {
+            return Vec::new();
         }
-        let is_explained = found.is_some() && cause.error.is(Kind::RefusedLogin);
-        let has_reason = found.is_some();
-        let why = with_reason(&cause, found.as_ref().map(|it| it.clause.as_str()));
+
+        let why = with_reason(cause, reason.as_ref().map(|reason| reason.clause.as_str()));
         let summary = format!("{name} {state}{}", swarm_model::phrase::because(&why));
+        let remedy = match reason {
+            Some(reason) => reason.remedy,
+            None => remedy_for(cause, client_service, ctx),
+        };
         let finding = out.report(
             Subject::Service(name.to_owned()),
             summary,
@@ -113,23 +184,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         finding
             .confidence(Confidence::Medium)
             .known_error(&cause.error)
-            .remedy(found.map_or_else(|| remedy_for(&cause, client_service, ctx), |it| it.remedy));
-        if let Some(server) = client_service
-            .service
-            .and_then(|service| refusing(&cause, service, ctx))
+            .remedy(remedy);
+        if let Some(service) = client_service.service
+            && let Some(server) = find_refusing_server(cause, service, ctx)
         {
             finding.needs_service(server);
         }
-        // Other errors may be about single requests.
-        if lasts || is_explained || cause.error.row.condition.is_some() {
-            finding.severity(Severity::Error);
-        } else if cause.is_general() && cause.error.row.check.is_some() && !is_lasting {
-            // The check that the row names has the facts, and decides how bad it is.
-            finding.severity(Severity::Info);
-        }
-        if is_repeated
-            && !has_reason
-            && !is_own(&cause)
+        self.adjust_severity(finding, has_reason);
+
+        let needs_lead = self.is_repeated && !has_reason;
+        if needs_lead
+            && !is_about_own_resources(cause)
             && let Some(relayed) = Relayed::find(cause.line, client_service, ctx)
         {
             follow_to_server(finding, &relayed, client_service, ctx);
@@ -137,23 +202,53 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 finding.severity(Severity::Error);
             }
         }
-        for (other, client) in failing {
+
+        let mut explained = vec![name];
+        for (other, client) in failing_clients {
             finding
-                .with(other.evidence(repeated(client)))
-                .severity(Severity::Error);
-            finding.also_affects(Subject::Service(other.name.to_owned()));
+                .with(other.evidence(quote_repeated_lines(client)))
+                .severity(Severity::Error)
+                .also_affects(Subject::Service(other.name.to_owned()));
             explained.push(other.name);
         }
-        if is_repeated && !has_reason {
+
+        if needs_lead {
             finding.depth = Depth::Meaning;
             super::serving::name_quoted_setting(finding, client_service, ctx);
         }
-        explained.push(name);
+        explained
     }
-    let others =
-        repeating().filter(|(it, _)| !explained.contains(&it.name) && !is_database(it, ctx));
-    others.for_each(|(client_service, client)| unknown_error(client_service, client, ctx, out));
-    Ok(())
+
+    /// Returns the state for the summary and the text of the evidence, or `None` if the error seems harmless.
+    fn describe_harm(
+        &self,
+        failing_clients: &[LoggingTask<'_, '_>],
+    ) -> Option<(&'static str, String)> {
+        let logged = format!("{}: {}", self.client.name, self.cause.line);
+        if self.cause.error.is(Kind::Lasting) {
+            Some(("has logged an error", logged))
+        } else if self.is_repeated {
+            Some(("keeps failing", quote_repeated_lines(self.client)))
+        } else if self.cause.error.is(Kind::PrivateFile) {
+            Some(("runs without a file that it refuses", logged))
+        } else if !failing_clients.is_empty() {
+            Some(("runs, but its clients fail", logged))
+        } else {
+            None
+        }
+    }
+
+    /// An error that may concern only single requests stays a warning.
+    fn adjust_severity(&self, finding: &mut Finding, has_reason: bool) {
+        let error = &self.cause.error;
+        let is_login_broken = has_reason && error.is(Kind::RefusedLogin);
+        if error.is(Kind::PrivateFile) || is_login_broken || error.row.condition.is_some() {
+            finding.severity(Severity::Error);
+        } else if self.cause.is_general() && error.row.check.is_some() && !error.is(Kind::Lasting) {
+            // The catalogue names another check for this error, and that check has the facts to judge it.
+            finding.severity(Severity::Info);
+        }
+    }
 }
 
 /// Adds the server from which the error comes, unless the client has changed since the server did.
@@ -169,7 +264,9 @@ fn follow_to_server<'a>(
     else {
         return;
     };
-    let (lead, server) = (relayed.lead(remedy, ctx), &relayed.server.name);
+
+    let lead = relayed.lead(remedy, ctx);
+    let server = &relayed.server.name;
     finding.summary += &lead.clause;
     finding.remedy(lead.remedy).with_all(
         relayed
@@ -182,7 +279,7 @@ fn follow_to_server<'a>(
 }
 
 /// Whether the error is about the container's own files or limits.
-fn is_own(cause: &Explained<'_>) -> bool {
+fn is_about_own_resources(cause: &Explained<'_>) -> bool {
     matches!(
         cause.error.row.kind,
         Some(
@@ -196,18 +293,17 @@ fn is_own(cause: &Explained<'_>) -> bool {
 }
 
 /// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
-fn unknown_error<'a>(
+fn report_unknown_error<'a>(
     client_service: &ClientService<'a>,
     client: &Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let (name, Some(line)) = (
-        client_service.name,
-        client.repeated.iter().rfind(|line| is_error(line)),
-    ) else {
+    let Some(line) = client.repeated.iter().rfind(|line| is_error(line)) else {
         return;
     };
+
+    let name = client_service.name;
     let subject = Subject::Service(name.to_owned());
     let read_log = if client_service.is_plain() {
         remedy!("service/read-container-output", client_service.node(), name)
@@ -218,63 +314,63 @@ fn unknown_error<'a>(
     let has_reason = relayed.as_ref().is_some_and(|relayed| {
         relayed.is_newer_than(client_service) && relayed.lead(read_log.clone(), ctx).is_reason
     });
-    let missed = if has_reason {
-        None
-    } else {
-        missed_at_start(client_service, ctx)
-    };
-    let Some((server, failure)) = missed else {
+
+    if !has_reason && let Some((server, failure)) = missed_at_start(client_service, ctx) {
         let summary = format!(
-            "{name} keeps writing an error: {}",
-            without_time(&client.whole_message(line))
+            "{name} started before {server} answered, and has been failing since: swarm ignores depends_on"
         );
-        let finding = out.report(subject, summary, client_service.evidence(repeated(client)));
-        finding.severity(Severity::Info).remedy(read_log);
-        if let Some(relayed) = relayed {
-            follow_to_server(finding, &relayed, client_service, ctx);
-            if has_reason {
-                finding
-                    .severity(if relayed.lacks_data {
-                        Severity::Error
-                    } else {
-                        Severity::Warning
-                    })
-                    .confidence(Confidence::Medium);
-            }
-        }
+        let evidence = client_service.evidence(format!("at its start: {}", failure.line));
+        out.report(subject, summary, evidence)
+            .with(client_service.evidence(quote_repeated_lines(client)))
+            .severity(Severity::Error)
+            .confidence(Confidence::Medium)
+            .remedy(remedy!(
+                "service/restart-client",
+                Target::AnyManager,
+                service = name,
+                server
+            ));
         return;
-    };
+    }
+
     let summary = format!(
-        "{name} started before {server} answered, and has been failing since: swarm ignores depends_on"
+        "{name} keeps writing an error: {}",
+        without_time(&client.whole_message(line))
     );
-    out.report(
+    let finding = out.report(
         subject,
         summary,
-        client_service.evidence(format!("at its start: {}", failure.line)),
-    )
-    .with(client_service.evidence(repeated(client)))
-    .severity(Severity::Error)
-    .confidence(Confidence::Medium)
-    .remedy(remedy!(
-        "service/restart-client",
-        Target::AnyManager,
-        service = name,
-        server
-    ));
+        client_service.evidence(quote_repeated_lines(client)),
+    );
+    finding.severity(Severity::Info).remedy(read_log);
+
+    if let Some(relayed) = relayed {
+        follow_to_server(finding, &relayed, client_service, ctx);
+        if has_reason {
+            let severity = if relayed.lacks_data {
+                Severity::Error
+            } else {
+                Severity::Warning
+            };
+            finding.severity(severity).confidence(Confidence::Medium);
+        }
+    }
 }
 
-/// A database that the task did not reach when it started. A program that tried again has written more failures.
+/// Finds a database that the task could not reach at startup. A program that retries logs more failures, and does not count.
 fn missed_at_start<'a, 'c>(
     client_service: &'c ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'c Failure)> {
     const START_WINDOW: SignedDuration = SignedDuration::from_secs(20);
     const SAME_DEPLOYMENT: SignedDuration = SignedDuration::from_secs(5);
+
     let (client, _) = client_service.log_source?;
     let tasks = ctx.snapshot.tasks.get().ok()?;
     let task = tasks
         .iter()
         .find(|task| task.container.as_ref() == Some(&client.container))?;
+
     client_service.dependencies.iter().find_map(|dependency| {
         let failure = dependency
             .failure
@@ -287,6 +383,7 @@ fn missed_at_start<'a, 'c>(
                     .service
                     .is_some_and(|service| is_stateful(&service.image))
         })?;
+
         // A server that was deployed well after the client has interrupted it, and not delayed its start.
         let deployed = ctx
             .tasks_of(server.service?)
@@ -299,7 +396,7 @@ fn missed_at_start<'a, 'c>(
     })
 }
 
-fn repeated(client: &Client) -> String {
+fn quote_repeated_lines(client: &Client) -> String {
     format!(
         "{}, three times or more, up to now: {}",
         client.name,
@@ -307,57 +404,37 @@ fn repeated(client: &Client) -> String {
     )
 }
 
-/// A known error that the task repeats, else one about its own files or limits that it wrote at any time.
-fn known_error<'a>(
-    client_service: &ClientService<'_>,
-    client: &'a Client,
-    ctx: &CheckContext<'_>,
-) -> Option<(Explained<'a>, bool)> {
-    // A database logs the errors of its clients.
-    let repeated = known_cause(&client.repeated, client_service, ctx)
-        .filter(|it| is_own(it) || !is_database(client_service, ctx));
-    let once = || {
-        client.errors.iter().find_map(|line| {
-            known_cause(std::slice::from_ref(line), client_service, ctx).filter(|cause| {
-                is_own(cause) || cause.error.is(Kind::Lasting) || cause.error.is(Kind::RequestLimit)
-            })
-        })
-    };
-    repeated
-        .map(|it| (it, true))
-        .or_else(|| Some((once()?, false)))
-}
-
-/// Its image may also be used for a client, which listens on no port.
+/// A database's image may also run a client, which listens on no port.
 fn is_database(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
-    let containers = ctx
+    let mut containers = ctx
         .snapshot
         .hosts
         .iter()
-        .filter_map(|host| host.containers.get().ok());
-    match containers
-        .flat_map(|all| &all.value)
-        .find(|it| it.service_name == client_service.name)
-    {
-        Some(it) => {
-            is_stateful(&it.image)
-                && !it
-                    .netns
-                    .get()
-                    .is_ok_and(|it| sockets(&it.listeners).next().is_none())
-        }
-        None => client_service
+        .flat_map(|host| host.containers.items());
+    let Some(container) =
+        containers.find(|container| container.service_name == client_service.name)
+    else {
+        return client_service
             .service
-            .is_some_and(|service| is_stateful(&service.image) && service.command.is_empty()),
+            .is_some_and(|service| is_stateful(&service.image) && service.command.is_empty());
+    };
+    if !is_stateful(&container.image) {
+        return false;
+    }
+
+    match container.netns.get() {
+        Ok(netns) => sockets(&netns.listeners).next().is_some(),
+        Err(_) => true,
     }
 }
 
-/// Whether the client connects to this other service, and gets there.
-fn needs<'a>(client: &ClientService<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
+fn reaches_server<'a>(client: &ClientService<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
     let mut traces = client
         .dependencies
         .iter()
         .map(|dependency| Trace::of(client, dependency, ctx));
     client.name != server
-        && traces.any(|it| it.is_clear(ctx) && it.server.is_some_and(|it| it.name == server))
+        && traces.any(|trace| {
+            trace.is_clear(ctx) && trace.server.is_some_and(|reached| reached.name == server)
+        })
 }

@@ -2,15 +2,15 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use swarm_facts::connection::{Error, has_failure, host_and_port};
 use swarm_facts::host::Listener;
-use swarm_facts::service::Service;
+use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, TaskState};
 use swarm_model::conditions::{Condition, Role};
 use swarm_model::paths::listening::{self, ListenerMismatch, deaf};
 use swarm_model::tasks::exit_output::{is_error, unhealthy};
 use swarm_model::tasks::health_output::{Cause, command_line};
 use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, ServiceChange,
-    Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
+    Step, Subject, Target,
 };
 
 check! {
@@ -50,47 +50,64 @@ struct Failing<'a> {
     evidence: Vec<Evidence>,
 }
 
+/// Why a health check fails, and what to do about it.
+struct Explanation {
+    text: String,
+    remedy: Remedy,
+    kind: ExplanationKind,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum ExplanationKind {
+    /// A mistake in the health check, or in the address on which the program listens.
+    Mistake,
+    /// The health check times out, for an unknown reason.
+    Timeout,
+    /// Only the output of the health check is known.
+    Output,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let mut all = Vec::new();
+    let mut failures = Vec::new();
     for host in &ctx.snapshot.hosts {
-        if let Err(gap) = failing_on(host, ctx, &mut all) {
+        let result = add_running_failures(host, ctx, &mut failures)
+            .and_then(|()| add_stopped_failures(host, ctx, &mut failures));
+        if let Err(gap) = result {
             out.inconclusive(Subject::Node(host.name.clone()), gap);
         }
     }
-    // The sockets of a running container say most.
-    all.sort_by_key(|it| (it.name, it.listeners.is_none()));
+
+    // Prefer a running container, because its sockets explain more.
+    failures.sort_by_key(|failing| (failing.name, failing.listeners.is_none()));
     let mut reported = BTreeSet::new();
-    for failing in &all {
-        if !reported.contains(failing.name) && judge(failing, ctx, out) {
+    for failing in &failures {
+        if !reported.contains(failing.name)
+            && let Some(explanation) = failing.explain(ctx)
+        {
+            report(failing, explanation, ctx, out);
             reported.insert(failing.name);
         }
     }
-    let lists = [
-        ctx.snapshot.services.get().map(drop),
-        ctx.snapshot.tasks.get().map(drop),
-    ];
-    lists
-        .into_iter()
-        .find(|list| list.as_ref().is_err_and(|gap| gap.why.is_inconclusive()))
-        .unwrap_or(Ok(()))
+
+    super::gaps::ensure_manager_lists_were_read(ctx)
 }
 
-fn failing_on<'a>(
+fn add_running_failures<'a>(
     host: &'a Host,
     ctx: &CheckContext<'a>,
-    all: &mut Vec<Failing<'a>>,
+    failures: &mut Vec<Failing<'a>>,
 ) -> CheckResult {
     let containers = host.containers.get()?;
     for container in containers.iter().filter(|container| container.pid != 0) {
-        let Some((health, output)) = container
-            .health
-            .as_ref()
-            .and_then(|it| Some((it, it.failure.as_ref()?)))
-        else {
+        let Some(health) = &container.health else {
             continue;
         };
+        let Some(output) = &health.failure else {
+            continue;
+        };
+
         let netns = container.netns.get()?;
-        all.push(Failing {
+        failures.push(Failing {
             name: &container.service_name,
             service: ctx.service(&container.service),
             test: &health.test,
@@ -103,7 +120,7 @@ fn failing_on<'a>(
                     format!(
                         "{}: its last health check: {}",
                         container.name,
-                        gist(output)
+                        most_relevant_line(output)
                     ),
                 ),
                 Evidence::value(
@@ -117,33 +134,40 @@ fn failing_on<'a>(
             ],
         });
     }
+    Ok(())
+}
+
+fn add_stopped_failures<'a>(
+    host: &'a Host,
+    ctx: &CheckContext<'a>,
+    failures: &mut Vec<Failing<'a>>,
+) -> CheckResult {
     let apps = host.apps.get()?;
-    for exited in apps.exited.iter().filter(|it| !it.health.is_empty()) {
+    for exited in apps
+        .exited
+        .iter()
+        .filter(|exited| !exited.health.is_empty())
+    {
         let Some(service) = ctx.service(&exited.service) else {
             continue;
         };
-        // Swarm itself says why a task that exits with an error was stopped, and `service/crash-loop` reports that.
-        let is_hidden = ctx.task(&exited.task).is_some_and(|task| {
+
+        // If the task exits with an error, swarm records why it was stopped, and `service/crash-loop` reports that.
+        let exited_cleanly = ctx.task(&exited.task).is_some_and(|task| {
             task.state == TaskState::Complete && task.template == service.template
         });
-        if is_hidden
-            && !service.job
-            && !ctx
-                .tasks_of(service)
-                .any(|task| task.state == TaskState::Running)
-        {
+        if exited_cleanly && !service.job && !ctx.tasks_of(service).any(is_running) {
             let shown = format!(
                 "{}: its last health check: {}",
                 exited.name,
-                gist(&exited.health)
+                most_relevant_line(&exited.health)
             );
-            let (name, test, output) = (&service.name, &service.health_test, &exited.health);
             let evidence = vec![Evidence::value(apps, shown)];
-            all.push(Failing {
-                name,
+            failures.push(Failing {
+                name: &service.name,
                 service: Some(service),
-                test,
-                output,
+                test: &service.health_test,
+                output: &exited.health,
                 streak: None,
                 listeners: None,
                 evidence,
@@ -153,8 +177,12 @@ fn failing_on<'a>(
     Ok(())
 }
 
-/// The line of an output that says most: that with the error, else the last.
-fn gist(output: &str) -> &str {
+fn is_running(task: &Task) -> bool {
+    task.state == TaskState::Running
+}
+
+/// The line with the error, or else the last line.
+fn most_relevant_line(output: &str) -> &str {
     let mut lines = output
         .lines()
         .map(str::trim)
@@ -167,7 +195,7 @@ fn gist(output: &str) -> &str {
         .unwrap_or("no output")
 }
 
-/// The address of the container itself that the health check connects to: as it is written, and the port.
+/// The loopback host, as it is written, and the port to which the health check connects.
 fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
     let texts = failing
         .test
@@ -177,6 +205,7 @@ fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
     let words = texts.flat_map(|text| {
         text.split(|char: char| char.is_whitespace() || "\"'`(),;".contains(char))
     });
+
     let is_local = |host: &str| {
         host == "localhost" || host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback())
     };
@@ -185,142 +214,188 @@ fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
         .find_map(|(host, port)| is_local(host).then_some((host, port?)))
 }
 
-/// Whether something was reported.
-fn judge(failing: &Failing<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> bool {
-    let Failing {
-        name,
-        service,
-        output,
-        streak,
-        listeners,
-        ..
-    } = failing;
-    let refused = has_failure(output, Error::Refused);
-    let tried: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
-    let target = local_target(failing);
-    let why = target
-        .zip(*listeners)
-        .and_then(|((_, port), listeners)| deaf(listeners, &tried, port));
-    let killed = service
-        .iter()
-        .flat_map(|service| ctx.tasks_of(service))
-        .filter(|task| unhealthy(task))
-        .count();
-    let lasts = streak.is_none_or(|streak| streak >= 2);
-    let tasks = || service.iter().flat_map(|service| ctx.tasks_of(service));
-    // One task was stopped for it, the next one fails too, and none serves.
-    let is_down =
-        killed > 0 && *streak > Some(0) && tasks().all(|task| task.state != TaskState::Running);
-    let (mut sure, mut is_explained) = (true, true);
-    let (state, remedy) = match (target, why, Cause::of(output)) {
-        (Some((host, port)), Some(why @ ListenerMismatch::Elsewhere(_)), _) => {
-            let program = listeners
-                .map(|it| listening::owner(it, port))
-                .unwrap_or_default();
-            let state = format!("it connects to {host}:{port}, but the program listens {why}");
-            let remedy = listening::listen_everywhere(name, *service, program, port, ctx);
-            // A program that listens at one address of its container has it from its hostname.
-            let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
-            let is_own = matches!(&why, ListenerMismatch::Elsewhere(addrs) if !addrs.iter().any(IpAddr::is_loopback));
-            let expands = !command_line(failing.test).contains('\'');
-            (
-                state,
-                if lacks_command && is_own && expands {
-                    edited(failing, host, "$HOSTNAME")
+impl Failing<'_> {
+    fn was_stopped(&self) -> bool {
+        self.streak.is_none()
+    }
+
+    fn failed_after_start_period(&self) -> bool {
+        self.streak > Some(0)
+    }
+
+    fn count_killed_tasks(&self, ctx: &CheckContext<'_>) -> usize {
+        self.service.map_or(0, |service| {
+            ctx.tasks_of(service).filter(|task| unhealthy(task)).count()
+        })
+    }
+
+    /// Whether one task was killed as unhealthy, the next one fails too, and none serves.
+    fn is_service_down(&self, ctx: &CheckContext<'_>) -> bool {
+        self.count_killed_tasks(ctx) > 0
+            && self.failed_after_start_period()
+            && self
+                .service
+                .is_some_and(|service| !ctx.tasks_of(service).any(is_running))
+    }
+
+    /// Returns `None` if the failure may be temporary, or if another check reports it.
+    fn explain(&self, ctx: &CheckContext<'_>) -> Option<Explanation> {
+        let killed_tasks = self.count_killed_tasks(ctx);
+        let keeps_failing = self.streak.is_none_or(|streak| streak >= 2);
+        let is_repeated = keeps_failing || killed_tasks > 0;
+        if let Some(explanation) = self.compare_with_sockets(is_repeated, ctx) {
+            return Some(explanation);
+        }
+
+        // From the second kill on, `service/crash-loop` shows the same output together with the history.
+        if killed_tasks > 1 {
+            return None;
+        }
+        if let Some(explanation) = self.explain_refusal_after_stop(ctx) {
+            return Some(explanation);
+        }
+
+        let name = self.name;
+        match Cause::of(self.output) {
+            Some(cause @ Cause::Missing(_)) => Some(Explanation {
+                text: cause.state(),
+                remedy: cause.remedy(name, self.test),
+                kind: ExplanationKind::Mistake,
+            }),
+            Some(cause @ Cause::Slow(_)) if is_repeated => Some(Explanation {
+                text: cause.state(),
+                remedy: cause.remedy(name, self.test),
+                kind: ExplanationKind::Timeout,
+            }),
+            _ if keeps_failing || self.is_service_down(ctx) => Some(Explanation {
+                text: most_relevant_line(self.output).to_owned(),
+                remedy: remedy!("service/pass-health-check", Target::AnyManager, name),
+                kind: ExplanationKind::Output,
+            }),
+            _ => None,
+        }
+    }
+
+    fn compare_with_sockets(
+        &self,
+        is_repeated: bool,
+        ctx: &CheckContext<'_>,
+    ) -> Option<Explanation> {
+        let (host, port) = local_target(self)?;
+        let listeners = self.listeners?;
+        let loopbacks: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+
+        let Some(why) = deaf(listeners, &loopbacks, port) else {
+            // A socket accepts one loopback address, so a refused check has tried only the other.
+            let tried_only_ipv6 = host == "localhost" && has_failure(self.output, Error::Refused);
+            return (tried_only_ipv6 && is_repeated).then(|| self.explain_ipv6_localhost(port));
+        };
+
+        let remedy = match &why {
+            ListenerMismatch::Elsewhere(addrs) => {
+                let program = listening::owner(listeners, port);
+                let remedy =
+                    listening::listen_everywhere(self.name, self.service, program, port, ctx);
+                let is_only_advice = remedy.steps.iter().all(|step| step.commands().is_empty());
+                // A program that listens on one address of its container has taken it from the hostname.
+                let listens_on_hostname = !addrs.iter().any(IpAddr::is_loopback);
+                let expands_variables = !command_line(self.test).contains('\'');
+                if is_only_advice && listens_on_hostname && expands_variables {
+                    replace_in_health_check(self, host, "$HOSTNAME")
                 } else {
                     remedy
-                },
-            )
+                }
+            }
+            ListenerMismatch::OtherPorts(ports)
+                if is_repeated || self.failed_after_start_period() =>
+            {
+                let open_port = ports.first().copied().unwrap_or(port);
+                let with_port = format!("{host}:{port}");
+                let written = if self.test.join(" ").contains(&with_port) {
+                    &with_port
+                } else {
+                    host
+                };
+                replace_in_health_check(self, written, &format!("127.0.0.1:{open_port}"))
+            }
+            _ => return None,
+        };
+        Some(Explanation {
+            text: format!("it connects to {host}:{port}, but the program listens {why}"),
+            remedy,
+            kind: ExplanationKind::Mistake,
+        })
+    }
+
+    fn explain_ipv6_localhost(&self, port: u16) -> Explanation {
+        let text = format!(
+            "localhost is ::1 in the container, but the program listens on port {port} only over IPv4"
+        );
+        Explanation {
+            text,
+            remedy: replace_in_health_check(self, "localhost", "127.0.0.1"),
+            kind: ExplanationKind::Mistake,
         }
-        (Some((host, port)), Some(ListenerMismatch::OtherPorts(ports)), _)
-            if lasts || killed > 0 || *streak > Some(0) =>
-        {
-            let own = ports.first().copied().unwrap_or(port);
-            let state = format!(
-                "it connects to {host}:{port}, but the program listens {}",
-                ListenerMismatch::OtherPorts(ports)
-            );
-            let written = if failing.test.join(" ").contains(&format!("{host}:{port}")) {
-                format!("{host}:{port}")
-            } else {
-                host.to_owned()
-            };
-            (
-                state,
-                edited(failing, &written, &format!("127.0.0.1:{own}")),
-            )
+    }
+
+    /// A stopped container has no sockets to compare, but its output still shows a refused connection.
+    fn explain_refusal_after_stop(&self, ctx: &CheckContext<'_>) -> Option<Explanation> {
+        let (host, port) = local_target(self)?;
+        if !self.was_stopped() || !has_failure(self.output, Error::Refused) {
+            return None;
         }
-        // A socket accepts the address, so the check tried only the other family.
-        (Some(("localhost", port)), None, _)
-            if refused && listeners.is_some() && (lasts || killed > 0) =>
-        {
-            let state = format!(
-                "localhost is ::1 in the container, but the program listens on port {port} only over IPv4"
-            );
-            (state, edited(failing, "localhost", "127.0.0.1"))
-        }
-        // From the second kill on, `service/crash-loop` has the same output and the history.
-        _ if killed > 1 => return false,
-        (Some((host, port)), _, _) if refused && streak.is_none() => {
-            // A check that Node.js runs is that of a server on Node.js.
-            let program = failing
-                .test
-                .get(1)
-                .map(String::as_str)
-                .filter(|it| ["node", "bun"].contains(it))
-                .unwrap_or_default();
-            let state = format!("nothing accepts its connection to {host}:{port}");
-            (
-                state,
-                listening::listen_everywhere(name, *service, program, port, ctx),
-            )
-        }
-        (_, _, Some(cause @ Cause::Missing(_))) => {
-            (cause.state(), cause.remedy(name, failing.test))
-        }
-        (_, _, Some(cause @ Cause::Slow(_))) if lasts || killed > 0 => {
-            (sure, is_explained) = (streak.is_none() || is_down, false);
-            (cause.state(), cause.remedy(name, failing.test))
-        }
-        _ if lasts || is_down => {
-            (sure, is_explained) = (streak.is_none() || is_down, false);
-            (
-                gist(output).to_owned(),
-                remedy!("service/pass-health-check", Target::AnyManager, name),
-            )
-        }
-        _ => return false,
-    };
-    let [first, more @ ..] = failing.evidence.as_slice() else {
-        return false;
-    };
-    let link = if state == gist(output) {
+
+        // If Node.js or Bun runs the health check, it runs the server too.
+        let command = self.test.get(1).map(String::as_str);
+        let program = command
+            .filter(|command| ["node", "bun"].contains(command))
+            .unwrap_or_default();
+        Some(Explanation {
+            text: format!("nothing accepts its connection to {host}:{port}"),
+            remedy: listening::listen_everywhere(self.name, self.service, program, port, ctx),
+            kind: ExplanationKind::Mistake,
+        })
+    }
+}
+
+fn report(
+    failing: &Failing<'_>,
+    explanation: Explanation,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let Explanation { text, remedy, kind } = explanation;
+    let name = failing.name;
+    let link = if kind == ExplanationKind::Output {
         ":"
     } else {
         " because"
     };
-    let summary = format!("the health check of {name} fails{link} {state}");
-    let finding = out.report(Subject::Service((*name).to_owned()), summary, first.clone());
-    more.iter()
-        .cloned()
-        .fold(&mut *finding, Finding::with)
-        .remedy(remedy);
-    if !is_explained {
+    let summary = format!("the health check of {name} fails{link} {text}");
+    let Some(finding) = out.report_all(
+        Subject::Service(name.to_owned()),
+        summary,
+        failing.evidence.clone(),
+    ) else {
+        return;
+    };
+    finding.remedy(remedy);
+
+    if kind != ExplanationKind::Mistake {
         finding.role = Role {
             shows: &[Condition::Healthy],
             ..Role::NONE
         };
+        let has_done_harm = failing.was_stopped() || failing.is_service_down(ctx);
+        if !has_done_harm {
+            finding
+                .severity(Severity::Warning)
+                .confidence(Confidence::Medium);
+        }
     }
-    if !sure {
-        finding
-            .severity(Severity::Warning)
-            .confidence(Confidence::Medium);
-    }
-    true
 }
 
-/// The health check with one part replaced.
-fn edited(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
+fn replace_in_health_check(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
     let command = command_line(failing.test);
     let change = command
         .contains(old)

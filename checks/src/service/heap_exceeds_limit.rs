@@ -1,6 +1,6 @@
 use swarm_model::apps::workload::java_heap;
 use swarm_model::{
-    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Subject, Target,
+    CheckContext, CheckResult, Evidence, Findings, Remedy, ServiceChange, Step, Subject, Target,
 };
 
 check! {
@@ -31,16 +31,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
         let limit = service.limits.memory_bytes;
-        let Some((variable, heap)) = java_heap(env).filter(|(_, heap)| limit > 0 && *heap >= limit)
-        else {
+        let Some((variable, heap)) = java_heap(env) else {
             continue;
         };
-        let mib = |bytes: i64| bytes >> 20;
+        if limit <= 0 || heap < limit {
+            continue;
+        }
+
         let summary = format!(
             "the Java heap of {} may grow to {} MiB ({variable}), but its memory limit is {} MiB",
             service.name,
-            mib(heap),
-            mib(limit)
+            to_mib(heap),
+            to_mib(limit)
         );
         let shown = format!(
             "{}: {variable}={}, memory limit {limit} bytes",
@@ -56,18 +58,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             summary,
             Evidence::value(services, shown),
         )
-        .remedy(
-            remedy!(
-                "service/fit-heap",
-                Target::AnyManager,
-                service = service.name
-            )
-            .then([Step::update(
-                &service.name,
-                "raise the memory limit to one and a half times the heap",
-                [ServiceChange::MemoryLimit(mib(heap) * 3 / 2)],
-            )]),
-        );
+        .remedy(raise_limit(&service.name, heap));
     }
     Ok(())
+}
+
+fn raise_limit(service: &str, heap: i64) -> Remedy {
+    let update = Step::update(
+        service,
+        "raise the memory limit to one and a half times the heap",
+        [ServiceChange::MemoryLimit(to_mib(heap) * 3 / 2)],
+    );
+    remedy!("service/fit-heap", Target::AnyManager, service).then([update])
+}
+
+fn to_mib(bytes: i64) -> i64 {
+    bytes >> 20
 }

@@ -1,7 +1,7 @@
 use swarm_catalogue::{ErrorMatch, ErrorSource, When};
 use swarm_facts::service::{Service, Task, name_and_tag};
 use swarm_facts::swarm::Node;
-use swarm_facts::{NodeName, TaskState};
+use swarm_facts::{NodeName, Sourced, TaskState};
 use swarm_model::freshness;
 use swarm_model::phrase::{because, join_names};
 use swarm_model::remedies::roll_back::reverts;
@@ -15,7 +15,7 @@ check! {
     /// Nodes do not have the image of a service and cannot pull it.
     ///
     /// ## Why it matters
-    /// Each node pulls for itself. The tasks are rejected on every node that has no copy: where the image was only
+    /// Each node pulls for itself, and rejects the tasks if it cannot get a copy. That happens if the image was only
     /// built on one node, the tag does not exist, the registry cannot be reached or does not trust the node, the
     /// login was not sent along, or the image is not built for the node's platform. Swarm tries again every few
     /// seconds. After a temporary error, such as a timeout, engine 29.7 does not: the task stays in the state `preparing`.
@@ -26,7 +26,8 @@ check! {
     /// registry. Replace a task that stays `preparing` with `docker service update --force`.
     ///
     /// ## When it is wrong
-    /// The image arrived after the snapshot: the next attempt starts the tasks. Where other nodes took over, it is a warning for an hour.
+    /// The image arrived after the snapshot, so the next attempt will start the tasks. If other nodes took over, the finding is
+    /// a warning for an hour.
     ///
     /// Source: moby `daemon/cluster/executor/container/adapter.go`; moby#34245, #32158.
     "service/image-unavailable": Error, "nodes do not have the image and cannot pull it";
@@ -37,218 +38,284 @@ check! {
     for each Cluster: run
 }
 
-/// What to do where the engine logged no error about the registry.
-const UNKNOWN: &str =
+/// The advice if the engine logged no known error about the registry.
+const DEFAULT_ADVICE: &str =
     "correct the image name, or send the registry login to the nodes with the update";
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
+
     for service in services.iter() {
-        let refused: Vec<&Task> = slots(service, ctx)
-            .iter()
-            .flat_map(|slot| {
-                slot.current()
-                    .filter(|task| is_stalled(task))
-                    .into_iter()
-                    .chain(slot.refused(ctx))
-            })
-            .filter(|t| lacks_image(t))
-            .collect();
-        let is_served = refused.is_empty();
-        let refused = if is_served {
-            passed_over(service, ctx)
-        } else {
-            refused
-        };
-        let Some(first) = refused.first() else {
-            continue;
-        };
-        let nodes = nodes_of(refused.iter().copied(), ctx);
-        // What the task was created with; the service may have been rolled back since.
-        let image = if first.image.is_empty() {
+        if let Some(failure) = PullFailure::find(service, ctx) {
+            failure.report(tasks, ctx, out);
+        }
+    }
+    Ok(())
+}
+
+struct PullFailure<'a> {
+    service: &'a Service,
+    first_task: &'a Task,
+    /// The image of the task. The service may have been rolled back to another since.
+    image: &'a str,
+    nodes: Vec<NodeName>,
+    /// The nodes on which tasks of the service run from its image.
+    nodes_with_image: Vec<NodeName>,
+    reason: Option<ErrorMatch>,
+    log_evidence: Vec<Evidence>,
+    is_stalled: bool,
+    /// Whether other nodes have taken over all tasks.
+    is_taken_over: bool,
+}
+
+impl<'a> PullFailure<'a> {
+    fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
+        let mut refused = tasks_without_image(service, ctx);
+        let is_taken_over = refused.is_empty();
+        if is_taken_over {
+            refused = rejections_on_avoided_nodes(service, ctx);
+        }
+        let first_task = *refused.first()?;
+        let image = if first_task.image.is_empty() {
             &service.image
         } else {
-            &first.image
+            &first_task.image
         };
-        let short = image
-            .split_once('@')
-            .map_or(image.as_str(), |(name, _)| name);
-        let log = pull_errors(&refused, ctx);
-        let texts = refused
-            .iter()
-            .map(|task| task.error.as_str())
-            .chain(log.iter().map(|(_, error)| error.as_str()));
-        let reason = reason(short, &texts.collect::<Vec<_>>(), ctx);
-        let verb = if nodes.len() == 1 { "does" } else { "do" };
-        let why = reason
+
+        let (log_evidence, log_errors): (Vec<_>, Vec<_>) =
+            pull_errors(&refused, ctx).into_iter().unzip();
+        let task_errors = refused.iter().map(|task| &task.error);
+        let errors: Vec<&str> = task_errors.chain(&log_errors).map(String::as_str).collect();
+
+        Some(Self {
+            service,
+            first_task,
+            image,
+            nodes: nodes_of(refused.iter().copied(), ctx),
+            nodes_with_image: nodes_running_image(service, ctx),
+            reason: explain_pull_errors(without_digest(image), &errors, ctx),
+            log_evidence,
+            is_stalled: refused.iter().any(|task| is_stalled(task)),
+            is_taken_over,
+        })
+    }
+
+    fn report(self, tasks: &Sourced<Vec<Task>>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+        let remedy = self
+            .remedy_for_local_build(ctx)
+            .unwrap_or_else(|| self.remedy_for_registry(ctx));
+        let task = self.first_task;
+        let shown = format!("task {}: {}: {}", task.id, task.state, task.error);
+        let finding = out.report(
+            Subject::Service(self.service.name.clone()),
+            self.summary(),
+            Evidence::value(tasks, shown),
+        );
+        finding
+            .on_nodes(self.nodes)
+            .known_error(&self.reason)
+            .with_all(self.log_evidence)
+            .remedy(remedy);
+
+        if self.is_taken_over {
+            finding.severity(Severity::Warning);
+        }
+        if !self.nodes_with_image.is_empty() {
+            let shown = format!(
+                "tasks of {} run from this image on {}",
+                self.service.name,
+                join_names(&self.nodes_with_image)
+            );
+            finding.with(Evidence::value(tasks, shown));
+        }
+    }
+
+    fn summary(&self) -> String {
+        let image = without_digest(self.image);
+        let verb = if self.nodes.len() == 1 { "does" } else { "do" };
+        let why = self
+            .reason
             .as_ref()
             .map(|reason| because(&reason.cause()))
             .unwrap_or_default();
-        let stalled = refused.iter().any(|task| is_stalled(task));
-        let stall = if stalled {
+        let stall = if self.is_stalled {
             " (the task stays preparing)"
         } else {
             ""
         };
-        let summary = format!(
-            "{} {verb} not have image {short} of {} and cannot pull it{why}{stall}",
-            join_names(&nodes),
-            service.name
-        );
-        let shown = format!("task {}: {}: {}", first.id, first.state, first.error);
-        let finding = out.report(
-            Subject::Service(service.name.clone()),
-            summary,
-            Evidence::value(tasks, shown),
-        );
-        finding.on_nodes(nodes.clone()).known_error(&reason);
-        if is_served {
-            finding.severity(Severity::Warning);
-        }
-        for (evidence, _) in log {
-            finding.with(evidence);
-        }
-        let holders = running_elsewhere(service, ctx);
-        if !holders.is_empty() {
-            let shown = format!(
-                "tasks of {} run from this image on {}",
-                service.name,
-                join_names(&holders)
-            );
-            finding.with(Evidence::value(tasks, shown));
-        }
-        // A name without a registry or an owner that cannot be pulled is that of a local build.
-        let is_local = !short.contains('/') && *image == service.image && !stalled;
-        let is_new = service
+        format!(
+            "{} {verb} not have image {image} of {} and cannot pull it{why}{stall}",
+            join_names(&self.nodes),
+            self.service.name
+        )
+    }
+
+    fn first_node(&self) -> Target {
+        self.nodes
+            .first()
+            .cloned()
+            .map_or(Target::AnyManager, Target::Node)
+    }
+
+    /// The image before the last update, if that was a different one.
+    fn replaced_image(&self) -> Option<&str> {
+        self.service
             .previous_image
-            .as_ref()
-            .is_none_or(|old| old == image);
-        let builder = holders.first().cloned().or_else(|| {
-            ctx.manager()
-                .filter(|manager| is_new && !nodes.contains(manager))
-        });
-        let pushed = own_registry(services).map(|port| push(short, port, service, holders.first()));
-        if let Some(remedy) = pushed.or_else(|| Some(copy(short, &builder?, &nodes, ctx)))
-            && is_local
-        {
+            .as_deref()
+            .filter(|old| *old != self.image)
+    }
+
+    /// An image that cannot be pulled, and has neither a registry nor an owner in its name, is probably a local build.
+    fn remedy_for_local_build(&self, ctx: &CheckContext<'_>) -> Option<Remedy> {
+        let image = without_digest(self.image);
+        let is_local_build =
+            !image.contains('/') && self.image == self.service.image && !self.is_stalled;
+        if !is_local_build {
+            return None;
+        }
+
+        if let Some(remedy) = self.distribute_image(ctx) {
             let spread = step!(
                 "service/spread-again",
                 Target::AnyManager,
-                service = service.name
+                service = self.service.name
             );
-            finding.remedy(remedy.then(is_served.then_some(spread)));
-            continue;
+            return Some(remedy.then(self.is_taken_over.then_some(spread)));
         }
-        let node = nodes
-            .into_iter()
-            .next()
-            .map_or(Target::AnyManager, Target::Node);
-        // The engine gives an image from a registry its digest, and Docker Hub asks for no login for a name without an owner.
-        let is_refused = reason
+
+        // An image from a registry would have a digest, and Docker Hub requires no login for a name without an owner.
+        let has_digest = image != self.image;
+        let is_denied = self
+            .reason
             .as_ref()
             .is_none_or(|reason| reason.row.id == "pull/denied");
-        if is_local && is_new && is_refused && short == image {
-            finding.remedy(remedy!(
+        let needs_build = self.replaced_image().is_none() && is_denied && !has_digest;
+        needs_build.then(|| {
+            remedy!(
                 "service/build-image",
-                node,
-                image = short,
-                name = name_and_tag(short).0
-            ));
-            continue;
+                self.first_node(),
+                image,
+                name = name_and_tag(image).0
+            )
+        })
+    }
+
+    /// Pushes the image to a registry in the swarm, or else copies it from the node that has probably built it.
+    fn distribute_image(&self, ctx: &CheckContext<'_>) -> Option<Remedy> {
+        let image = without_digest(self.image);
+        let holder = self.nodes_with_image.first();
+        if let Some(port) = swarm_registry_port(ctx.snapshot.services.items()) {
+            return Some(push_to_swarm_registry(image, port, self.service, holder));
         }
-        let (text, service_name) = (
-            reason
-                .as_ref()
-                .map_or_else(|| UNKNOWN.to_owned(), ErrorMatch::remedy),
-            &service.name,
-        );
-        let mut remedy = if stalled {
-            remedy!(
-                "service/pull-image-again",
-                node,
-                image = short,
-                service_name,
-                text
-            )
+        if let Some(holder) = holder {
+            return Some(copy_over_ssh(image, holder, &self.nodes, ctx));
+        }
+
+        let manager = ctx.manager()?;
+        let may_be_builder = self.replaced_image().is_none() && !self.nodes.contains(&manager);
+        may_be_builder.then(|| copy_over_ssh(image, &manager, &self.nodes, ctx))
+    }
+
+    fn remedy_for_registry(&self, ctx: &CheckContext<'_>) -> Remedy {
+        let node = self.first_node();
+        let image = without_digest(self.image);
+        let service_name = &self.service.name;
+        let text = self
+            .reason
+            .as_ref()
+            .map_or_else(|| DEFAULT_ADVICE.to_owned(), ErrorMatch::remedy);
+
+        let mut remedy = if self.is_stalled {
+            remedy!("service/pull-image-again", node, image, service_name, text)
         } else {
-            remedy!(
-                "service/pull-image",
-                node,
-                image = short,
-                service_name,
-                text
-            )
+            remedy!("service/pull-image", node, image, service_name, text)
         };
         remedy.asked_way = Some(Box::new(step!(
             "service/use-other-image",
             Target::AnyManager,
             service = service_name
         )));
-        let runs = |old: &&String| {
-            ctx.tasks_of(service)
-                .any(|task| task.state == TaskState::Running && task.image == **old)
-        };
-        if let Some(old) = service
-            .previous_image
-            .as_ref()
-            .filter(|old| *old != image && *image == service.image)
-            .filter(runs)
-        {
-            let old = old.split('@').next().unwrap_or(old);
-            let back = step!(
-                "service/return-to-image",
-                Target::AnyManager,
-                old,
-                name = service.name,
-                reverts = reverts(service)
-            );
-            let again = remedy.steps.pop().map(Step::instead);
-            remedy.steps.insert(0, back);
-            remedy.steps.extend(again);
+
+        // If the old image still runs, going back to it comes first, and another attempt is the alternative.
+        if let Some(go_back) = self.return_to_running_image(ctx) {
+            let try_again = remedy.steps.pop().map(Step::instead);
+            remedy.steps.insert(0, go_back);
+            remedy.steps.extend(try_again);
         }
-        finding.remedy(remedy);
+        remedy
     }
-    Ok(())
+
+    fn return_to_running_image(&self, ctx: &CheckContext<'_>) -> Option<Step> {
+        let service = self.service;
+        let old = self.replaced_image()?;
+        let still_runs = ctx
+            .tasks_of(service)
+            .any(|task| task.state == TaskState::Running && task.image == old);
+        if self.image != service.image || !still_runs {
+            return None;
+        }
+        Some(step!(
+            "service/return-to-image",
+            Target::AnyManager,
+            old = without_digest(old),
+            name = service.name,
+            reverts = reverts(service)
+        ))
+    }
 }
 
-/// The recent rejections on nodes that have run no task of the service since. Its replicas crowd on the other nodes.
-fn passed_over<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    let rejected = || {
-        ctx.tasks_of(service)
-            .filter(|it| it.template == service.template && lacks_image(it))
-    };
-    let is_last = |task: &&Task| {
-        let mut there = ctx
-            .tasks_of(service)
-            .filter(|it| it.node == task.node && !lacks_image(it));
-        ctx.age_of(task.since) <= freshness::EVENT
-            && there.all(|it| it.created < task.created && it.state != TaskState::Running)
-    };
+fn without_digest(image: &str) -> &str {
+    image.split_once('@').map_or(image, |(name, _)| name)
+}
+
+fn tasks_without_image<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
+    let mut tasks = Vec::new();
+    for slot in slots(service, ctx) {
+        tasks.extend(slot.current().filter(|task| is_stalled(task)));
+        tasks.extend(slot.refused(ctx));
+    }
+    tasks.retain(|task| lacks_image(task));
+    tasks
+}
+
+/// Recent rejections on nodes that have run no task of the service since, so that its replicas crowd on the other nodes.
+fn rejections_on_avoided_nodes<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     let is_running = ctx
         .tasks_of(service)
         .any(|task| task.state == TaskState::Running && task.template == service.template);
-    if is_running && service.replicas > Some(1) {
-        rejected().filter(is_last).collect()
-    } else {
-        Vec::new()
+    let has_several_replicas = service.replicas > Some(1);
+    if !is_running || !has_several_replicas {
+        return Vec::new();
     }
+
+    ctx.tasks_of(service)
+        .filter(|task| task.template == service.template && lacks_image(task))
+        .filter(|task| ctx.age_of(task.since) <= freshness::EVENT)
+        .filter(|task| is_node_unused_since(task, service, ctx))
+        .collect()
 }
 
-/// The reason that says most about the errors of an image.
-fn reason(image: &str, errors: &[&str], ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
+fn is_node_unused_since(rejected: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
+    ctx.tasks_of(service)
+        .filter(|task| task.node == rejected.node && !lacks_image(task))
+        .all(|task| task.created < rejected.created && task.state != TaskState::Running)
+}
+
+/// Finds the catalogue entry that best explains the errors.
+fn explain_pull_errors(image: &str, errors: &[&str], ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
     let Some(known) = ctx.errors.find_among(ErrorSource::Pull, errors) else {
         let row = ErrorSource::Pull
             .rows()
             .iter()
             .find(|row| row.when == Some(When::LocalRegistry))?;
-        return is_on_each_node(image).then(|| ErrorMatch::of(row, ""));
+        return uses_localhost_registry(image).then(|| ErrorMatch::of(row, ""));
     };
     Some(
         known
             .when(When::OfficialName, !image.contains('/'))
-            .when(When::LocalRegistry, is_on_each_node(image)),
+            .when(When::LocalRegistry, uses_localhost_registry(image)),
     )
 }
 
@@ -259,21 +326,22 @@ fn is_stalled(task: &Task) -> bool {
 }
 
 /// Whether the image names a registry on localhost, which each node looks for on itself.
-fn is_on_each_node(image: &str) -> bool {
+fn uses_localhost_registry(image: &str) -> bool {
     image.starts_with("localhost:") || image.starts_with("127.0.0.1:")
 }
 
-/// What the engines logged about pulling for these tasks.
+/// The last error that each engine logged while pulling for these tasks.
 fn pull_errors(refused: &[&Task], ctx: &CheckContext<'_>) -> Vec<(Evidence, String)> {
     let mut errors = Vec::new();
     for host in &ctx.snapshot.hosts {
-        // Where the log cannot be read, the tasks' own errors still count.
+        // If the log cannot be read, the tasks' own errors still count.
         let Ok(log) = host.log.get() else { continue };
         let of_task = |id: &String| refused.iter().any(|task| id == task.id.as_str());
         let pull = log.lines.iter().rev().find(|line| {
             line.message == "pulling image failed"
                 && line.fields.get("task.id").is_some_and(of_task)
         });
+
         if let Some(line) = pull {
             let error = line.fields.get("error").cloned().unwrap_or_default();
             let mut evidence = Evidence::log(log, line);
@@ -286,8 +354,7 @@ fn pull_errors(refused: &[&Task], ctx: &CheckContext<'_>) -> Vec<(Evidence, Stri
     errors
 }
 
-/// The nodes on which tasks of the service run from the same image.
-fn running_elsewhere(service: &Service, ctx: &CheckContext<'_>) -> Vec<NodeName> {
+fn nodes_running_image(service: &Service, ctx: &CheckContext<'_>) -> Vec<NodeName> {
     let runs = |task: &&Task| {
         task.state == TaskState::Running
             && task.desired == TaskState::Running
@@ -297,20 +364,25 @@ fn running_elsewhere(service: &Service, ctx: &CheckContext<'_>) -> Vec<NodeName>
 }
 
 /// The port at which each node reaches a registry that runs in the swarm.
-fn own_registry(services: &[Service]) -> Option<u16> {
+fn swarm_registry_port(services: &[Service]) -> Option<u16> {
     let registries = services
         .iter()
-        .filter(|it| swarm_facts::service::base_name(&it.image) == "registry");
-    let mut ports = registries.flat_map(|it| {
-        it.ports
+        .filter(|service| swarm_facts::service::base_name(&service.image) == "registry");
+    let mut ports = registries.flat_map(|service| {
+        service
+            .ports
             .iter()
-            .filter(|port| port.ingress || it.replicas.is_none())
+            .filter(|port| port.ingress || service.replicas.is_none())
     });
     ports.next().map(|port| port.published)
 }
 
-/// Names the image with the address of that registry.
-fn push(image: &str, port: u16, service: &Service, holder: Option<&NodeName>) -> Remedy {
+fn push_to_swarm_registry(
+    image: &str,
+    port: u16,
+    service: &Service,
+    holder: Option<&NodeName>,
+) -> Remedy {
     let new = format!("127.0.0.1:{port}/{image}");
     remedy!(
         "service/push-image",
@@ -322,8 +394,7 @@ fn push(image: &str, port: u16, service: &Service, holder: Option<&NodeName>) ->
     )
 }
 
-/// Copies an image from the node that has it.
-fn copy(image: &str, from: &NodeName, to: &[NodeName], ctx: &CheckContext<'_>) -> Remedy {
+fn copy_over_ssh(image: &str, from: &NodeName, to: &[NodeName], ctx: &CheckContext<'_>) -> Remedy {
     let nodes = ctx.snapshot.nodes.items().iter();
     let targets = nodes.filter(|node| to.contains(&node.name));
     let load = |node: &Node| {

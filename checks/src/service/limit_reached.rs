@@ -1,8 +1,8 @@
-use super::serving::{describe_gauge, raise, state};
+use super::serving::{describe_gauge, describe_reached_limit, raise_limit};
 use std::collections::BTreeSet;
-use swarm_facts::connection::sockets;
+use swarm_facts::connection::{Client, sockets};
 use swarm_facts::service::is_meant;
-use swarm_facts::usage::Resource;
+use swarm_facts::usage::{Gauge, Resource};
 use swarm_facts::{Gap, Host};
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject, freshness,
@@ -32,36 +32,42 @@ check! {
 }
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = host.usage.get()?;
+    let usages = host.usage.get()?;
     let mut reported = BTreeSet::new();
-    for usage in all.iter() {
+    for usage in usages.iter() {
         let name = &usage.service;
         if let Some(why) = usage.unread.clone() {
             out.inconclusive(
                 Subject::Service(name.clone()),
                 Gap {
-                    source: all.source.clone(),
+                    source: usages.source.clone(),
                     why,
                 },
             );
         }
-        for gauge in usage.gauges.iter().filter(|gauge| {
-            gauge.is_reached() || gauge.resource == Resource::Memory && gauge.was_reached()
-        }) {
-            let summary = format!("{name} {}", state(gauge));
+
+        for gauge in usage
+            .gauges
+            .iter()
+            .filter(|gauge| is_worth_reporting(gauge))
+        {
+            let summary = format!("{name} {}", describe_reached_limit(gauge));
+            // Several tasks of a service may be at the same limit.
             if !reported.insert(summary.clone()) {
                 continue;
             }
+
             let finding = out.report(
                 Subject::Service(name.clone()),
                 summary,
-                Evidence::value(all, describe_gauge(gauge)),
+                Evidence::value(usages, describe_gauge(gauge)),
             );
             finding
                 .on_nodes([host.name.clone()])
-                .remedy(raise(name, gauge));
+                .remedy(raise_limit(name, gauge));
             if matches!(gauge.resource, Resource::Cpu | Resource::Memory) {
-                finding.severity(Severity::Info).role = Role::NONE;
+                finding.severity(Severity::Info);
+                finding.role = Role::NONE;
             } else if usage.is_overloaded || does_damage(name, &gauge.resource, host, ctx) {
                 finding.severity(Severity::Error);
             }
@@ -70,20 +76,32 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+fn is_worth_reporting(gauge: &Gauge) -> bool {
+    gauge.is_reached() || (gauge.resource == Resource::Memory && gauge.was_reached())
+}
+
 /// Whether the service, or a client of it on this node, is seen to fail.
 fn does_damage(name: &str, resource: &Resource, host: &Host, ctx: &CheckContext<'_>) -> bool {
     host.clients.items().iter().any(|client| {
         if client.service == name {
-            let accepts_nothing =
-                *resource == Resource::Files && sockets(&client.listeners).next().is_some();
-            return accepts_nothing || !client.repeated.is_empty();
+            shows_own_failure(client, resource)
+        } else {
+            keeps_failing_to_reach(client, name, ctx)
         }
-        let to_service = client
-            .dependencies
-            .iter()
-            .filter(|server| is_meant(&server.host, name));
-        let mut failures = to_service.filter_map(|server| server.failure.as_ref());
-        failures
-            .any(|failure| failure.earlier >= 2 && ctx.age_of(failure.at) <= freshness::CONTINUOUS)
     })
+}
+
+fn shows_own_failure(task: &Client, resource: &Resource) -> bool {
+    // A server without a free file descriptor cannot accept connections.
+    let accepts_nothing = *resource == Resource::Files && sockets(&task.listeners).next().is_some();
+    accepts_nothing || !task.repeated.is_empty()
+}
+
+fn keeps_failing_to_reach(client: &Client, service: &str, ctx: &CheckContext<'_>) -> bool {
+    client
+        .dependencies
+        .iter()
+        .filter(|dependency| is_meant(&dependency.host, service))
+        .filter_map(|dependency| dependency.failure.as_ref())
+        .any(|failure| failure.earlier >= 2 && ctx.age_of(failure.at) <= freshness::CONTINUOUS)
 }

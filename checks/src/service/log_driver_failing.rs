@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
-use swarm_facts::log::Line;
-use swarm_facts::{Host, SignedDuration};
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Host, SignedDuration, Timestamp};
 use swarm_model::freshness;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
@@ -16,7 +16,7 @@ check! {
     /// not stop programs.
     ///
     /// ## When it is wrong
-    /// If the server was restarted just now. The check wants three failures in ten minutes, the last within a minute.
+    /// The server was restarted a moment ago. The check needs three failures in ten minutes, the last within a minute.
     ///
     /// Source: moby `daemon/logger/copier.go`; Docker docs "Configure logging drivers", section "Configure the delivery mode".
     "service/log-driver-failing": Warning, "a log driver cannot deliver messages";
@@ -25,39 +25,35 @@ check! {
     for each Host: run
 }
 
-/// How many failures within [`COUNTING_WINDOW`] count, if the last is not older than [`MAX_LAST_FAILURE_AGE`].
+/// A finding needs this many failures within [`COUNTING_WINDOW`], the last within [`MAX_LAST_FAILURE_AGE`].
 const MIN_FAILURES: u32 = 3;
 const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
 const MAX_LAST_FAILURE_AGE: SignedDuration = freshness::CONTINUOUS;
 
+/// How often a driver has failed, with its last log line and error.
+struct Failures<'a> {
+    count: u32,
+    line: &'a Line,
+    error: &'a str,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let mut failures: BTreeMap<String, (u32, &Line, String)> = BTreeMap::new();
-    for line in &log.lines {
-        let recent = line
-            .at
-            .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
-        if let Some((driver, error)) = failure(line)
-            && recent
-        {
-            let (count, last, text) = failures.entry(driver).or_insert((0, line, String::new()));
-            *count += line.repeated;
-            (*last, *text) = (line, error);
-        }
-    }
-    for (driver, (count, line, error)) in failures {
-        let present = line
+
+    for (driver, Failures { count, line, error }) in count_failures_by_driver(log, now) {
+        let is_ongoing = line
             .at
             .is_some_and(|at| now.duration_since(at).as_secs() <= MAX_LAST_FAILURE_AGE.as_secs());
-        if log.shows_less(count, MIN_FAILURES) || !present {
+        if log.shows_less(count, MIN_FAILURES) || !is_ongoing {
             continue;
         }
+
         let summary = format!(
             "the log driver {driver} on {} could not deliver {count} messages: {error}",
             host.name
         );
-        // The line itself quotes what the container wrote.
+        // The log line quotes what the container wrote, so show only the driver and its error.
         let mut evidence = Evidence::log(log, line);
         if let Evidence::Line { text, .. } = &mut evidence {
             *text = format!("{driver}: {error}");
@@ -69,24 +65,37 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// The driver and its error, in a line about a message that could not be delivered: `Failed to log msg "..." for logger
-/// gelf: ...`, or from 20.10 on `Error writing log message` with the fields `driver` and `error`.
-fn failure(line: &Line) -> Option<(String, String)> {
-    let plain = |text: &str| {
-        text.chars()
-            .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
-    };
+fn count_failures_by_driver(log: &Log, now: Timestamp) -> BTreeMap<&str, Failures<'_>> {
+    let mut by_driver: BTreeMap<&str, Failures<'_>> = BTreeMap::new();
+    for line in &log.lines {
+        let is_recent = line
+            .at
+            .is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
+        if is_recent && let Some((driver, error)) = parse_driver_and_error(line) {
+            let earlier = by_driver.get(driver).map_or(0, |failures| failures.count);
+            let count = earlier + line.repeated;
+            by_driver.insert(driver, Failures { count, line, error });
+        }
+    }
+    by_driver
+}
+
+/// Older engines log `Failed to log msg "..." for logger gelf: ...`. From 20.10 on, the driver and the error are fields.
+fn parse_driver_and_error(line: &Line) -> Option<(&str, &str)> {
     let (driver, error) = if line.message.starts_with("Failed to log msg ") {
-        let (driver, error) = line
-            .message
-            .rsplit_once(" for logger ")?
-            .1
-            .split_once(": ")?;
-        (driver.to_owned(), error.to_owned())
+        let (_, rest) = line.message.rsplit_once(" for logger ")?;
+        rest.split_once(": ")?
     } else if line.message == "Error writing log message" {
-        (line.fields.get("driver")?.clone(), line.error().to_owned())
+        (line.fields.get("driver")?.as_str(), line.error())
     } else {
         return None;
     };
-    (plain(&driver) && !driver.is_empty()).then_some((driver, error))
+    is_driver_name(driver).then_some((driver, error))
+}
+
+fn is_driver_name(text: &str) -> bool {
+    !text.is_empty()
+        && text
+            .chars()
+            .all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
 }

@@ -1,4 +1,6 @@
 //! Why services do not run as configured: no node, no image, no container, a crashing program, a closed port.
+//!
+//! Each file in this folder is one check. A subfolder holds the parts of the check with the same name, or shared code.
 
 mod change_refused;
 mod container_down;
@@ -10,49 +12,44 @@ mod data_not_kept;
 mod database_replicas;
 mod dependency_unreachable;
 mod error_repeated;
-mod exit;
 mod health_check_failing;
 mod heap_exceeds_limit;
 mod image_unavailable;
-pub mod inquiry;
 mod limit_reached;
 mod log_driver_failing;
-pub mod lost_packet;
-mod missing_folder;
 mod not_listening;
 mod not_restarted;
-mod port_holder;
 mod port_shadows_program;
 mod port_unreachable;
-mod reasons;
 mod replicas_missing;
 mod request_failed;
 mod requests_failing;
 mod route_not_loaded;
-pub mod serving;
 mod setting_wrong;
-mod start_error;
-mod stuck_by_disk;
 mod target_port_closed;
 mod task_orphaned;
 mod task_outdated;
 mod task_rejected;
 mod tasks_unseen;
-mod traefik_proxy;
-mod traefik_references;
-mod traefik_remedy;
 mod traefik_route;
-mod traefik_tasks;
-mod unallocated;
 mod unbalanced;
 mod unexplained_failure;
-mod unread_files;
 mod unschedulable;
 mod update_conflict;
 mod update_paused;
 mod update_stalled;
 mod value_lost;
 mod volume_left_behind;
+
+// Code that the checks share.
+mod gaps;
+pub mod inquiry;
+mod reasons;
+pub mod serving;
+mod tasks;
+mod traefik;
+
+pub use serving::lost_packet;
 
 use swarm_model::BuiltIn;
 

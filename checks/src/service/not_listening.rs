@@ -1,18 +1,20 @@
-use super::reasons::{correct_file, reason, refusing, with_reason};
+use super::reasons::{correct_file, find_reason, find_refusing_server, with_reason};
 use swarm_catalogue::claim::Writer;
 use swarm_facts::connection::Client;
 use swarm_model::paths::{ClientService, client_services};
 use swarm_model::remedies::roll_back::or_roll_back;
-use swarm_model::tasks::exit_output::{explained, last_error};
+use swarm_model::tasks::exit_output::{Explained, explained, last_error};
 use swarm_model::tasks::task_slots::seconds_since;
-use swarm_model::{CheckContext, CheckResult, Confidence, Depth, Findings, Subject, Target};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Depth, Findings, Remedy, Subject, Target,
+};
 
 check! {
     /// The program of a running task wrote an error, opened no port, and has been silent since.
     ///
     /// ## Why it matters
-    /// Swarm restarts a task only when its first process exits. Below nodemon, supervisord or a start script, or with a thread that
-    /// goes on, the server can be dead while the service is at 1/1 and its proxy answers 502. The check looks at tasks with a port
+    /// Swarm restarts a task only when its first process exits. Under nodemon, supervisord or a start script, or if a thread keeps
+    /// running, the server can be dead while the service is at 1/1 and its proxy answers 502. The check looks at tasks with a port
     /// that is published, routed to, or named by another container, and knows the same errors as `service/crash-loop`.
     ///
     /// ## How to fix it
@@ -36,44 +38,46 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .retain(|client_service| !client_service.is_plain() && client_service.fails_to_listen(ctx));
     client_services.sort_by_key(|client_service| client_service.name);
     client_services.dedup_by_key(|client_service| client_service.name);
+
     for client_service in &client_services {
-        // `service/error-repeated` has a program that tries again.
-        let halted = client_service
-            .container
-            .filter(|(it, _)| it.silent_since.is_some() && it.repeated.is_empty());
-        if let Some((client, _)) = halted {
-            judge(client_service, client, ctx, out);
+        // A program that keeps retrying is left to `service/error-repeated`.
+        if let Some((client, _)) = client_service.container
+            && client.silent_since.is_some()
+            && client.repeated.is_empty()
+        {
+            report_halted_program(client_service, client, ctx, out);
         }
     }
     Ok(())
 }
 
-fn judge<'a>(
+fn report_halted_program<'a>(
     client_service: &ClientService<'a>,
     client: &Client,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let (name, service) = (client_service.name, client_service.service);
+    let ClientService { name, service, .. } = *client_service;
     let cause = explained(&client.errors, Writer::Running, ctx.errors);
-    let found = cause
+    let known_reason = cause
         .as_ref()
         .zip(service)
-        .and_then(|(cause, service)| reason(cause, service, ctx));
-    let clause = found.as_ref().map(|it| it.clause.as_str());
+        .and_then(|(cause, service)| find_reason(cause, service, ctx));
+    let clause = known_reason.as_ref().map(|reason| reason.clause.as_str());
+
+    // `service/dependency-unreachable` explains a failed connection better than an unknown error does.
+    let has_failed_connection = client_service
+        .dependencies
+        .iter()
+        .any(|dependency| dependency.failure.is_some());
     let why = match (&cause, last_error(&client.errors)) {
         (Some(cause), _) => format!(": {}", with_reason(cause, clause)),
-        // After a failed connection, `service/dependency-unreachable` knows more than an unknown error says.
-        (None, Some(line))
-            if client_service
-                .dependencies
-                .iter()
-                .all(|dependency| dependency.failure.is_none()) =>
-        {
+        (None, Some(line)) if !has_failed_connection => {
             format!("; its last error: {line}")
         }
         (None, _) => return,
     };
+
     let silent = seconds_since(client.silent_since, ctx);
     let shown = format!(
         "{}: no TCP socket, and no output for {silent} s",
@@ -93,42 +97,49 @@ fn judge<'a>(
     finding
         .confidence(Confidence::Medium)
         .known_error(cause.as_ref().map(|cause| &cause.error));
-    if let Some(server) = cause
-        .as_ref()
-        .zip(service)
-        .and_then(|(cause, it)| refusing(cause, it, ctx))
+
+    if let Some(cause) = &cause
+        && let Some(service) = service
+        && let Some(server) = find_refusing_server(cause, service, ctx)
     {
         finding.needs_service(server);
     }
-    if found.is_none() {
+    if known_reason.is_none() {
         finding.depth = if cause.is_some() {
             Depth::Meaning
         } else {
             Depth::Symptom
         };
     }
-    let of_cause = || {
-        Some(cause.as_ref()?.remedy(
-            format!("Let {name} start"),
-            name,
-            service,
-            client_service.node(),
-            ctx,
-        ))
+
+    let correction = match known_reason {
+        Some(reason) => reason.remedy,
+        None => remedy_from_log(cause.as_ref(), client_service, client, ctx),
     };
-    let remedy = found
-        .map(|it| it.remedy)
-        .or_else(|| correct_file(&client.errors, service?, &client_service.node()))
-        .or_else(of_cause)
-        .unwrap_or_else(|| remedy!("service/read-output", Target::AnyManager, name))
-        .then([step!(
-            "service/start-halted",
-            Target::AnyManager,
-            service = name
-        )]);
-    finding.remedy(
-        service
-            .into_iter()
-            .fold(remedy, |remedy, it| or_roll_back(remedy, it, ctx)),
-    );
+    let restart = step!("service/start-halted", Target::AnyManager, service = name);
+    let remedy = correction.then([restart]);
+    finding.remedy(match service {
+        Some(service) => or_roll_back(remedy, service, ctx),
+        None => remedy,
+    });
+}
+
+fn remedy_from_log(
+    cause: Option<&Explained<'_>>,
+    client_service: &ClientService<'_>,
+    client: &Client,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    let ClientService { name, service, .. } = *client_service;
+    let node = client_service.node();
+    if let Some(service) = service
+        && let Some(remedy) = correct_file(&client.errors, service, &node)
+    {
+        return remedy;
+    }
+
+    match cause {
+        Some(cause) => cause.remedy(format!("Let {name} start"), name, service, node, ctx),
+        None => remedy!("service/read-output", Target::AnyManager, name),
+    }
 }

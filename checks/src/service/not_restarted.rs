@@ -1,4 +1,5 @@
 use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::swarm::Node;
 use swarm_facts::{SignedDuration, TaskState};
 use swarm_model::placement::has_to_run;
 use swarm_model::remedies::restart_policy::without_limit;
@@ -19,8 +20,9 @@ check! {
     /// Use the condition `any` without `max_attempts` for each program that has to run permanently.
     ///
     /// ## When it is wrong
-    /// The program is meant to exit, such as a long migration. An exit with 0 is reported only for a service that has clients, has
-    /// the condition `any`, or with `on-failure` has a health check, ran for five minutes or ended with its engine. A job (`--mode replicated-job`) never is.
+    /// The program is meant to exit, such as a long migration. An exit with 0 is reported only if the service has clients or the
+    /// condition `any`. With `on-failure` it is also reported if the task has a health check, ran for five minutes or ended with
+    /// its engine. A job (`--mode replicated-job`) is never reported.
     ///
     /// Source: swarmkit `manager/orchestrator/restart/restart.go`, `shouldRestart`; moby#38322, moby#32416.
     "service/not-restarted": Error, "the restart policy leaves a service without its tasks";
@@ -36,72 +38,101 @@ const UPDATE_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
-    for service in services
-        .iter()
-        .filter(|service| !service.job && service.has_restart_limit())
-    {
-        let is_short = service
-            .replicas
-            .is_none_or(|wanted| (slots(service, ctx).len() as u64) < wanted);
-        let is_wanted = |task: &&Task| {
-            let needs_it = |node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id);
-            service.replicas.is_some() || nodes.iter().any(needs_it)
-        };
-        if !is_short
-            || ctx.age_of(service.updated) <= UPDATE_GRACE
-            || purpose(service, ctx) == Purpose::Repeat
+
+    for service in services.iter() {
+        if may_lack_tasks(service, ctx)
+            && let Some((task, reason)) = find_unreplaced_task(service, nodes, ctx)
         {
-            continue;
+            report(service, task, reason, ctx, out)?;
         }
-        let is_needed = has_clients(service, ctx);
-        let found = not_replaced(service, ctx)
-            .into_iter()
-            .filter(is_wanted)
-            .filter(|task| is_needed || was_meant_to_go_on(service, task, ctx))
-            .find_map(|task| Some((task, Reason::of(service, task)?)));
-        let Some((task, reason)) = found else {
-            continue;
-        };
-        let name = &service.name;
-        let how = if task.state == TaskState::Complete {
-            "exited with code 0"
-        } else {
-            "was shut down"
-        };
-        let policy = reason.describe(service);
-        let summary = format!("a task of {name} {how} and is not replaced because {policy}");
-        let ago = seconds_since(task.since, ctx);
-        let last = format!(
-            "task {}: {} for {ago} s, and the last one of its slot",
-            task.id, task.state
-        );
-        let condition = service.restart;
-        let configured = format!(
-            "{name}: restart condition {condition}, max attempts {}",
-            service.restart_attempts
-        );
-        let finding = out.report(
-            Subject::Service(name.clone()),
-            summary,
-            Evidence::value(tasks, last),
-        );
-        finding
-            .with(Evidence::value(services, configured))
-            .on_nodes(nodes_of([task], ctx));
-        let may_be_job = !is_needed && task.state == TaskState::Complete;
-        if may_be_job {
-            finding
-                .severity(Severity::Warning)
-                .confidence(Confidence::Medium);
-        }
-        finding.remedy(without_limit(service).not_automatic(may_be_job));
     }
     Ok(())
 }
 
-/// The part of the restart policy that starts no other task.
+fn may_lack_tasks(service: &Service, ctx: &CheckContext<'_>) -> bool {
+    if service.job || !service.has_restart_limit() {
+        return false;
+    }
+    let may_have_empty_slot = service
+        .replicas
+        .is_none_or(|wanted| (slots(service, ctx).len() as u64) < wanted);
+    may_have_empty_slot
+        && ctx.age_of(service.updated) > UPDATE_GRACE
+        && purpose(service, ctx) != Purpose::Repeat
+}
+
+fn find_unreplaced_task<'a>(
+    service: &'a Service,
+    nodes: &[Node],
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a Task, Reason)> {
+    let is_needed = has_clients(service, ctx);
+    not_replaced(service, ctx)
+        .into_iter()
+        .filter(|task| is_still_wanted(task, service, nodes))
+        .filter(|task| is_needed || was_meant_to_go_on(service, task, ctx))
+        .find_map(|task| Some((task, Reason::find(service, task)?)))
+}
+
+/// The task of a global service is wanted only while the service has to run on its node.
+fn is_still_wanted(task: &Task, service: &Service, nodes: &[Node]) -> bool {
+    service.replicas.is_some()
+        || nodes
+            .iter()
+            .any(|node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id))
+}
+
+fn report(
+    service: &Service,
+    task: &Task,
+    reason: Reason,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+
+    let name = &service.name;
+    let how = if task.state == TaskState::Complete {
+        "exited with code 0"
+    } else {
+        "was shut down"
+    };
+    let policy = reason.describe(service);
+    let summary = format!("a task of {name} {how} and is not replaced because {policy}");
+
+    let ago = seconds_since(task.since, ctx);
+    let last = format!(
+        "task {}: {} for {ago} s, and the last one of its slot",
+        task.id, task.state
+    );
+    let condition = service.restart;
+    let configured = format!(
+        "{name}: restart condition {condition}, max attempts {}",
+        service.restart_attempts
+    );
+    let finding = out.report(
+        Subject::Service(name.clone()),
+        summary,
+        Evidence::value(tasks, last),
+    );
+    finding
+        .with(Evidence::value(services, configured))
+        .on_nodes(nodes_of([task], ctx));
+
+    let may_be_job = !has_clients(service, ctx) && task.state == TaskState::Complete;
+    if may_be_job {
+        finding
+            .severity(Severity::Warning)
+            .confidence(Confidence::Medium);
+    }
+    finding.remedy(without_limit(service).not_automatic(may_be_job));
+    Ok(())
+}
+
+/// The part of the restart policy that prevents a new task.
 #[derive(Clone, Copy)]
 enum Reason {
     Condition,
@@ -109,7 +140,7 @@ enum Reason {
 }
 
 impl Reason {
-    fn of(service: &Service, last: &Task) -> Option<Self> {
+    fn find(service: &Service, last: &Task) -> Option<Self> {
         match service.restart {
             RestartCondition::None => Some(Self::Condition),
             RestartCondition::OnFailure if last.state == TaskState::Complete => {

@@ -13,8 +13,8 @@ check! {
     ///
     /// ## Why it matters
     /// The routing mesh takes every connection that arrives at a published port of any node, before the node's own
-    /// programs. A program of the node that listens on the port is no longer reachable from outside. Where it is the SSH
-    /// server, the nodes cannot be logged in to.
+    /// programs. A program of the node that listens on the port is no longer reachable from outside. If that program is the SSH
+    /// server, you can no longer log in to the nodes.
     ///
     /// ## How to fix it
     /// Publish another port, or move the program to another port.
@@ -37,19 +37,20 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     if !networks.iter().any(|network| network.ingress) {
         return Ok(());
     }
+
     let ports = mesh_ports(host, ctx.known_services())?;
     let listeners = match host.listeners.get() {
         Ok(listeners) => listeners,
-        Err(gap) => return by_the_log(host, &ports, gap, out),
+        Err(gap) => return report_from_log(host, &ports, gap, out),
     };
+
     for port in ports.iter().filter(|port| !port.is_unpublished(host)) {
-        // An engine that shows no socket for the port has lost it to the program, whose protocol it has then.
-        let hidden = listeners.iter().find(|listener| {
-            let has_protocol =
-                listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
-            listener.port == port.published && has_protocol && is_program(listener)
-        });
-        let Some(listener) = hidden else { continue };
+        let Some(listener) = listeners
+            .iter()
+            .find(|listener| is_hidden_by(port, listener))
+        else {
+            continue;
+        };
         let Owner::Process { pid, name } = &listener.owner else {
             continue;
         };
@@ -57,6 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             protocol: listener.protocol,
             ..*port
         };
+
         let service = port.service;
         let summary = format!(
             "{name} (pid {pid}) on {} listens on {}/{}, but connections from outside go to {service}, which publishes it",
@@ -77,6 +79,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 format!("ingress: {} -> {service}:{}", port.published, port.target),
             ))
             .also_affects(Subject::Node(host.name.clone()));
+
         // With ssh.socket, systemd listens for sshd.
         if name.starts_with("sshd") || (port.published, port.protocol) == (22, Protocol::Tcp) {
             finding.severity(Severity::Error);
@@ -86,15 +89,27 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
+fn is_hidden_by(port: &PortInMesh<'_>, listener: &Listener) -> bool {
+    // If the engine has no socket for the port, it has lost the port to this program, so their protocols are the same.
+    let has_same_protocol =
+        listener.protocol == port.protocol || port.certainty == Certainty::Assumed;
+    listener.port == port.published && has_same_protocol && is_public_program(listener)
+}
+
 fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Remedy {
     let free = free_port(port.published, ports.iter().map(|port| port.published));
-    let all: Vec<_> = ports
+    let service_ports: Vec<_> = ports
         .iter()
         .filter(|other| other.service == port.service)
         .map(PortInMesh::specified)
         .collect();
     let old = port.specified();
-    let commands = replace(port.service, &old, Some(added_at(&old, free)), &all);
+    let commands = replace(
+        port.service,
+        &old,
+        Some(added_at(&old, free)),
+        &service_ports,
+    );
     remedy!(
         "service/publish-another-port",
         Target::AnyManager,
@@ -103,9 +118,8 @@ fn publish_another_port(port: &PortInMesh<'_>, ports: &[PortInMesh<'_>]) -> Reme
     .running(commands)
 }
 
-/// Where the sockets cannot be read, as without root, the engine's log names the ports on which it could not listen itself:
-/// `failed to create proxy for port 8080: listen tcp :8080: bind: address already in use`.
-fn by_the_log(
+/// The sockets cannot be read without root, but the engine logs the ports on which it failed to listen.
+fn report_from_log(
     host: &Host,
     ports: &[PortInMesh<'_>],
     gap: Gap,
@@ -114,22 +128,19 @@ fn by_the_log(
     let log = host.log.get()?;
     let mut taken = BTreeMap::new();
     for line in since_start(log) {
-        let rest = line
-            .message
-            .strip_prefix("failed to create proxy for port ");
-        let port = rest
-            .filter(|rest| rest.ends_with("address already in use"))
-            .and_then(|rest| rest.split_once(':'));
-        if let Some(port) = port.and_then(|(port, _)| port.parse::<u16>().ok()) {
+        if let Some(port) = parse_port_in_use(&line.message) {
             taken.insert(port, line);
         }
     }
-    let mut found = false;
+    if !ports.iter().any(|port| taken.contains_key(&port.published)) {
+        return Err(gap);
+    }
+
     for port in ports {
         let Some(line) = taken.get(&port.published) else {
             continue;
         };
-        found = true;
+
         let service = port.service;
         let summary = format!(
             "another program on {} listens on {}/{}, but connections from outside go to {service}, which publishes it",
@@ -148,10 +159,20 @@ fn by_the_log(
         .also_affects(Subject::Node(host.name.clone()))
         .remedy(remedy);
     }
-    if found { Ok(()) } else { Err(gap) }
+    Ok(())
+}
+
+/// Parses `failed to create proxy for port 8080: listen tcp :8080: bind: address already in use`.
+fn parse_port_in_use(message: &str) -> Option<u16> {
+    let rest = message.strip_prefix("failed to create proxy for port ")?;
+    if !rest.ends_with("address already in use") {
+        return None;
+    }
+    let (port, _) = rest.split_once(':')?;
+    port.parse().ok()
 }
 
 /// Whether a program of the node, and not the engine, listens for connections from outside.
-fn is_program(listener: &Listener) -> bool {
+fn is_public_program(listener: &Listener) -> bool {
     PortHolder::of(listener) == PortHolder::Other && !listener.addr.is_loopback()
 }

@@ -1,4 +1,4 @@
-use super::lost_packet::diverted;
+use super::lost_packet::find_diverting_rule;
 use super::serving::name_port_setting;
 use std::collections::BTreeSet;
 use swarm_facts::connection::PortProbe;
@@ -21,10 +21,11 @@ check! {
     /// ## Why it matters
     /// The task runs, and its clients are turned away. A manager connects to each published TCP port on each node that should serve it,
     /// without ssh, and without a line in the log of the program. For a refusal, it names what the output or the settings of the
-    /// service say about where it listens. A firewall between the nodes may turn away the manager and let clients in. So where only
-    /// other nodes fail, it is an error only if they refuse port 80 or 443. If they refuse another port, or do not answer at 80 or 443,
-    /// it is a warning that leaves the check incomplete until you ignore it. No answer at another port is an info.
-    /// Where that would take more than 192 connections, each port is tried on only some of its nodes.
+    /// service say about where it listens. If all ports would take more than 192 connections, each is tried on only some nodes.
+    ///
+    /// A firewall between the nodes may block the manager and still let clients in. So if only other nodes fail, the finding is an
+    /// error only if they refuse port 80 or 443. If they refuse another port, or do not answer at 80 or 443, it is a warning that
+    /// leaves the check incomplete until you ignore it. No answer at another port is an info.
     ///
     /// ## How to fix it
     /// Let the program listen on 0.0.0.0 and on the target port. Otherwise run the doctor on that node, which reads its firewall.
@@ -48,23 +49,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         return Ok(());
     };
     report_plain_proxy(manager, ctx, out);
+
     if services.iter().all(|service| service.ports.is_empty()) {
         return Ok(());
     }
     let probes = manager.port_probes.get()?;
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
-    // The ports of a service usually fail for one reason.
+
+    // The ports of a service usually fail for the same reason, so report each service once.
     let mut reported = BTreeSet::new();
     for TriedPort { vital, failure } in ctx.port_vitals() {
-        // `service/target-port-closed` has seen more.
-        let is_explained = |failure: &PortFailure| {
-            failure.is_seen_inside
-                && !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent))
-        };
-        if failure
-            .as_ref()
-            .is_some_and(|failure| is_explained(failure) || !reported.insert(&failure.service))
+        if let Some(failure) = failure
+            && (is_closed_target_port(failure) || !reported.insert(&failure.service))
         {
             continue;
         }
@@ -78,51 +75,68 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Reports a proxy in a plain container that listens, and that its own node does not reach at the published port.
-fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Option<()> {
-    let all = host.port_probes.get().ok()?;
-    let should_accept = |probe: &PortProbe| {
-        let (client, _) = ClientService::called(&probe.service, ctx)
-            .filter(ClientService::is_plain)?
-            .container?;
-        let inside = *client.published.get(&probe.addr.port())?;
-        Some(
-            ctx.age_of(client.started) >= SET_UP_TIME
-                && deaf(&client.listeners, &[probe.addr.ip()], inside).is_none(),
-        )
+/// Whether `service/target-port-closed` reports this failure, with the sockets of the container.
+fn is_closed_target_port(failure: &PortFailure) -> bool {
+    failure.is_seen_inside && !matches!(failure.mismatch, None | Some(ListenerMismatch::Silent))
+}
+
+/// Whether a plain container has had time to start, and listens behind the probed port.
+fn is_plain_container_listening(probe: &PortProbe, ctx: &CheckContext<'_>) -> bool {
+    let workload = ClientService::called(&probe.service, ctx).filter(ClientService::is_plain);
+    let Some((client, _)) = workload.and_then(|workload| workload.container) else {
+        return false;
     };
-    let mut failed = all
+    let Some(&target_port) = client.published.get(&probe.addr.port()) else {
+        return false;
+    };
+
+    ctx.age_of(client.started) >= SET_UP_TIME
+        && deaf(&client.listeners, &[probe.addr.ip()], target_port).is_none()
+}
+
+/// Reports a proxy in a plain container if it listens, but its own node cannot reach its published port.
+fn report_plain_proxy(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Ok(probes) = host.port_probes.get() else {
+        return;
+    };
+    let failed = probes
         .iter()
-        .filter(|probe| probe.outcome != Outcome::Open && !probe.outcome.is_untested());
-    let PortProbe {
+        .filter(|probe| probe.outcome != Outcome::Open && !probe.outcome.is_untested())
+        .find(|probe| is_plain_container_listening(probe, ctx));
+    let Some(PortProbe {
         service: name,
         addr,
         outcome,
         ..
-    } = failed.find(|probe| should_accept(probe) == Some(true))?;
-    let (port, subject) = (addr.port(), Subject::workload(name));
+    }) = failed
+    else {
+        return;
+    };
+
+    let port = addr.port();
+    let subject = Subject::workload(name);
     let summary = format!(
         "port {port} of the container {name} accepts no connection on {}",
         host.name
     );
     // Without a rule that explains it, the port may be closed only to this node.
-    let Some(rule) = diverted(host, *addr) else {
+    let Some(rule) = find_diverting_rule(host, *addr) else {
         out.inconclusive(
             subject,
-            all.undecidable(format!(
+            probes.undecidable(format!(
                 "{summary}, so it is unknown whether clients reach it"
             )),
         );
-        return None;
+        return;
     };
+
     let finding = out.report(
         subject,
         summary,
-        Evidence::value(all, format!("{addr}: {outcome}")),
+        Evidence::value(probes, format!("{addr}: {outcome}")),
     );
     finding.role = Role::showing(&[Condition::Entrance]);
     rule.complete(finding.on_nodes([host.name.clone()]).about(Flow::tcp(port)));
-    Some(())
 }
 
 fn report(
@@ -136,42 +150,33 @@ fn report(
     else {
         return;
     };
-    let (name, port, nodes) = (&service.name, &failure.port, failure.nodes());
-    let verb = if failure.is_refused {
-        "refuses connections"
-    } else {
-        "does not answer"
-    };
-    let summary = format!(
-        "port {} of {name} {verb} on {}",
-        port.published,
-        join_names(&nodes)
-    );
-    let shown =
-        |probe: &PortProbe| Evidence::value(probes, format!("{}: {}", probe.addr, probe.outcome));
-    let Some(finding) = out.report_all(service, summary, failure.probes.iter().take(3).map(shown))
-    else {
+
+    let name = &service.name;
+    let port = &failure.port;
+    let nodes = failure.nodes();
+    let summary = summarize(failure, name);
+    let evidence = failure
+        .probes
+        .iter()
+        .take(3)
+        .map(|probe| Evidence::value(probes, format!("{}: {}", probe.addr, probe.outcome)));
+    let Some(finding) = out.report_all(service, summary, evidence) else {
         return;
     };
-    finding.severity(match health {
-        Health::Broken => Severity::Error,
-        _ if failure.is_of_web() || failure.is_refused => Severity::Warning,
-        _ => Severity::Info,
-    });
-    // It stands for all ports of the service.
+
+    finding.severity(severity_of(failure, health));
+
+    // This finding stands for all ports of the service.
     finding.doubts.extend(
         service
             .ports
             .iter()
             .map(|port| Part::tcp_port(name, port.published)),
     );
-    // The managers go on listing a node as Ready for some seconds after its engine has stopped.
-    if ctx
-        .snapshot
-        .hosts
-        .first()
-        .is_some_and(|prober| !nodes.contains(&&prober.name))
-    {
+
+    // The managers list a node as Ready for some seconds after its engine has stopped, so another node may simply be down.
+    let prober = ctx.snapshot.hosts.first();
+    if prober.is_some_and(|prober| !nodes.contains(&&prober.name)) {
         finding.rests_on(Condition::Peer);
     }
     if !port.ingress {
@@ -182,6 +187,7 @@ fn report(
         .about(Flow::tcp(port.published))
         .needs_service(name)
         .confidence(Confidence::Medium);
+
     finding.remedy(if ctx.is_examined(&first.node) {
         remedy!("paths/examine-port", &first.node, port = port.published)
     } else {
@@ -197,6 +203,29 @@ fn report(
     }
 }
 
+fn summarize(failure: &PortFailure, name: &str) -> String {
+    let verb = if failure.is_refused {
+        "refuses connections"
+    } else {
+        "does not answer"
+    };
+    format!(
+        "port {} of {name} {verb} on {}",
+        failure.port.published,
+        join_names(&failure.nodes())
+    )
+}
+
+fn severity_of(failure: &PortFailure, health: Health) -> Severity {
+    if health == Health::Broken {
+        Severity::Error
+    } else if failure.is_of_web() || failure.is_refused {
+        Severity::Warning
+    } else {
+        Severity::Info
+    }
+}
+
 fn add_reason(
     finding: &mut Finding,
     reason: &ListenerMismatch,
@@ -209,6 +238,7 @@ fn add_reason(
         " because it leads to port {}, and the program listens {reason}",
         port.target
     );
+
     let remedy = match reason {
         ListenerMismatch::Elsewhere(_) => {
             listen_everywhere(name, Some(service), "", port.target, ctx)
@@ -228,7 +258,7 @@ fn add_reason(
                 "publish the port on which the program listens",
                 Vec::from_iter(change),
             );
-            // Only the output of the program names that port.
+            // Only the program's own output names that port, so the remedy rests on a claim.
             remedy!(
                 "service/align-published-port",
                 Target::AnyManager,

@@ -1,7 +1,7 @@
-use super::exit::Exit;
-use super::unallocated::Unallocated;
-use swarm_facts::TaskState;
+use super::tasks::exit::Exit;
+use super::tasks::unallocated::Unallocated;
 use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::{NodeName, TaskState};
 use swarm_model::phrase::join_names;
 use swarm_model::remedies::restart_policy::without_limit;
 use swarm_model::settling::Settling;
@@ -16,7 +16,7 @@ check! {
     /// Fewer tasks of a service run than it wants.
     ///
     /// ## Why it matters
-    /// The service has less capacity than configured, or none. Usually another finding names the cause. Where none
+    /// The service has less capacity than configured, or none. Usually another finding names the cause. If none
     /// does, the tasks are stuck: not allocated, not accepted by their node, or preparing without end.
     ///
     /// ## How to fix it
@@ -42,8 +42,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         out.inconclusive(Subject::Cluster, gap);
     }
     let services = ctx.snapshot.services.get()?;
-    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
+
     for (service, vital) in services.iter().zip(ctx.service_vitals()) {
         let state = ctx.state_of(service);
         if let Some(gap) = vital.gap()
@@ -52,111 +53,133 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             out.inconclusive(service, gap);
         }
         let stuck: Vec<&Task> = state.stuck().iter().filter_map(|id| ctx.task(id)).collect();
-        let Some(first) = stuck.first() else { continue };
-        let (wanted, running, slots) = (state.wanted, state.running.len(), slots(service, ctx));
-        let failed = || {
-            slots
-                .iter()
-                .filter(|slot| slot.running().is_none())
-                .find_map(|slot| slot.ended().next())
-        };
-        let at = nodes_of(stuck.iter().copied(), ctx);
-        let place = if at.is_empty() {
-            String::new()
-        } else {
-            format!(" on {}", join_names(&at))
-        };
-        let unallocated = if first.state == TaskState::New {
-            Unallocated::find(service, first, services, ctx)
-        } else {
-            None
-        };
-        let ended: Vec<&Task> = if matches!(first.state, TaskState::Failed | TaskState::Ready) {
-            failed().into_iter().collect()
-        } else {
-            Vec::new()
-        };
-        let exit = Exit::new(service, &ended, |_| false, ctx);
-        let why = exit.why();
-        let summary = format!(
-            "{} runs {running} of {wanted} tasks because {}{why}",
-            service.name,
-            match (&first.state, failed(), service.restart_delay) {
-                (TaskState::Ready, Some(last), Some(delay)) => format!(
-                    "its last task exited and the next waits for a restart delay of {delay} s{place} ({})",
-                    last.error
-                ),
-                _ => standing(
-                    service,
-                    first,
-                    wanted - running,
-                    &place,
-                    unallocated.as_ref()
-                ),
-            }
-        );
-        let shown = |task: &Task| {
-            let error = if task.error.is_empty() {
-                &task.message
-            } else {
-                &task.error
-            };
-            format!(
-                "task {}: {} for {} s: {error}",
-                task.id,
-                task.state,
-                seconds_since(task.since, ctx)
-            )
-        };
-        let subject = Subject::Service(service.name.clone());
-        let finding = out.report(subject, summary, Evidence::value(tasks, shown(first)));
-        for other in stuck.iter().skip(1).take(3) {
-            finding.with(Evidence::value(tasks, shown(other)));
-        }
-        if let Some(reason) = &unallocated {
-            reason.show(finding);
-        }
-        finding.on_nodes(at.iter().cloned());
-        // A node without a session confirms no task.
-        if matches!(first.state, TaskState::Assigned | TaskState::Accepted) {
-            finding.rests_on(Condition::Session);
-        }
-        exit.show(finding, ctx);
-        let general = remedy(service, first, at.first().cloned());
-        let of_cause = if ended.is_empty() {
-            None
-        } else {
-            exit.remedy(Target::manager(at.first().cloned()), ctx)
-        };
-        finding.remedy(match (&unallocated, of_cause) {
-            (Some(reason), _) => reason.remedy(service),
-            (None, Some(of_cause)) => of_cause.then(general.steps),
-            (None, None) => general,
-        });
+        report(service, &stuck, ctx, out)?;
     }
     Ok(())
 }
 
-/// In which state the missing tasks are.
-fn standing(
-    service: &Service,
-    task: &Task,
-    missing: usize,
-    place: &str,
-    unallocated: Option<&Unallocated<'_>>,
-) -> String {
-    let error = &task.error;
-    let (is, has) = if missing == 1 {
-        ("is", "has")
-    } else {
-        ("are", "have")
+/// The missing tasks of a service, represented by the first one that is stuck.
+struct Shortage<'a> {
+    service: &'a Service,
+    task: &'a Task,
+    nodes: Vec<NodeName>,
+    /// The task that ended last in an empty slot, if the stuck task has failed or waits for a restart.
+    ended: Option<&'a Task>,
+    unallocated: Option<Unallocated<'a>>,
+}
+
+fn report<'a>(
+    service: &'a Service,
+    stuck: &[&'a Task],
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Some(&task) = stuck.first() else {
+        return Ok(());
     };
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+
+    let ended = match task.state {
+        TaskState::Failed | TaskState::Ready => last_ended_task(service, ctx),
+        _ => None,
+    };
+    let unallocated = match task.state {
+        TaskState::New => Unallocated::find(service, task, services, ctx),
+        _ => None,
+    };
+    let shortage = Shortage {
+        service,
+        task,
+        nodes: nodes_of(stuck.iter().copied(), ctx),
+        ended,
+        unallocated,
+    };
+    let exit = Exit::new(service, ended.as_slice(), |_| false, ctx);
+
+    let subject = Subject::Service(service.name.clone());
+    let evidence = Evidence::value(tasks, describe_task(task, ctx));
+    let finding = out.report(subject, summarize(&shortage, &exit, ctx), evidence);
+    for other in stuck.iter().skip(1).take(3) {
+        finding.with(Evidence::value(tasks, describe_task(other, ctx)));
+    }
+    if let Some(reason) = &shortage.unallocated {
+        reason.add_evidence(finding);
+    }
+    finding.on_nodes(shortage.nodes.iter().cloned());
+
+    // A node that has no session with a manager cannot confirm a task.
+    if matches!(task.state, TaskState::Assigned | TaskState::Accepted) {
+        finding.rests_on(Condition::Session);
+    }
+    exit.add_evidence(finding, ctx);
+    finding.remedy(choose_remedy(&shortage, exit, ctx));
+    Ok(())
+}
+
+fn last_ended_task<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<&'a Task> {
+    slots(service, ctx)
+        .iter()
+        .filter(|slot| slot.running().is_none())
+        .find_map(|slot| slot.ended().next())
+}
+
+fn describe_task(task: &Task, ctx: &CheckContext<'_>) -> String {
+    let error = if task.error.is_empty() {
+        &task.message
+    } else {
+        &task.error
+    };
+    format!(
+        "task {}: {} for {} s: {error}",
+        task.id,
+        task.state,
+        seconds_since(task.since, ctx)
+    )
+}
+
+fn summarize(shortage: &Shortage<'_>, exit: &Exit<'_>, ctx: &CheckContext<'_>) -> String {
+    let service = shortage.service;
+    let state = ctx.state_of(service);
+    let wanted = state.wanted;
+    let running = state.running.len();
+    let place = if shortage.nodes.is_empty() {
+        String::new()
+    } else {
+        format!(" on {}", join_names(&shortage.nodes))
+    };
+
+    let reason = match (&shortage.task.state, shortage.ended, service.restart_delay) {
+        (TaskState::Ready, Some(last), Some(delay)) => format!(
+            "its last task exited and the next waits for a restart delay of {delay} s{place} ({})",
+            last.error
+        ),
+        _ => describe_missing_tasks(shortage, wanted - running, &place),
+    };
+    let why = exit.summary_suffix();
+    format!(
+        "{} runs {running} of {wanted} tasks because {}{why}",
+        service.name, reason
+    )
+}
+
+fn describe_missing_tasks(shortage: &Shortage<'_>, missing: usize, place: &str) -> String {
+    let Shortage {
+        service,
+        task,
+        unallocated,
+        ..
+    } = shortage;
+    let error = &task.error;
+    let is = if missing == 1 { "is" } else { "are" };
+    let has = if missing == 1 { "has" } else { "have" };
+
     match &task.state {
         TaskState::New => {
             let why = "the managers have not allocated a network address".to_owned();
             format!(
                 "{} ({missing} {is} new)",
-                unallocated.map_or(why, Unallocated::describe)
+                unallocated.as_ref().map_or(why, Unallocated::describe)
             )
         }
         TaskState::Pending => format!("{missing} {is} pending{place}: {error}"),
@@ -179,10 +202,26 @@ fn standing(
     }
 }
 
-fn remedy(service: &Service, task: &Task, node: Option<swarm_facts::NodeName>) -> Remedy {
-    let (node, name) = (Target::manager(node), &service.name);
+fn choose_remedy(shortage: &Shortage<'_>, exit: Exit<'_>, ctx: &CheckContext<'_>) -> Remedy {
+    if let Some(reason) = &shortage.unallocated {
+        return reason.remedy(shortage.service);
+    }
+
+    let node = Target::manager(shortage.nodes.first().cloned());
+    let general = remedy_for_state(shortage.service, shortage.task, node.clone());
+    if shortage.ended.is_some()
+        && let Some(specific) = exit.remedy(node, ctx)
+    {
+        return specific.then(general.steps);
+    }
+    general
+}
+
+fn remedy_for_state(service: &Service, task: &Task, node: Target) -> Remedy {
+    let name = &service.name;
     // A single task without a port may be meant to run once.
     let is_server = !service.job && (service.replicas != Some(1) || !service.ports.is_empty());
+
     let step = match &task.state {
         TaskState::New => step!("service/count-addresses", Target::AnyManager, name),
         TaskState::Assigned => step!("service/check-session", node),

@@ -46,19 +46,8 @@ struct Case<'a, 'c> {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    for (url, source) in unsent(ctx)
-        .into_iter()
-        .filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }))
-    {
-        let what = format!("no request was sent for {}: {}", url.site, url.why);
-        out.inconclusive(
-            Subject::Cluster,
-            Gap {
-                source: source.clone(),
-                why: GapReason::Undecidable { what },
-            },
-        );
-    }
+    report_unsent(ctx, out);
+
     let visits = visits(ctx);
     if visits.is_empty()
         && let Some(host) = ctx.snapshot.hosts.first()
@@ -68,6 +57,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .get()?
             .not_asked("no request was sent; add --sites or configure urls"));
     }
+
     let client_services = client_services(ctx, |_, _| ());
     for visit in &visits {
         let case = Case {
@@ -82,13 +72,26 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
+fn report_unsent(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    for (url, source) in unsent(ctx) {
+        if !matches!(url.why, GapReason::NotAsked { .. }) {
+            let what = format!("no request was sent for {}: {}", url.site, url.why);
+            let gap = Gap {
+                source: source.clone(),
+                why: GapReason::Undecidable { what },
+            };
+            out.inconclusive(Subject::Cluster, gap);
+        }
+    }
+}
+
 impl<'a, 'c> Case<'a, 'c> {
     fn report_answer(&self, out: &mut Findings<'_>) {
-        let (visit, server) = (self.visit, self.visit.server());
-        if let Some(detour) = self.detour() {
+        let visit = self.visit;
+        if let Some(detour) = self.find_detour() {
             let summary = format!(
                 "{} does not reach its task because {}",
-                self.request_to(&server),
+                self.request_to(&visit.server()),
                 detour.cause
             );
             self.report(
@@ -100,6 +103,7 @@ impl<'a, 'c> Case<'a, 'c> {
             .remedy(detour.remedy);
             return;
         }
+
         match visit.outcome(self.ctx) {
             Outcome::Failed if visit.has_arrived() => backends::report_failure(self, out),
             Outcome::Failed if visit.sent.request.is_default_site => {
@@ -110,61 +114,62 @@ impl<'a, 'c> Case<'a, 'c> {
                 backends::report_delay(self, out)
             }
             Outcome::Served | Outcome::ServedInFront => {}
-            Outcome::Undecided(_) => self.leave_open(&visit.answer(self.ctx).evidence, out),
+            Outcome::Undecided(_) => self.mark_inconclusive(&visit.answer(self.ctx).evidence, out),
             Outcome::DefaultSite { is_placeholder } => {
-                self.report_default_site(
-                    if is_placeholder {
-                        Severity::Error
-                    } else {
-                        Severity::Warning
-                    },
-                    out,
-                );
-            }
-            Outcome::RedirectLoop => {
-                let summary = format!("{} is redirected in a circle", self.request_to(&server));
-                let remedy = remedy!(
-                    "paths/end-redirect-loop",
-                    Target::AnyManager,
-                    host = visit.host()
-                );
-                let lead = Hypothesis {
-                    clause: String::new(),
-                    remedy,
-                    is_reason: true,
+                let severity = if is_placeholder {
+                    Severity::Error
+                } else {
+                    Severity::Warning
                 };
-                let suspects = backends::named(self)
-                    .into_iter()
-                    .chain(self.proxy())
-                    .filter_map(|client_service| client_service.service);
-                let lead = lead.with_update(
-                    suspects.max_by_key(|service| service.updated),
-                    false,
-                    self.ctx,
-                );
-                lead.complete(self.report(visit.subject(), summary, &[Condition::Request], out));
+                self.report_default_site(severity, out);
             }
-            Outcome::OtherProgram => {
-                let summary = format!(
-                    "another program answers on port {} of {}, because no task of {server} runs",
-                    visit.port(),
-                    visit.node
-                );
-                self.report(visit.subject(), summary, &[Condition::Request], out)
-                    .needs_service(&server)
-                    .remedy(remedy!(
-                        "paths/examine-port",
-                        &visit.node,
-                        port = visit.port()
-                    ));
-            }
+            Outcome::RedirectLoop => self.report_redirect_loop(out),
+            Outcome::OtherProgram => self.report_other_program(out),
         }
         backends::report_behind_login(self, out);
         entrance::report_obstacles(self, out);
     }
 
-    /// What keeps a request without an answer from the task behind the port.
-    fn detour(&self) -> Option<Detour> {
+    fn report_redirect_loop(&self, out: &mut Findings<'_>) {
+        let visit = self.visit;
+        let last_updated = backends::backend_workloads(self)
+            .into_iter()
+            .chain(self.proxy())
+            .filter_map(|workload| workload.service)
+            .max_by_key(|service| service.updated);
+        let lead = Hypothesis {
+            clause: String::new(),
+            remedy: remedy!(
+                "paths/end-redirect-loop",
+                Target::AnyManager,
+                host = visit.host()
+            ),
+            is_reason: true,
+        };
+        let lead = lead.mentioning_update(last_updated, self.ctx);
+
+        let summary = format!(
+            "{} is redirected in a circle",
+            self.request_to(&visit.server())
+        );
+        lead.complete(self.report(visit.subject(), summary, &[Condition::Request], out));
+    }
+
+    fn report_other_program(&self, out: &mut Findings<'_>) {
+        let visit = self.visit;
+        let server = visit.server();
+        let port = visit.port();
+        let summary = format!(
+            "another program answers on port {} of {}, because no task of {server} runs",
+            port, visit.node
+        );
+        self.report(visit.subject(), summary, &[Condition::Request], out)
+            .needs_service(&server)
+            .remedy(remedy!("paths/examine-port", &visit.node, port));
+    }
+
+    /// If the request got no answer, finds a route of the node that leads it away from the task.
+    fn find_detour(&self) -> Option<Detour> {
         if matches!(self.visit.sent.request.front.reply, Reply::Status(_)) {
             return None;
         }
@@ -179,43 +184,52 @@ impl<'a, 'c> Case<'a, 'c> {
 
     fn report_certificate(&self, out: &mut Findings<'_>) {
         match self.visit.certificate() {
-            Some((State::Broken, flaw)) => {
-                let in_front = self.visit.public().find(|(exchange, _)| {
-                    exchange.certificate.is_some() && exchange.addr.is_ipv4()
-                });
-                let in_front = in_front.filter(|(exchange, _)| {
-                    exchange.certificate != self.visit.sent.request.front.certificate
-                });
-                let name = in_front.map_or_else(
-                    || self.visit.server(),
-                    |(exchange, _)| exchange.addr.ip().to_string(),
-                );
-                let mut remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
-                if let Some(service) = self
-                    .client_service(&name)
-                    .and_then(|client_service| client_service.service)
-                {
-                    remedy = or_roll_back(remedy, service, self.ctx);
-                }
-                let site = if self.visit.sent.is_typed {
-                    String::new()
-                } else {
-                    format!(" for {}", self.visit.host())
-                };
-                let summary = format!("the certificate that {name} serves{site} {flaw}");
-                self.report(
-                    self.visit.subject(),
-                    summary,
-                    &[Condition::Request, Condition::Certificate],
-                    out,
-                )
-                .remedy(remedy);
-            }
+            Some((State::Broken, flaw)) => self.report_bad_certificate(&flaw, out),
             Some((State::Unknown, doubt)) => {
-                self.leave_open(&format!("its certificate {doubt}"), out)
+                self.mark_inconclusive(&format!("its certificate {doubt}"), out)
             }
             Some((State::Holds, _)) | None => {}
         }
+    }
+
+    /// Names the public address if it serves a different certificate, and otherwise the server in the swarm.
+    fn certificate_server(&self) -> String {
+        let front = &self.visit.sent.request.front;
+        let public = self
+            .visit
+            .public()
+            .find(|(exchange, _)| exchange.certificate.is_some() && exchange.addr.is_ipv4());
+        match public {
+            Some((exchange, _)) if exchange.certificate != front.certificate => {
+                exchange.addr.ip().to_string()
+            }
+            _ => self.visit.server(),
+        }
+    }
+
+    fn report_bad_certificate(&self, flaw: &str, out: &mut Findings<'_>) {
+        let name = self.certificate_server();
+        let mut remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
+        if let Some(service) = self
+            .client_service(&name)
+            .and_then(|client_service| client_service.service)
+        {
+            remedy = or_roll_back(remedy, service, self.ctx);
+        }
+
+        let site = if self.visit.sent.is_typed {
+            String::new()
+        } else {
+            format!(" for {}", self.visit.host())
+        };
+        let summary = format!("the certificate that {name} serves{site} {flaw}");
+        self.report(
+            self.visit.subject(),
+            summary,
+            &[Condition::Request, Condition::Certificate],
+            out,
+        )
+        .remedy(remedy);
     }
 
     fn report_default_site(&self, severity: Severity, out: &mut Findings<'_>) {
@@ -228,7 +242,7 @@ impl<'a, 'c> Case<'a, 'c> {
             .report(self.visit.subject(), summary, &[Condition::Request], out)
             .severity(severity);
         if let Some((name, lead)) = self.missing_route() {
-            complete(finding.needs_service(name), lead);
+            complete_with_lead(finding.needs_service(name), lead);
         }
     }
 
@@ -243,8 +257,8 @@ impl<'a, 'c> Case<'a, 'c> {
         unrouted(self.proxy()?, self.visit.url.as_ref()?, routing, self.ctx)
     }
 
-    /// No one has promised that the start page of a discovered site answers without a login.
-    fn leave_open(&self, reason: &str, out: &mut Findings<'_>) {
+    /// A site that was only discovered is exempt, because its start page may well require a login.
+    fn mark_inconclusive(&self, reason: &str, out: &mut Findings<'_>) {
         if !self.visit.sent.request.is_discovered {
             let why = GapReason::Undecidable {
                 what: format!("{}: {reason}", self.visit.host()),
@@ -280,7 +294,7 @@ impl<'a, 'c> Case<'a, 'c> {
         }
     }
 
-    /// Adds a finding that shows these conditions to be broken. The request has passed the others.
+    /// Adds a finding. `shows` lists the conditions that the request has shown to be broken.
     fn report<'f>(
         &self,
         subject: Subject,
@@ -289,26 +303,32 @@ impl<'a, 'c> Case<'a, 'c> {
         out: &'f mut Findings<'_>,
     ) -> &'f mut Finding {
         let request = self.visit.sent.request;
-        let shown = |exchange: &Exchange| {
+        let to_evidence = |exchange: &Exchange| {
             self.visit
                 .evidence(format!("GET at {} {}", exchange.addr, describe(exchange)))
         };
-        let finding = out.report(subject, summary, shown(&request.front));
+
+        let finding = out.report(subject, summary, to_evidence(&request.front));
         finding.role = Role::showing(shows);
         finding.urls = vec![request.digest.clone()];
-        finding.with_all(request.public.iter().map(|public| shown(&public.exchange)));
+        finding.with_all(
+            request
+                .public
+                .iter()
+                .map(|public| to_evidence(&public.exchange)),
+        );
         finding.with_all(
             request
                 .backends
                 .iter()
                 .flat_map(|backend| &backend.tasks)
-                .map(shown),
+                .map(to_evidence),
         )
     }
 }
 
 /// Completes a finding with a lead. One that is only a hint leaves the confidence low.
-fn complete(finding: &mut Finding, lead: Hypothesis) {
+fn complete_with_lead(finding: &mut Finding, lead: Hypothesis) {
     let confidence = if lead.is_reason {
         Confidence::Medium
     } else {

@@ -1,4 +1,4 @@
-use super::serving::{Symptom, chain, lead, servers};
+use super::serving::{Symptom, find_lead, follow_failure, servers};
 use std::collections::BTreeSet;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::Requests;
@@ -12,10 +12,12 @@ check! {
     ///
     /// ## Why it matters
     /// Swarm shows 1/1 while each request gets an error. The check reads the last 100 lines of one task of each service, in the
-    /// formats of nginx, Traefik, Caddy and HAProxy. It wants five answers with 500, 502, 503 or 504 on one route, in a row or as the
+    /// formats of nginx, Traefik, Caddy and HAProxy. It needs five answers with 500, 502, 503 or 504 on one route, in a row or as the
     /// majority, up to the last 30 s. Three are enough if none has succeeded, or if the service repeats an error. A log that leaves out
-    /// successful requests gives a warning. It follows them to the last service that fails, and names its error, a limit that it has
-    /// reached, and what its last update changed. Slow requests are a warning where such a reason is found, and otherwise an info.
+    /// successful requests gives a warning.
+    ///
+    /// The check follows the requests to the last service that fails, and names its error, a limit that it has reached, and what
+    /// its last update changed. Slow requests are a warning if such a reason is found, and otherwise an info.
     ///
     /// ## How to fix it
     /// Correct what the finding names. `swarm-doctor why URL` tries the request.
@@ -33,7 +35,7 @@ check! {
 }
 
 const MIN_BAD_REQUESTS: u32 = 5;
-/// So many in a row are enough if none has succeeded, or if the service repeats an error.
+/// This many failures in a row are enough if no request has succeeded, or if the service repeats an error.
 const MIN_CONFIRMED_FAILURES: u32 = 3;
 /// A route whose last request is older than this says nothing about the present.
 const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_secs(30);
@@ -63,21 +65,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         };
         for requests in &client.requests {
-            if requests.streak < 2 || ctx.age_of(requests.at) > MAX_REQUEST_AGE {
+            let is_failing_now = requests.streak >= 2 && ctx.age_of(requests.at) <= MAX_REQUEST_AGE;
+            if !is_failing_now {
                 continue;
             }
-            let Some(route) = follow(requests, logger, &client_services, ctx) else {
+            let Some(route) = follow_to_culprit(requests, logger, &client_services, ctx) else {
                 continue;
             };
-            if !are_mostly_bad(&route)
-                || route
+
+            let needs_finding = are_mostly_bad(&route)
+                && !route
                     .servers
                     .iter()
-                    .any(|server| is_being_deployed(server, requests, ctx))
-            {
-                continue;
-            }
-            if reported.insert(route.culprit.name) {
+                    .any(|server| is_being_deployed(server, requests, ctx));
+            if needs_finding && reported.insert(route.culprit.name) {
                 report(&route, ctx, out);
             }
         }
@@ -90,7 +91,7 @@ fn have_failed(requests: &Requests) -> bool {
     requests.status >= INTERNAL_SERVER_ERROR
 }
 
-fn symptom(requests: &Requests) -> Symptom {
+fn symptom_of(requests: &Requests) -> Symptom {
     if have_failed(requests) && requests.status != GATEWAY_TIMEOUT {
         Symptom::Error
     } else {
@@ -113,6 +114,7 @@ fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
     if is_confirmed && streak.min(failed) >= MIN_CONFIRMED_FAILURES {
         return true;
     }
+
     let bad = if have_failed(route.requests) {
         failed
     } else {
@@ -122,17 +124,18 @@ fn are_mostly_bad(route: &BadRoute<'_, '_>) -> bool {
 }
 
 /// Follows the requests from the service that logged them to the last service that fails.
-fn follow<'a, 'c>(
+fn follow_to_culprit<'a, 'c>(
     requests: &'c Requests,
     logger: &'c ClientService<'a>,
     client_services: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<BadRoute<'a, 'c>> {
-    let chain = match backend(requests, logger, client_services, ctx) {
-        Some(backend) => chain(backend, symptom(requests), client_services, ctx),
+    let chain = match find_backend(requests, logger, client_services, ctx) {
+        Some(backend) => follow_failure(backend, symptom_of(requests), client_services, ctx),
         None => vec![logger],
     };
     let culprit = *chain.last()?;
+
     let mut servers = servers(culprit, ctx);
     if let Some(service) = culprit.service {
         servers.push(Server::of(service, &[], ctx));
@@ -147,7 +150,7 @@ fn follow<'a, 'c>(
 }
 
 /// Finds the service that got the requests. Returns `None` if a proxy has several sites and nothing points to one of them.
-fn backend<'a, 'c>(
+fn find_backend<'a, 'c>(
     requests: &Requests,
     logger: &'c ClientService<'a>,
     client_services: &'c [ClientService<'a>],
@@ -156,19 +159,21 @@ fn backend<'a, 'c>(
     if !logger.is_proxy() {
         return Some(logger);
     }
-    let as_caller = |server: Server<'_>| {
+
+    let to_workload = |server: Server<'_>| {
         client_services
             .iter()
             .find(|client_service| client_service.name == server.name)
     };
     if let Some(addr) = requests.upstream
-        && let Some(upstream) = Server::behind(&addr.to_string(), logger, ctx).and_then(as_caller)
+        && let Some(upstream) = Server::behind(&addr.to_string(), logger, ctx).and_then(to_workload)
     {
         return Some(upstream);
     }
+
     let backends: Vec<_> = servers(logger, ctx)
         .into_iter()
-        .filter_map(as_caller)
+        .filter_map(to_workload)
         .collect();
     // A proxy makes the other errors itself, but it only passes on a 500.
     if let [only] = backends[..]
@@ -176,25 +181,27 @@ fn backend<'a, 'c>(
     {
         return Some(only);
     }
+
     if let Some(backend) = backends
         .iter()
         .find(|backend| logs_route(backend, &requests.route))
     {
         return Some(backend);
     }
-    if symptom(requests) == Symptom::Delay
+    if symptom_of(requests) == Symptom::Delay
         && let Some(host) = logger.only_backend(&requests.route)
     {
-        return Server::behind(host, logger, ctx).and_then(as_caller);
+        return Server::behind(host, logger, ctx).and_then(to_workload);
     }
+
     // If the proxy logs no error itself, the only backend that does is the best lead for a 500.
     let is_passed_on = requests.status == INTERNAL_SERVER_ERROR && !repeats_error(logger);
     let mut failing = backends
         .into_iter()
         .filter(|backend| repeats_error(backend));
-    failing
-        .next()
-        .filter(|first| is_passed_on && failing.all(|other| other.name == first.name))
+    let first = failing.next()?;
+    let is_only_one = failing.all(|other| other.name == first.name);
+    (is_passed_on && is_only_one).then_some(first)
 }
 
 fn repeats_error(service: &ClientService<'_>) -> bool {
@@ -225,6 +232,7 @@ fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContex
     {
         return true;
     }
+
     let request_age = seconds_since(requests.at, ctx);
     server
         .instances
@@ -255,22 +263,22 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
     } else {
         "are slow".to_owned()
     };
-    let summary = format!("requests for {route} {outcome} at {}", culprit.name);
-    let counts = format!(
-        "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
-        logger.name
-    );
-    let (summary, counts) = if requests.omits_successes {
-        (
-            format!("some {summary}"),
-            format!(
-                "{} logs no successful requests; {failed} for {route} failed",
-                logger.name
-            ),
+    let mut summary = format!("requests for {route} {outcome} at {}", culprit.name);
+    if requests.omits_successes {
+        summary = format!("some {summary}");
+    }
+    let counts = if requests.omits_successes {
+        format!(
+            "{} logs no successful requests; {failed} for {route} failed",
+            logger.name
         )
     } else {
-        (summary, counts)
+        format!(
+            "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
+            logger.name
+        )
     };
+
     let finding = out.report(service(culprit.name), summary, logger.evidence(counts));
     for client_service in &bad.chain {
         finding.also_affects(service(client_service.name));
@@ -283,7 +291,7 @@ fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings
         finding.on_nodes(server.instances.iter().filter_map(|task| task.node.clone()));
     }
 
-    let hypothesis = lead(culprit, symptom(requests), ctx);
+    let hypothesis = find_lead(culprit, symptom_of(requests), ctx);
     if !have_failed(requests) {
         // Long polling and downloads are slow too.
         finding.severity(if hypothesis.is_reason {

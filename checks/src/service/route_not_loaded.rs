@@ -41,8 +41,20 @@ check! {
 
 /// Traefik gathers changes for 2 s.
 const LOAD_GRACE: SignedDuration = SignedDuration::from_secs(5);
-/// It reads the services every 15 s, and caddy-docker-proxy every 30 s.
+/// Traefik reads the services every 15 s, and caddy-docker-proxy every 30 s.
 const POLL_GRACE: SignedDuration = SignedDuration::from_secs(35);
+
+/// The hosts, path and TLS flag of a route. Routes with the same key match the same requests.
+type RouteKey<'a> = (&'a [String], &'a str, bool);
+
+/// What to make of a route that the proxy has not loaded.
+enum Absence {
+    Overdue,
+    /// The proxy has not had the time to load it.
+    Pending,
+    /// Its service has no task.
+    Expected,
+}
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut proxies = client_services(ctx, |subject, gap| {
@@ -52,13 +64,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     });
     let mut names = BTreeSet::new();
     proxies.retain(|proxy| proxy.routing().is_some() && names.insert(proxy.name));
+
     let routes = proxies
         .iter()
         .filter_map(ClientService::routing)
         .flat_map(|table| &table.routes);
     let served: BTreeSet<_> = routes
         .filter(|route| route.is_loaded != Some(false))
-        .map(requests_of)
+        .map(route_key)
         .collect();
 
     for proxy in &proxies {
@@ -68,74 +81,104 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if let Some(why) = table.unread.clone() {
             out.inconclusive(Subject::workload(proxy.name), proxy.gap(why));
         }
-        let mut missing = Vec::new();
-        for route in table
-            .routes
-            .iter()
-            .filter(|route| route.is_loaded == Some(false))
-        {
-            match is_due(route, proxy, ctx) {
-                _ if served.contains(&requests_of(route)) => {}
-                Some(true) => missing.push(route),
-                Some(false) => {
-                    let what = format!("{} has yet to load the route {route}", proxy.name);
-                    out.inconclusive(
-                        Subject::workload(workload_of(route, proxy, ctx)),
-                        proxy.gap(GapReason::Starting { what }),
-                    );
-                }
-                None => {}
-            }
-        }
-        obstacles::report_all(&missing, table, proxy, ctx, out);
-        missing.retain(|route| route.obstacle.is_none());
-        let (in_files, others): (Vec<&Route>, Vec<&Route>) = missing
-            .into_iter()
-            .partition(|route| route.file.is_some() && route.errors.is_empty());
-        report_files(&in_files, table, proxy, ctx, out);
-        let mut reported = BTreeSet::new();
-        for route in others
-            .into_iter()
-            .filter(|route| reported.insert(workload_of(route, proxy, ctx)))
-        {
-            report_rejected(route, proxy, ctx, out);
-        }
+        let missing = find_missing_routes(table, &served, proxy, ctx, out);
+        report_missing_routes(missing, table, proxy, ctx, out);
         without_tls::report_all(table, proxy, ctx, out);
     }
     no_entrance::report_all(&proxies, ctx, out);
 
-    // Only its tasks show whether the route of a service is missed.
+    // Only the tasks show whether a service needs its route, so the check cannot pass without them.
     match ctx.snapshot.tasks.get() {
         Err(gap) if gap.why.is_inconclusive() && !proxies.is_empty() => Err(gap),
         _ => Ok(()),
     }
 }
 
-fn requests_of(route: &Route) -> (&[String], &str, bool) {
+fn route_key(route: &Route) -> RouteKey<'_> {
     (&route.hosts, &route.path, route.tls)
 }
 
-/// Whether the proxy has had the time to load a route. `None` for the route of a service without tasks, which no one misses.
-fn is_due<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<bool> {
-    let (name, age) = (workload_of(route, proxy, ctx), ctx.age_of(route.changed));
-    let Some(service) = ctx
+/// Returns the overdue routes, and marks the pending ones as inconclusive.
+fn find_missing_routes<'a>(
+    table: &'a RouteTable,
+    served: &BTreeSet<RouteKey<'a>>,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) -> Vec<&'a Route> {
+    let mut missing = Vec::new();
+    for route in &table.routes {
+        let is_unserved = route.is_loaded == Some(false) && !served.contains(&route_key(route));
+        if !is_unserved {
+            continue;
+        }
+
+        match assess_absence(route, proxy, ctx) {
+            Absence::Overdue => missing.push(route),
+            Absence::Pending => {
+                let what = format!("{} has yet to load the route {route}", proxy.name);
+                out.inconclusive(
+                    Subject::workload(workload_of(route, proxy, ctx)),
+                    proxy.gap(GapReason::Starting { what }),
+                );
+            }
+            Absence::Expected => {}
+        }
+    }
+    missing
+}
+
+fn assess_absence<'a>(
+    route: &'a Route,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Absence {
+    let name = workload_of(route, proxy, ctx);
+    let service = ctx
         .services_called(name)
-        .find(|service| service.name == name)
-    else {
-        return Some(age >= LOAD_GRACE);
+        .find(|service| service.name == name);
+    let age = ctx.age_of(route.changed);
+    let awaits_poll = route.owner.is_some() && route.errors.is_empty() && route.obstacle.is_none();
+
+    let is_overdue = match service {
+        Some(service) if service.replicas == Some(0) => return Absence::Expected,
+        Some(service) if awaits_poll => {
+            let tasks = Server::of(service, &[], ctx).instances;
+            let Some(oldest) = tasks.iter().filter_map(|task| task.age).max() else {
+                return Absence::Expected;
+            };
+            age.as_secs().min(oldest) >= POLL_GRACE.as_secs()
+        }
+        _ => age >= LOAD_GRACE,
     };
-    if service.replicas == Some(0) {
-        return None;
+    if is_overdue {
+        Absence::Overdue
+    } else {
+        Absence::Pending
     }
-    if route.owner.is_none() || !route.errors.is_empty() || route.obstacle.is_some() {
-        return Some(age >= LOAD_GRACE);
+}
+
+fn report_missing_routes<'a>(
+    mut missing: Vec<&'a Route>,
+    table: &'a RouteTable,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    obstacles::report_all(&missing, table, proxy, ctx, out);
+    missing.retain(|route| route.obstacle.is_none());
+
+    let (in_files, others): (Vec<&Route>, Vec<&Route>) = missing
+        .into_iter()
+        .partition(|route| route.file.is_some() && route.errors.is_empty());
+    report_files(&in_files, table, proxy, ctx, out);
+
+    let mut reported = BTreeSet::new();
+    for route in others {
+        if reported.insert(workload_of(route, proxy, ctx)) {
+            report_rejected(route, proxy, ctx, out);
+        }
     }
-    let oldest = Server::of(service, &[], ctx)
-        .instances
-        .iter()
-        .filter_map(|task| task.age)
-        .max()?;
-    Some(age.as_secs().min(oldest) >= POLL_GRACE.as_secs())
 }
 
 /// Reports files that the proxy has not read, or could not read.
@@ -147,12 +190,13 @@ fn report_files<'a>(
     out: &mut Findings<'_>,
 ) {
     let name = proxy.name;
-    // Traefik does not log that a file has been mended.
+    // Traefik does not log that a file was corrected, so an old error counts only while something is still missing.
     let error = if !missing.is_empty() || table.unread.is_some() {
         table.errors.first()
     } else {
         None
     };
+
     let (summary, remedy) = match (error, missing.first(), proxy.container) {
         (Some(error), ..) => (
             format!(
@@ -182,10 +226,13 @@ fn report_files<'a>(
         (None, Some(route), _) => return report_rejected(route, proxy, ctx, out),
         (None, None, _) => return,
     };
-    let shown = error
-        .cloned()
-        .into_iter()
-        .chain(missing.iter().take(3).map(|route| declaration(route)));
+
+    let shown = error.cloned().into_iter().chain(
+        missing
+            .iter()
+            .take(3)
+            .map(|route| describe_declaration(route)),
+    );
     let Some(finding) = out.report_all(
         Subject::workload(name),
         summary,
@@ -199,8 +246,9 @@ fn report_files<'a>(
         .chain([name])
         .map(Subject::workload)
         .collect();
-    // A proxy goes on with the routes that it had, and those of nginx may be the same.
-    if missing.is_empty() || table.proxy == Proxy::Nginx && error.is_none() {
+
+    // A proxy keeps serving the routes that it had, and a changed nginx file may declare the same ones.
+    if missing.is_empty() || (table.proxy == Proxy::Nginx && error.is_none()) {
         finding.severity(Severity::Warning);
     }
     finding.remedy(remedy);
@@ -212,7 +260,8 @@ fn report_rejected<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let (name, place) = (proxy.name, place_of(route));
+    let name = proxy.name;
+    let place = place_of(route);
     let Some(reason) = route.errors.first() else {
         let advice = format!("read in the log of {name} why it skips the route, and correct that");
         let remedy = remedy!("paths/correct-route", proxy.node(), route, advice, place);
@@ -222,6 +271,7 @@ fn report_rejected<'a>(
             .needs_service(name);
         return;
     };
+
     let remedy = remedy!(
         "paths/correct-route",
         proxy.node(),
@@ -250,15 +300,16 @@ fn report<'a, 'f>(
             platform = format!("{platform:?}")
         )
     });
+
     let finding = out.report(
         workload.clone(),
         summary,
-        proxy.evidence(declaration(route)),
+        proxy.evidence(describe_declaration(route)),
     );
     finding.leads_to.push(workload);
     finding.remedy(remedy.then(in_panel))
 }
 
-fn declaration(route: &Route) -> String {
+fn describe_declaration(route: &Route) -> String {
     format!("the route {route} is declared in {}", place_of(route))
 }

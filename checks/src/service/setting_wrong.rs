@@ -1,6 +1,6 @@
 use swarm_model::networks::network_names::names_are_known;
 use swarm_model::workloads::{RULES, Workload};
-use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Step, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step, Subject, Target};
 
 check! {
     /// A running service has a setting that cannot work.
@@ -30,38 +30,39 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let running = services
         .iter()
         .filter(|service| service.replicas != Some(0));
-    let all: Vec<_> = running
+    let workloads: Vec<_> = running
         .map(|service| Workload::running(service, ctx))
         .collect();
-    for (service, (rule, severity)) in all.iter().flat_map(|it| RULES.map(|rule| (it, rule))) {
-        let name = service.name.value;
-        for flaw in rule(service, &all) {
-            let mut shown = flaw
-                .settings
-                .iter()
-                .map(|setting| Evidence::value(services, format!("{name}: {}", setting.value)));
-            let Some(first) = shown.next() else { continue };
-            let (text, options) = flaw.update;
-            let step = Step::update_by_hand(
-                name,
-                format!("{text}, and make the same change in the stack file"),
-                options,
-            );
-            shown
-                .fold(
-                    out.report(Subject::Service(name.to_owned()), flaw.summary, first),
-                    Finding::with,
-                )
-                .severity(severity)
-                .confidence(flaw.confidence)
-                .remedy(
-                    remedy!(
-                        "shared/with-task-restart",
-                        Target::AnyManager,
-                        title = flaw.title
-                    )
-                    .then([step]),
+
+    for workload in &workloads {
+        let name = workload.name.value;
+        for (rule, severity) in RULES {
+            for flaw in rule(workload, &workloads) {
+                let (text, options) = flaw.update;
+                let step = Step::update_by_hand(
+                    name,
+                    format!("{text}, and make the same change in the stack file"),
+                    options,
                 );
+                let remedy = remedy!(
+                    "shared/with-task-restart",
+                    Target::AnyManager,
+                    title = flaw.title
+                )
+                .then([step]);
+
+                let subject = Subject::Service(name.to_owned());
+                let evidence = flaw
+                    .settings
+                    .iter()
+                    .map(|setting| Evidence::value(services, format!("{name}: {}", setting.value)));
+                if let Some(finding) = out.report_all(subject, flaw.summary, evidence) {
+                    finding
+                        .severity(severity)
+                        .confidence(flaw.confidence)
+                        .remedy(remedy);
+                }
+            }
         }
     }
     names_are_known(ctx)

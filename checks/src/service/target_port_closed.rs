@@ -3,7 +3,7 @@ use std::net::{IpAddr, SocketAddr};
 use swarm_facts::connection::Client;
 use swarm_facts::container::{Attachment, Container, Netns};
 use swarm_facts::host::Protocol;
-use swarm_facts::service::PublishedPort;
+use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Host, Sourced};
 use swarm_model::apps::app_member::visible_members;
 use swarm_model::networks::mesh_ports::Certainty;
@@ -23,10 +23,9 @@ check! {
     /// A published port leads to a port on which the task does not listen.
     ///
     /// ## Why it matters
-    /// The routing mesh delivers to one port at one address of the task: its address on the ingress network; a port
-    /// in host mode leads to that on docker_gwbridge. A program
-    /// that listens on another port, on loopback only, or only on its address in another network refuses the
-    /// connection. Swarm counts the task as running nevertheless.
+    /// The routing mesh delivers to the task's address on the ingress network, and a port in host mode delivers to its address on
+    /// docker_gwbridge. A program refuses the connection if it listens on another port, on loopback only, or only on its address
+    /// in another network. Swarm still counts the task as running.
     ///
     /// ## How to fix it
     /// Publish the port on which the program listens, or let the program listen on the published one on all its
@@ -34,7 +33,7 @@ check! {
     /// be given its interfaces instead (`nifi.web.http.network.interface.*`).
     ///
     /// ## When it is wrong
-    /// While a program starts that opens its other ports first. A task that listens on no port at all is taken to be
+    /// The program is starting, and opens its other ports first. A task that listens on no port at all is taken to be
     /// starting for a minute, or for ten if its program is known to be slow. A program may open a UDP port above 1023 or the ports of a range only on
     /// demand, so these are not reported while it serves another published port. SCTP ports are not judged.
     ///
@@ -47,17 +46,26 @@ check! {
     for each Host: run
 }
 
+/// A published port, and the address of the task to which it leads.
+struct Delivery<'a> {
+    container: &'a Container,
+    netns: &'a Sourced<Netns>,
+    addr: IpAddr,
+    port: &'a PublishedPort,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let ingress = networks.iter().find(|network| network.ingress);
     let in_mesh = mesh_ports(host, ctx.known_services())?;
+
     let mut reported = BTreeSet::new();
     for container in &containers.value {
         let attachment = container
             .attachments
             .iter()
-            .find(|it| Some(&it.network) == ingress.map(|it| &it.id));
+            .find(|attachment| Some(&attachment.network) == ingress.map(|network| &network.id));
         let mesh_addr = attachment.and_then(|attachment| attachment.addr);
         let of_mesh = in_mesh
             .iter()
@@ -67,45 +75,57 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .map(PortInMesh::specified)
             .chain(container.ports.iter().cloned())
             .collect();
+
         for port in &ports {
+            let netns = match container.netns.get() {
+                Ok(netns) => netns,
+                Err(gap) => {
+                    out.inconclusive(Subject::Service(container.service_name.clone()), gap);
+                    continue;
+                }
+            };
+            let addr = if port.ingress {
+                mesh_addr
+            } else {
+                gateway_address(container, netns)
+            };
+            let Some(addr) = addr else { continue };
+
             // All tasks of a service behave alike, so one finding covers them.
             let key = (&container.service_name, port.published, port.target);
-            match container.netns.get() {
-                Ok(netns) if !reported.contains(&key) => {
-                    let addr = if port.ingress {
-                        mesh_addr
-                    } else {
-                        gateway_address(container, netns)
-                    };
-                    let Some(addr) = addr else { continue };
-                    if !may_open_on_demand(port, &ports, netns, addr)
-                        && judge(container, netns, addr, port, ctx, out)
-                    {
-                        reported.insert(key);
-                    }
-                }
-                Ok(_) => {}
-                Err(gap) => out.inconclusive(Subject::Service(container.service_name.clone()), gap),
+            let delivery = Delivery {
+                container,
+                netns,
+                addr,
+                port,
+            };
+            if !reported.contains(&key)
+                && !may_open_on_demand(port, &ports, netns, addr)
+                && let Some(mismatch) = delivery.find_mismatch(ctx)
+            {
+                delivery.report(&mismatch, ctx, out);
+                reported.insert(key);
             }
         }
     }
+
     let on_overlay = |attachment: &Attachment| {
         networks
             .iter()
-            .any(|all| all.id == attachment.network && all.driver == "overlay")
+            .any(|network| network.id == attachment.network && network.driver == "overlay")
     };
-    for clients in host.clients.get().iter() {
+    if let Ok(clients) = host.clients.get() {
         for client in clients
             .iter()
             .filter(|client| client.attachments.iter().any(on_overlay))
         {
-            judge_plain(host, client, clients, out);
+            check_plain_container(host, client, clients, out);
         }
     }
     Ok(())
 }
 
-/// A worker does not know which of two targets of one published number is that for TCP. It is the one with a TCP socket.
+/// If one published number has two targets, a worker cannot see which is for TCP. The task's sockets decide that.
 fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Container) -> bool {
     let sockets = container
         .netns
@@ -121,8 +141,7 @@ fn is_plausible(port: &PortInMesh<'_>, all: &[PortInMesh<'_>], container: &Conta
     port.certainty != Certainty::Shared || !all.iter().any(is_taken_by)
 }
 
-/// Whether it is a high UDP port or part of a range, of a task that serves another published port. Media and FTP servers open such
-/// ports for each session.
+/// Media and FTP servers open high UDP ports, or the ports of a range, for each session. They serve another port meanwhile.
 fn may_open_on_demand(
     port: &PublishedPort,
     all: &[PublishedPort],
@@ -133,23 +152,26 @@ fn may_open_on_demand(
     if matches!(mismatch(port), None | Some(ListenerMismatch::Elsewhere(_))) {
         return false;
     }
+
     let is_next = |other: &PublishedPort| {
         other.published.abs_diff(port.published) == 1 && other.target.abs_diff(port.target) == 1
     };
-    (port.protocol == Some(Protocol::Udp) && port.target >= 1024 || all.iter().any(is_next))
-        && all.iter().any(|other| mismatch(other).is_none())
+    let is_high_udp_port = port.protocol == Some(Protocol::Udp) && port.target >= 1024;
+    let is_in_range = all.iter().any(is_next);
+    let serves_another_port = all.iter().any(|other| mismatch(other).is_none());
+    (is_high_udp_port || is_in_range) && serves_another_port
 }
 
-/// A container outside any service, such as the proxy of a panel, none of whose published ports leads to one of its sockets.
-fn judge_plain(
+/// Reports a plain container, such as the proxy of a panel, if none of its published ports leads to one of its sockets.
+fn check_plain_container(
     host: &Host,
     client: &Client,
     clients: &Sourced<Vec<Client>>,
     out: &mut Findings<'_>,
 ) {
     let own: BTreeSet<u16> = sockets(&client.listeners)
-        .filter(|it| it.addr.is_unspecified())
-        .map(|it| it.port)
+        .filter(|socket| socket.addr.is_unspecified())
+        .map(|socket| socket.port)
         .collect();
     let is_served = |target: &u16| {
         client
@@ -160,37 +182,40 @@ fn judge_plain(
     if own.is_empty() || client.published.is_empty() || client.published.values().any(is_served) {
         return;
     }
-    let (name, own) = (&client.name, list(&Vec::from_iter(own)));
-    let ports = list(
-        &client
+
+    let name = &client.name;
+    let own = join_with_commas(own);
+    let ports = join_with_commas(
+        client
             .published
             .iter()
-            .map(|(from, to)| format!("{from}:{to}"))
-            .collect::<Vec<_>>(),
+            .map(|(from, to)| format!("{from}:{to}")),
     );
     let summary = format!("the container {name} publishes {ports} but listens on {own} instead");
     let evidence = Evidence::value(
         clients,
         format!("listening in {name}: {}", shown(&client.listeners)),
     );
+
     let finding = out
         .report(host, summary, evidence)
         .confidence(Confidence::Medium);
     finding.leads_to.push(Subject::workload(name));
-    // No visitor reaches the sites of a proxy then.
+    // For a proxy this stays an error, because no visitor reaches its sites.
     if client.routing.is_none() {
         finding.severity(Severity::Warning);
     }
     finding.remedy(remedy!("paths/publish-own-ports", host, name, own));
 }
 
-/// The address to which a port in host mode leads: that on docker_gwbridge, which is no attachment, else that on the bridge.
+/// The address to which a port in host mode leads. That is the one on docker_gwbridge, which is not listed as an attachment.
+/// Without one, it is the address on the bridge network.
 fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
     let own = netns
         .interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
-        .map(|it| it.addr);
+        .map(|address| address.addr);
     let own = own.filter(|addr| addr.is_ipv4() && !addr.is_loopback());
     own.min_by_key(|addr| {
         container
@@ -212,154 +237,164 @@ fn has_failed_to_connect(container: &Container, ctx: &CheckContext<'_>) -> bool 
     own.any(|dependency| dependency.failure.is_some())
 }
 
-/// Whether something was reported.
-fn judge(
-    container: &Container,
-    netns: &Sourced<Netns>,
-    addr: IpAddr,
-    port: &PublishedPort,
-    ctx: &CheckContext<'_>,
-    out: &mut Findings<'_>,
-) -> bool {
-    let (
-        service,
-        PublishedPort {
+impl Delivery<'_> {
+    fn mismatch_at(&self, target: u16) -> Option<ListenerMismatch> {
+        deaf(&self.netns.listeners, &[self.addr], target)
+    }
+
+    /// Returns `None` if the task listens on the target port, or has a good reason not to.
+    fn find_mismatch(&self, ctx: &CheckContext<'_>) -> Option<ListenerMismatch> {
+        let container = self.container;
+        let mismatch = self.mismatch_at(self.port.target)?;
+        let is_excused = match &mismatch {
+            ListenerMismatch::Silent => {
+                let is_starting = ctx.age_of(container.created) < start_time(&container.image);
+                // If the task waits for a server, `service/dependency-unreachable` names that server.
+                is_starting || has_failed_to_connect(container, ctx)
+            }
+            ListenerMismatch::OtherPorts(open_ports) => self.is_spare_host_port(open_ports),
+            ListenerMismatch::Elsewhere(_) => false,
+        };
+        if is_excused { None } else { Some(mismatch) }
+    }
+
+    /// A proxy in host mode may publish a port that it does not use yet, such as 443 before it has a certificate.
+    fn is_spare_host_port(&self, open_ports: &[u16]) -> bool {
+        let published = &self.container.ports;
+        let serves_another = published
+            .iter()
+            .any(|other| self.mismatch_at(other.target).is_none());
+        let publishes_all = open_ports
+            .iter()
+            .all(|open| published.iter().any(|port| port.target == *open));
+        !self.port.ingress && serves_another && publishes_all
+    }
+
+    fn report(&self, mismatch: &ListenerMismatch, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+        let name = &self.container.name;
+        let service = &self.container.service_name;
+        let PublishedPort {
             published, target, ..
-        },
-    ) = (&container.service_name, port);
-    let name = &container.name;
-    let specification = || {
-        ctx.snapshot
-            .services
-            .get()
-            .ok()
-            .and_then(|_| ctx.service(&container.service))
-    };
-    // A proxy in host mode may publish a port that it does not use yet, such as 443 before it has a certificate.
-    let serves_another = container
-        .ports
-        .iter()
-        .any(|other| deaf(&netns.listeners, &[addr], other.target).is_none());
-    let why = deaf(&netns.listeners, &[addr], *target);
-    let is_udp = port.protocol == Some(Protocol::Udp);
-    // Images publish UDP ports for features that may be off, such as DHCP beside DNS.
-    let may_be_unused = is_udp
-        && matches!(why, Some(ListenerMismatch::OtherPorts(_)))
-        && ports_of(service, ctx).len() > 1;
-    let severity = if why == Some(ListenerMismatch::Silent) || may_be_unused {
-        Severity::Warning
-    } else {
-        Severity::Error
-    };
-    let (instead, confidence, remedy) = match why {
-        None => return false,
-        Some(ListenerMismatch::Silent)
-            if ctx.age_of(container.created) < start_time(&container.image) =>
-        {
-            return false;
+        } = self.port;
+        let is_udp = self.port.protocol == Some(Protocol::Udp);
+
+        let protocol = if is_udp { "/udp" } else { "" };
+        let instead = self.describe(mismatch);
+        let summary = format!(
+            "port {published}{protocol} of {service} is forwarded to container port {target}, but its task {instead}"
+        );
+        let listeners = self.netns.listeners.iter().map(|socket| {
+            format!(
+                "{}/{}",
+                SocketAddr::new(socket.addr, socket.port),
+                socket.protocol
+            )
+        });
+        let evidence = Evidence::value(
+            self.netns,
+            format!("listening in {name}: {}", join_with_commas(listeners)),
+        );
+
+        let (severity, confidence) = match mismatch {
+            ListenerMismatch::Silent => (Severity::Warning, Confidence::Medium),
+            // Images publish UDP ports for features that may be off, such as DHCP beside DNS.
+            ListenerMismatch::OtherPorts(_) if is_udp && ports_of(service, ctx).len() > 1 => {
+                (Severity::Warning, Confidence::Medium)
+            }
+            ListenerMismatch::OtherPorts(_) => (Severity::Error, Confidence::Medium),
+            ListenerMismatch::Elsewhere(_) => (Severity::Error, Confidence::High),
+        };
+        out.report(Subject::Service(service.clone()), summary, evidence)
+            .severity(severity)
+            .confidence(confidence)
+            .remedy(self.remedy(mismatch, ctx));
+    }
+
+    fn describe(&self, mismatch: &ListenerMismatch) -> String {
+        match mismatch {
+            ListenerMismatch::Silent => "listens on no port that others can reach".to_owned(),
+            ListenerMismatch::OtherPorts(ports) => {
+                format!("listens on {} instead", join_with_commas(ports))
+            }
+            ListenerMismatch::Elsewhere(addrs) => {
+                let by = if self.port.ingress {
+                    "the mesh"
+                } else {
+                    "the node"
+                };
+                let addr = self.addr;
+                format!(
+                    "listens only on {} and {by} delivers to {addr}",
+                    join_with_commas(addrs)
+                )
+            }
         }
-        // `service/dependency-unreachable` names the server that it waits for.
-        Some(ListenerMismatch::Silent) if has_failed_to_connect(container, ctx) => return false,
-        Some(ListenerMismatch::Silent) => {
-            let remedy = remedy!(
+    }
+
+    fn remedy(&self, mismatch: &ListenerMismatch, ctx: &CheckContext<'_>) -> Remedy {
+        let service = &self.container.service_name;
+        let target = self.port.target;
+        match mismatch {
+            ListenerMismatch::Silent => remedy!(
                 "paths/read-server-output",
                 Target::AnyManager,
                 server = service
-            );
-            (
-                "listens on no port that others can reach".to_owned(),
-                Confidence::Medium,
-                remedy,
-            )
+            ),
+            ListenerMismatch::OtherPorts(open_ports) => self.retarget(open_ports, ctx),
+            ListenerMismatch::Elsewhere(_) => {
+                remedy_for_nifi(service, target, ctx).unwrap_or_else(|| {
+                    let program = owner(&self.netns.listeners, target);
+                    listen_everywhere(service, self.specification(ctx), program, target, ctx)
+                })
+            }
         }
-        Some(ListenerMismatch::OtherPorts(ports))
-            if !port.ingress
-                && serves_another
-                && ports
-                    .iter()
-                    .all(|own| container.ports.iter().any(|port| port.target == *own)) =>
-        {
-            return false;
+    }
+
+    fn retarget(&self, open_ports: &[u16], ctx: &CheckContext<'_>) -> Remedy {
+        let Self {
+            container, port, ..
+        } = *self;
+        let service = &container.service_name;
+
+        // Prefer an open port that nothing is published to yet.
+        let specified = self
+            .specification(ctx)
+            .map_or(&[][..], |service| &service.ports);
+        let is_taken = |open: &u16| specified.iter().any(|port| port.target == *open);
+        let new_target = open_ports
+            .iter()
+            .copied()
+            .min_by_key(is_taken)
+            .unwrap_or(port.target);
+
+        let ports = if port.ingress {
+            ports_of(service, ctx)
+        } else {
+            container.ports.clone()
+        };
+        let mut changes = Vec::new();
+        if port.protocol == Some(Protocol::Tcp) {
+            changes.push(ServiceChange::retarget(port, new_target, &ports));
         }
-        Some(ListenerMismatch::OtherPorts(ports)) => {
-            // Of several ports, one that nothing is published to is the likely one.
-            let is_taken = |own: &u16| {
-                specification().is_some_and(|it| it.ports.iter().any(|port| port.target == *own))
-            };
-            let to = ports
-                .iter()
-                .copied()
-                .min_by_key(is_taken)
-                .unwrap_or(*target);
-            let all = if port.ingress {
-                ports_of(service, ctx)
-            } else {
-                container.ports.clone()
-            };
-            let change = ServiceChange::retarget(port, to, &all);
-            let text = "point the published port at the port that the program listens on";
-            let step = Step::update(
-                service,
-                text,
-                Vec::from_iter((port.protocol == Some(Protocol::Tcp)).then_some(change)),
-            );
-            (
-                format!("listens on {} instead", list(&ports)),
-                Confidence::Medium,
-                remedy!("service/align-published-port", Target::AnyManager, service).then([step]),
-            )
-        }
-        Some(ListenerMismatch::Elsewhere(addrs)) => {
-            let by = if port.ingress { "the mesh" } else { "the node" };
-            let remedy = identity_of_nifi(service, *target, ctx).unwrap_or_else(|| {
-                listen_everywhere(
-                    service,
-                    specification(),
-                    owner(&netns.listeners, *target),
-                    *target,
-                    ctx,
-                )
-            });
-            (
-                format!(
-                    "listens only on {} and {by} delivers to {addr}",
-                    list(&addrs)
-                ),
-                Confidence::High,
-                remedy,
-            )
-        }
-    };
-    let protocol = if is_udp { "/udp" } else { "" };
-    let summary = format!(
-        "port {published}{protocol} of {service} is forwarded to container port {target}, but its task {instead}"
-    );
-    let all = netns
-        .listeners
-        .iter()
-        .map(|l| format!("{}/{}", SocketAddr::new(l.addr, l.port), l.protocol));
-    let evidence = Evidence::value(
-        netns,
-        format!("listening in {name}: {}", list(&all.collect::<Vec<_>>())),
-    );
-    out.report(Subject::Service(service.clone()), summary, evidence)
-        .severity(severity)
-        .confidence(confidence)
-        .remedy(remedy);
-    true
+        let text = "point the published port at the port that the program listens on";
+        remedy!("service/align-published-port", Target::AnyManager, service)
+            .then([Step::update(service, text, changes)])
+    }
+
+    fn specification<'a>(&self, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+        ctx.snapshot.services.get().ok()?;
+        ctx.service(&self.container.service)
+    }
 }
 
 /// NiFi advertises the host that it binds, so 0.0.0.0 would take it out of its cluster.
-fn identity_of_nifi(service: &str, port: u16, ctx: &CheckContext<'_>) -> Option<Remedy> {
+fn remedy_for_nifi(service: &str, port: u16, ctx: &CheckContext<'_>) -> Option<Remedy> {
     let members = visible_members(ctx, &mut |_, _| {});
     let member = members.iter().find(|member| member.service == service)?;
     (nifi::web_server(member)?.port == Some(port)).then(|| nifi::working_identity(member, &[], ctx))
 }
 
-fn list<T: ToString>(items: &[T]) -> String {
-    items
-        .iter()
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(", ")
+fn join_with_commas(items: impl IntoIterator<Item = impl ToString>) -> String {
+    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    texts.join(", ")
 }

@@ -1,6 +1,6 @@
 use swarm_facts::container::Container;
 use swarm_facts::service::{Service, Task};
-use swarm_facts::{Host, SignedDuration, Sourced, TaskState};
+use swarm_facts::{Host, NodeName, SignedDuration, Sourced, TaskState};
 use swarm_model::links::gossip::service_discovery::taken_at_once;
 use swarm_model::placement::is_open;
 use swarm_model::tasks::exit_output::unhealthy;
@@ -11,7 +11,7 @@ check! {
     /// A container still runs for a task that the managers stopped, replaced or do not know.
     ///
     /// ## Why it matters
-    /// The program runs once more than wanted, without the service knowing it: two databases write to one volume, a scheduler runs
+    /// An extra copy of the program runs, and swarm does not know it: two databases write to one volume, a scheduler runs
     /// each job twice, and the host port stays taken. It happens when an agent lost its task database or could not stop a
     /// container while its node was cut off, and after `docker restart` of a task's container, which swarm replaces meanwhile.
     ///
@@ -19,7 +19,7 @@ check! {
     /// Check that the task is not in `docker service ps`, then remove the container on its node.
     ///
     /// ## When it is wrong
-    /// While the container takes longer to stop than its grace period.
+    /// The container is taking longer to stop than its grace period.
     ///
     /// Source: moby#35107, #42723, #31999; swarmkit `agent/worker.go`.
     "service/task-orphaned": Warning, "a container runs for a task that the managers do not want";
@@ -31,15 +31,21 @@ check! {
 
 /// How old a container is before a missing task counts: the managers list a new task before its node starts it.
 const MIN_CONTAINER_AGE: SignedDuration = SignedDuration::from_mins(2);
-/// How long a task has to be over before its container counts; both are not read at the same moment.
+/// How long a task has to be over before its container counts, because the two are not read at the same moment.
 const SHUTDOWN_GRACE: SignedDuration = SignedDuration::from_secs(20);
-/// How long a task may run beside its replacement, besides its grace period.
+/// How long a task may run beside its replacement, on top of its grace period.
 const MAX_OVERLAP: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    check_replaced_tasks(ctx, out)?;
+    check_containers(ctx, out)
+}
+
+fn check_replaced_tasks(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     let services = ctx.snapshot.services.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
+
     for service in services
         .iter()
         .filter(|service| service.replicas.is_some() && !service.job)
@@ -59,7 +65,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
         }
     }
-    // A node that was examined earlier or later may have run tasks that the managers did not know then.
+    Ok(())
+}
+
+fn check_containers(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let tasks = ctx.snapshot.tasks.get()?;
+
+    // Skip a node that was examined earlier or later than the manager, because it may have run other tasks then.
     for host in ctx
         .snapshot
         .hosts
@@ -73,15 +85,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 continue;
             }
         };
-        let unknown = |container: &&Container| {
-            container.pid != 0
-                && !container.task.as_str().is_empty()
-                && match ctx.task(&container.task) {
-                    Some(task) => has_ended(task) && ctx.age_of(task.since) > SHUTDOWN_GRACE,
-                    None => ctx.age_of(container.created) > MIN_CONTAINER_AGE,
-                }
-        };
-        for container in containers.iter().filter(unknown) {
+        for container in containers
+            .iter()
+            .filter(|container| is_orphan(container, ctx))
+        {
             report_unknown(
                 host,
                 container,
@@ -95,7 +102,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Whether its node reported that the container exited. After a failed health check it may report that of one that did not stop.
+fn is_orphan(container: &Container, ctx: &CheckContext<'_>) -> bool {
+    if container.pid == 0 || container.task.as_str().is_empty() {
+        return false;
+    }
+    match ctx.task(&container.task) {
+        Some(task) => has_ended(task) && ctx.age_of(task.since) > SHUTDOWN_GRACE,
+        None => ctx.age_of(container.created) > MIN_CONTAINER_AGE,
+    }
+}
+
+/// Whether the node reported that the container exited. After a failed health check, it may report that too early.
 fn has_ended(task: &Task) -> bool {
     matches!(task.state, TaskState::Complete | TaskState::Failed)
         && task.exit_code.is_some()
@@ -125,13 +142,8 @@ fn report_replaced(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let place = |task: &Task| {
-        nodes_of([task], ctx)
-            .into_iter()
-            .next()
-            .unwrap_or_else(|| "a node".into())
-    };
-    let (old_node, new_node) = (place(old), place(new));
+    let old_node = node_name(old, ctx);
+    let new_node = node_name(new, ctx);
     let summary = format!(
         "slot {} of {} runs twice: its old task on {old_node} did not stop, and its new one runs on {new_node}",
         old.slot, service.name
@@ -140,11 +152,12 @@ fn report_replaced(
         format!(
             "task {} on {}: {}, desired {}",
             task.id,
-            place(task),
+            node_name(task, ctx),
             task.state,
             task.desired
         )
     };
+
     out.report(
         Subject::Service(service.name.clone()),
         summary,
@@ -162,6 +175,12 @@ fn report_replaced(
     ));
 }
 
+fn node_name(task: &Task, ctx: &CheckContext<'_>) -> NodeName {
+    nodes_of([task], ctx)
+        .pop()
+        .unwrap_or_else(|| "a node".into())
+}
+
 fn report_unknown(
     host: &Host,
     container: &Container,
@@ -170,8 +189,10 @@ fn report_unknown(
     tasks: &Sourced<Vec<Task>>,
     out: &mut Findings<'_>,
 ) {
-    let (name, service, node) = (&container.name, &container.service_name, &host.name);
-    let (summary, of_task) = match task {
+    let name = &container.name;
+    let service = &container.service_name;
+    let node = &host.name;
+    let (summary, task_evidence) = match task {
         Some(task) => (
             format!(
                 "{service} has an extra container on {node} that swarm does not know about: it was restarted by hand after its task had ended"
@@ -186,6 +207,7 @@ fn report_unknown(
             Evidence::absent(tasks, format!("task {}", container.task)),
         ),
     };
+
     let id: String = container.id.as_str().chars().take(12).collect();
     let shown = format!("container {id}: task {}, running", container.task);
     out.report(
@@ -193,7 +215,7 @@ fn report_unknown(
         summary,
         Evidence::value(containers, shown),
     )
-    .with(of_task)
+    .with(task_evidence)
     .also_affects(Subject::Service(container.service_name.clone()))
     .severity(Severity::Warning)
     .remedy(remedy!("service/remove-container", host, id, service));

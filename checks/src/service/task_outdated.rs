@@ -25,9 +25,11 @@ check! {
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clients = host.clients.get()?;
-    super::unread_files::of_node(clients, out);
+    super::gaps::record_unread_files_on_node(clients, out);
+
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
-        let (name, node) = (&client.service, &host.name);
+        let name = &client.service;
+        let node = &host.name;
         let (summary, shown, advice) = match (
             &client.replaced_image,
             client.replaced_mounts.first(),
@@ -48,6 +50,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             ),
             (None, None) => continue,
         };
+
         out.report(
             Subject::Service(name.clone()),
             summary,

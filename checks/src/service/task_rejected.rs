@@ -1,7 +1,7 @@
-use super::missing_folder::{MissingFolders, report_avoided_node};
-use super::port_holder::Holder;
-use super::start_error::start_step;
-use super::stuck_by_disk::add_stuck_task;
+use super::tasks::missing_folder::{MissingFolders, report_avoided_node};
+use super::tasks::port_holder::Holder;
+use super::tasks::start_error::start_step;
+use super::tasks::stuck_by_disk::add_stuck_task;
 use std::collections::BTreeMap;
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, When};
 use swarm_facts::service::{Service, Task};
@@ -20,7 +20,8 @@ check! {
     /// command is not in the image. Swarm tries again every few seconds, on this node and on others.
     ///
     /// ## How to fix it
-    /// Fix on the nodes named what the error says. A task that was accepted while the disk was full stays stuck, and has to be replaced.
+    /// Correct the problem that the error names, on the nodes listed. A task that was accepted while the disk was full stays stuck,
+    /// and has to be replaced.
     ///
     /// ## When it is wrong
     /// The cause was removed after the snapshot: the next attempt starts the task. If swarm has moved the task away from a node
@@ -37,76 +38,120 @@ check! {
 }
 
 /// The most nodes that get a step of the remedy.
-const NODES: usize = 3;
+const MAX_REMEDY_NODES: usize = 3;
+
+/// The tasks of a service that were refused for one reason.
+struct Rejections<'a> {
+    failure: ErrorMatch,
+    tasks: Vec<&'a Task>,
+}
+
+/// A fault of the nodes themselves, which may stop several services.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NodeFault {
+    cause: String,
+    nodes: Vec<NodeName>,
+    commands: Vec<String>,
+}
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
-    // The positions of the findings for each fault of the nodes themselves.
-    let mut of_nodes: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+
+    let mut finding_indexes: BTreeMap<NodeFault, Vec<usize>> = BTreeMap::new();
     for service in services.iter() {
-        let slots = slots(service, ctx);
-        let refused = slots.iter().flat_map(|slot| {
-            let all = slot.refused(ctx);
-            all.clone()
-                .into_iter()
-                .filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
-        });
-        let mut by_state: BTreeMap<String, (ErrorMatch, Vec<&Task>)> = BTreeMap::new();
-        for task in refused {
-            let Some(failure) = ctx.errors.find(ErrorSource::TaskStart, &task.error) else {
-                continue;
-            };
-            // A mount may be what has the program on the other nodes.
-            let is_local = service.mounts.is_empty() && twin_elsewhere(task, tasks).is_some();
-            let failure = failure
-                .when(When::RunsElsewhere, is_local)
-                .when(When::Snap, is_on_snap(task, ctx));
-            let is_changed = has_other_device(service, &failure, &task.error);
-            let failure = failure.when(When::OtherDevice, is_changed);
-            by_state
-                .entry(failure.cause())
-                .or_insert_with(|| (failure, Vec::new()))
-                .1
-                .push(task);
-        }
-        // The most frequent reason makes the summary; the others are evidence.
-        let Some((state, (failure, most))) =
-            by_state.iter().max_by_key(|(_, (_, tasks))| tasks.len())
-        else {
+        // The most frequent cause makes the summary, and the others become evidence.
+        let by_cause = group_rejections_by_cause(service, tasks, ctx);
+        let Some((cause, main)) = by_cause.iter().max_by_key(|(_, group)| group.tasks.len()) else {
             report_avoided_node(service, tasks, ctx, out);
             continue;
         };
-        if failure.is(Kind::EachNode) {
-            let nodes = nodes_of(most.iter().copied(), ctx);
-            let commands = start_step(failure, service, Target::AnyManager).commands();
-            of_nodes
-                .entry((state.clone(), nodes, commands))
+
+        if main.failure.is(Kind::EachNode) {
+            let fault = NodeFault {
+                cause: cause.clone(),
+                nodes: nodes_of(main.tasks.iter().copied(), ctx),
+                commands: start_step(&main.failure, service, Target::AnyManager).commands(),
+            };
+            finding_indexes
+                .entry(fault)
                 .or_default()
                 .push(out.found.len());
         }
-        let others = by_state.iter().filter(|(other, _)| *other != state);
-        let others = others.filter_map(|(_, (_, tasks))| tasks.first().copied());
-        report(service, failure, most, others, tasks, ctx, out);
+
+        let others = by_cause
+            .iter()
+            .filter(|(other, _)| *other != cause)
+            .filter_map(|(_, group)| group.tasks.first().copied());
+        report(service, &main.failure, &main.tasks, others, tasks, ctx, out);
     }
-    for ((state, nodes, _), positions) in of_nodes {
-        if let [first, others @ ..] = &positions[..]
-            && !others.is_empty()
-        {
-            // One remedy helps all of them, so the first finding stands as the cause of the others.
-            out.found[*first].summary = format!(
-                "{} cannot start {} services{}",
-                join_names(&nodes),
-                positions.len(),
-                because(&state)
-            );
-            for other in others {
-                out.found[*other].needs = Some(out.found[*first].subject.clone());
+
+    for (fault, indexes) in finding_indexes {
+        link_findings(&fault, &indexes, out);
+    }
+    Ok(())
+}
+
+fn group_rejections_by_cause<'a>(
+    service: &'a Service,
+    tasks: &[Task],
+    ctx: &CheckContext<'a>,
+) -> BTreeMap<String, Rejections<'a>> {
+    let mut by_cause = BTreeMap::new();
+    for slot in slots(service, ctx) {
+        let refused = slot.refused(ctx);
+        for &task in &refused {
+            if !lacks_image(task)
+                && !is_superseded(task, &refused)
+                && let Some(failure) = explain_rejection(task, service, tasks, ctx)
+            {
+                let group = by_cause.entry(failure.cause()).or_insert(Rejections {
+                    failure,
+                    tasks: Vec::new(),
+                });
+                group.tasks.push(task);
             }
         }
     }
-    Ok(())
+    by_cause
+}
+
+fn explain_rejection(
+    task: &Task,
+    service: &Service,
+    tasks: &[Task],
+    ctx: &CheckContext<'_>,
+) -> Option<ErrorMatch> {
+    let failure = ctx.errors.find(ErrorSource::TaskStart, &task.error)?;
+
+    // With a mount, a task on another node proves nothing, because its program may come from that mount.
+    let runs_elsewhere = service.mounts.is_empty() && twin_elsewhere(task, tasks).is_some();
+    let failure = failure
+        .when(When::RunsElsewhere, runs_elsewhere)
+        .when(When::Snap, is_on_snap(task, ctx));
+    let uses_other_device = has_other_device(service, &failure, &task.error);
+    Some(failure.when(When::OtherDevice, uses_other_device))
+}
+
+/// One remedy helps all services that a fault stops, so the first finding becomes the cause of the others.
+fn link_findings(fault: &NodeFault, indexes: &[usize], out: &mut Findings<'_>) {
+    let [first, others @ ..] = indexes else {
+        return;
+    };
+    if others.is_empty() {
+        return;
+    }
+
+    out.found[*first].summary = format!(
+        "{} cannot start {} services{}",
+        join_names(&fault.nodes),
+        indexes.len(),
+        because(&fault.cause)
+    );
+    for other in others {
+        out.found[*other].needs = Some(out.found[*first].subject.clone());
+    }
 }
 
 /// Whether the node mounts a volume from another path or server than the service names.
@@ -118,21 +163,31 @@ fn has_other_device(service: &Service, failure: &ErrorMatch, error: &str) -> boo
     let Some(options) = mount.map(|mount| &mount.options) else {
         return false;
     };
-    let server = options
-        .get("o")
-        .and_then(|all| all.split(',').find(|it| it.starts_with("addr=")));
-    // The engine resolves a name before it mounts.
-    let is_address = |it: &&str| {
-        it["addr=".len()..].parse::<std::net::IpAddr>().is_ok() && error.contains("addr=")
-    };
-    let device = options
+
+    options
         .get("device")
-        .filter(|it| it.starts_with(['/', ':']) && error.contains("mount "));
-    device.is_some_and(|device| {
-        !device.starts_with("//") && !error.contains(&format!("{device}:")) && error.contains(":/")
-    }) || server
-        .filter(is_address)
-        .is_some_and(|server| !error.contains(server))
+        .is_some_and(|device| names_other_path(error, device))
+        || options
+            .get("o")
+            .is_some_and(|options| names_other_server(error, options))
+}
+
+fn names_other_path(error: &str, device: &str) -> bool {
+    let is_path = device.starts_with(['/', ':']) && !device.starts_with("//");
+    let error_names_a_path = error.contains("mount ") && error.contains(":/");
+    is_path && error_names_a_path && !error.contains(&format!("{device}:"))
+}
+
+fn names_other_server(error: &str, mount_options: &str) -> bool {
+    let Some(option) = mount_options
+        .split(',')
+        .find(|option| option.starts_with("addr="))
+    else {
+        return false;
+    };
+    // The engine resolves a host name before it mounts, so only an address can be compared.
+    let is_address = option["addr=".len()..].parse::<std::net::IpAddr>().is_ok();
+    is_address && error.contains("addr=") && !error.contains(option)
 }
 
 /// Whether the node of the task was examined, and its engine is a snap.
@@ -165,61 +220,41 @@ fn report<'a>(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
+    let Some(first) = refused.first() else { return };
     let nodes = nodes_of(refused.iter().copied(), ctx);
-    let place = if nodes.is_empty() {
-        "the nodes".to_owned()
-    } else {
-        join_names(&nodes)
-    };
     let holder = failure
         .value("port")
         .and_then(|port| Holder::find(port.parse().ok()?, &nodes, ctx));
-    let state = holder
-        .as_ref()
-        .map_or_else(|| failure.cause(), Holder::state);
-    let is_quoted = failure.claim("error").is_some();
-    let why = if is_quoted {
-        format!(": {state}")
-    } else {
-        because(&state)
-    };
-    let summary = format!("{place} cannot start {}{why}", service.name);
-    let shown = |task: &Task| {
-        Evidence::value(
-            tasks,
-            format!(
-                "task {}: {} while {}: {}",
-                task.id, task.state, task.message, task.error
-            ),
-        )
-    };
-    let Some(first) = refused.first() else { return };
+
+    let summary = summarize(service, failure, &nodes, holder.as_ref());
     let finding = out.report(
         Subject::Service(service.name.clone()),
         summary,
-        shown(first),
+        task_evidence(first, tasks),
     );
     for other in others {
-        finding.with(shown(other));
+        finding.with(task_evidence(other, tasks));
     }
     finding.on_nodes(nodes.iter().cloned()).known_error(failure);
-    finding.depth = if is_quoted {
+
+    finding.depth = if only_quotes_error(failure) {
         Depth::Symptom
     } else {
         Depth::Meaning
     };
-    let of_node = ctx
+    let node_faults = ctx
         .errors
         .matching(ErrorSource::TaskStart, &first.error)
         .filter(|row| row.condition.is_some());
-    finding.rests_on_those_of(of_node.take(1));
+    finding.rests_on_those_of(node_faults.take(1));
+
     let twin_nodes = nodes_of(twin_elsewhere(first, tasks), ctx);
     match holder {
         Some(holder) => finding
             .with(holder.evidence())
             .remedy(holder.remedy(service)),
         None => finding.remedy(or_roll_back(
-            remedy(failure, service, &nodes, twin_nodes.first()),
+            remedy_for_failure(failure, service, &nodes, twin_nodes.first()),
             service,
             ctx,
         )),
@@ -227,15 +262,51 @@ fn report<'a>(
     add_stuck_task(finding, service, refused, tasks, ctx);
 }
 
-fn remedy(
+fn only_quotes_error(failure: &ErrorMatch) -> bool {
+    failure.claim("error").is_some()
+}
+
+fn summarize(
+    service: &Service,
+    failure: &ErrorMatch,
+    nodes: &[NodeName],
+    holder: Option<&Holder<'_>>,
+) -> String {
+    let place = if nodes.is_empty() {
+        "the nodes".to_owned()
+    } else {
+        join_names(nodes)
+    };
+    let state = holder.map_or_else(|| failure.cause(), Holder::state);
+    let why = if only_quotes_error(failure) {
+        format!(": {state}")
+    } else {
+        because(&state)
+    };
+    format!("{place} cannot start {}{why}", service.name)
+}
+
+fn task_evidence(task: &Task, tasks: &Sourced<Vec<Task>>) -> Evidence {
+    let text = format!(
+        "task {}: {} while {}: {}",
+        task.id, task.state, task.message, task.error
+    );
+    Evidence::value(tasks, text)
+}
+
+fn remedy_for_failure(
     failure: &ErrorMatch,
     service: &Service,
     nodes: &[NodeName],
     twin_node: Option<&NodeName>,
 ) -> Remedy {
-    let nodes = &nodes[..nodes
-        .len()
-        .min(if failure.is(Kind::EachNode) { NODES } else { 1 })];
+    let max_nodes = if failure.is(Kind::EachNode) {
+        MAX_REMEDY_NODES
+    } else {
+        1
+    };
+    let nodes = &nodes[..nodes.len().min(max_nodes)];
+
     let mut steps = match MissingFolders::find(failure, service) {
         Some(folders) => folders.steps(nodes, twin_node),
         None => nodes
@@ -246,6 +317,7 @@ fn remedy(
     if steps.is_empty() {
         steps.push(start_step(failure, service, Target::AnyManager));
     }
+
     remedy!(
         "service/let-start",
         Target::AnyManager,

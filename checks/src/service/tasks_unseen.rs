@@ -1,5 +1,4 @@
-use super::traefik_proxy::Traefik;
-use std::collections::BTreeSet;
+use super::traefik::proxy::{Traefik, nodes_running};
 use swarm_facts::Sourced;
 use swarm_facts::connection::Origin;
 use swarm_facts::service::Service;
@@ -18,8 +17,8 @@ check! {
     ///
     /// ## Why it matters
     /// nginx-proxy, and Traefik without its swarm provider, list the containers of their own node. A task on another node, or on
-    /// none of their networks, gets no route: requests end with 503 or 404. Prometheus takes a static target for one server, so of
-    /// a service with several tasks each scrape reaches another one. That is a warning.
+    /// none of their networks, gets no route, so requests end with 503 or 404. Prometheus treats a static target as one server. If
+    /// the service has several tasks, each scrape reaches a different one. That is a warning.
     ///
     /// ## How to fix it
     /// Run the service on the node and the network of the proxy, or use a proxy that reads the services of the swarm. Give
@@ -39,109 +38,111 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let reads_swarm = |service: &Service| {
-        Traefik::find(service, ctx)?
-            .provider()
-            .map(|provider| provider.swarm)
-    };
     let has_swarm_provider = services
         .iter()
-        .any(|service| reads_swarm(service) == Some(true));
+        .any(|service| reads_swarm(service, ctx) == Some(true));
+
     for service in services
         .iter()
         .filter(|service| service.replicas != Some(0))
     {
         match base_name(&service.image) {
             "prometheus" => {
-                static_targets(service, ctx, out);
-                super::unread_files::of_service(&service.name, ctx, out);
-                let gaps = ctx
-                    .snapshot
-                    .hosts
-                    .iter()
-                    .filter_map(|host| host.clients.get().err());
-                gaps.for_each(|gap| out.inconclusive(Subject::Service(service.name.clone()), gap));
+                check_static_targets(service, ctx, out);
+                super::gaps::record_unread_files_of_service(&service.name, ctx, out);
+                for host in &ctx.snapshot.hosts {
+                    if let Err(gap) = host.clients.get() {
+                        out.inconclusive(Subject::Service(service.name.clone()), gap);
+                    }
+                }
             }
             "nginx-proxy" => {
-                let routed = services
+                for backend in services
                     .iter()
-                    .filter(|service| service.env.contains_key("VIRTUAL_HOST"));
-                routed.for_each(|it| out_of_reach(service, it, services, ctx, out));
+                    .filter(|backend| backend.env.contains_key("VIRTUAL_HOST"))
+                {
+                    check_backend(service, backend, services, ctx, out);
+                }
                 names_are_known(ctx)?;
             }
-            "traefik" if !has_swarm_provider && reads_swarm(service) == Some(false) => {
-                let asks = |service: &&Service| {
-                    is_routed(
-                        service
-                            .container_labels
-                            .iter()
-                            .map(|(k, v)| (k.as_str(), v.as_str())),
-                    )
-                };
-                services
+            "traefik" if !has_swarm_provider && reads_swarm(service, ctx) == Some(false) => {
+                for backend in services
                     .iter()
-                    .filter(asks)
-                    .for_each(|it| out_of_reach(service, it, services, ctx, out));
+                    .filter(|backend| has_route_in_container_labels(backend))
+                {
+                    check_backend(service, backend, services, ctx, out);
+                }
                 names_are_known(ctx)?;
             }
             _ => {}
         }
     }
+
     ctx.snapshot.tasks.get()?;
-    ctx.snapshot.nodes.get().map(drop)
+    ctx.snapshot.nodes.get()?;
+    Ok(())
 }
 
-/// Reports a service that a proxy of one node's containers cannot serve.
-fn out_of_reach<'a>(
+/// Returns `None` if the service is not Traefik, or if its provider is unknown.
+fn reads_swarm<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<bool> {
+    Some(Traefik::find(service, ctx)?.provider()?.swarm)
+}
+
+fn has_route_in_container_labels(service: &Service) -> bool {
+    let labels = service.container_labels.iter();
+    is_routed(labels.map(|(key, value)| (key.as_str(), value.as_str())))
+}
+
+/// The proxy sees only the containers of its own node, and needs a shared network to reach them.
+fn check_backend<'a>(
     proxy: &'a Service,
     service: &'a Service,
     services: &Sourced<Vec<Service>>,
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let nodes = |of| {
-        Server::of(of, &[], ctx)
-            .instances
-            .into_iter()
-            .filter_map(|it| it.node)
-            .collect::<BTreeSet<_>>()
+    let service_nodes = nodes_running(service, ctx);
+    let proxy_nodes = nodes_running(proxy, ctx);
+    let Some(node) = proxy_nodes.first() else {
+        return;
     };
-    let (own, of_proxy) = (nodes(service), nodes(proxy));
-    let Some(node) = of_proxy.first() else { return };
-    if own.is_empty() || service.id == proxy.id {
+    if service_nodes.is_empty() || service.id == proxy.id {
         return;
     }
-    let (name, by) = (&service.name, &proxy.name);
-    let (mut reasons, mut changes) = (Vec::new(), Vec::new());
-    if own.is_disjoint(&of_proxy) {
+
+    let name = &service.name;
+    let by = &proxy.name;
+    let mut reasons = Vec::new();
+    let mut changes = Vec::new();
+    if service_nodes.is_disjoint(&proxy_nodes) {
         let holder = ctx
             .snapshot
             .nodes
-            .get()
-            .ok()
-            .and_then(|all| all.iter().find(|it| it.name == *node));
+            .items()
+            .iter()
+            .find(|listed| listed.name == *node);
         reasons.push(format!(
             "sees only the containers of {node}, and {name} runs on {}",
-            join_names(&Vec::from_iter(&own))
+            join_names(&Vec::from_iter(&service_nodes))
         ));
         changes = constrain(service, format!("node.hostname=={node}"), holder.as_slice());
     }
+
     let is_shared = proxy
         .networks
         .iter()
         .any(|id| service.networks.contains(id));
-    let network = if is_shared {
-        None
-    } else {
-        proxy.networks.first().map(|id| network_name(id, ctx))
-    };
-    if let Some(network) = network.filter(|name| name != "host") {
+    if !is_shared
+        && let Some(network) = proxy.networks.first().map(|id| network_name(id, ctx))
+        && network != "host"
+    {
         reasons.push(format!("shares no network with {name}"));
         changes.push(ServiceChange::Network(network));
     }
     if reasons.is_empty() {
         return;
     }
+
     let step = Step::update(
         name,
         format!("give it the node and a network of {by}"),
@@ -163,7 +164,11 @@ fn out_of_reach<'a>(
 }
 
 /// Reports the static targets of a Prometheus behind which several tasks run.
-fn static_targets<'a>(prometheus: &'a Service, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
+fn check_static_targets<'a>(
+    prometheus: &'a Service,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
     let Some(client_service) = ClientService::called(&prometheus.name, ctx) else {
         return;
     };
@@ -173,16 +178,15 @@ fn static_targets<'a>(prometheus: &'a Service, ctx: &CheckContext<'a>, out: &mut
         .filter(|dependency| dependency.is_polled())
     {
         let server = Server::behind(&target.host, &client_service, ctx)
-            .filter(|it| it.instances.len() > 1 && it.network.is_some());
+            .filter(|server| server.instances.len() > 1 && server.network.is_some());
         let (Some(server), Origin::File { at, .. }, Some(port)) =
             (server, &target.origin, target.port)
         else {
             continue;
         };
-        let (name, host) = (
-            client_service.name,
-            target.host.trim_start_matches("tasks."),
-        );
+
+        let name = client_service.name;
+        let host = target.host.trim_start_matches("tasks.");
         let summary = format!(
             "{name} scrapes {target} as one target, and so sees one of the {} tasks of {} at a time",
             server.instances.len(),

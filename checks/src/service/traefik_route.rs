@@ -1,7 +1,8 @@
-use super::traefik_proxy::Traefik;
-use super::traefik_references::Defined;
-use super::traefik_remedy::remedy;
-use super::traefik_tasks::{closed_port, on_worker};
+use super::traefik::proxy::Traefik;
+use super::traefik::references::Defined;
+use super::traefik::remedy::remedy_for_flaw;
+use super::traefik::tasks::{check_labelled_port, check_runs_on_manager};
+use std::collections::BTreeMap;
 use swarm_catalogue::quote::quote_word;
 use swarm_facts::Sourced;
 use swarm_facts::connection::with_joined_values;
@@ -21,10 +22,11 @@ check! {
     ///
     /// ## Why it matters
     /// Traefik's swarm provider reads the labels of services, not of containers, and takes the port only from a label.
-    /// Without them it answers 404. It connects to a task on one network: where the service is on several and no label names the
+    /// Without them it answers 404. It connects to a task on one network. If the service is on several, and no label names the
     /// one that Traefik is on, requests end with 502 or 504, often only after the next restart.
-    /// It also answers 502 where no program listens on the port in the label, and 404 where it uses the socket of a worker or another endpoint than
-    /// that of the engine, or where a route names an entry point, a middleware or a service that does not exist.
+    ///
+    /// Traefik also answers 502 if no program listens on the port in the label. It answers 404 if it uses the socket of a worker or
+    /// an endpoint other than the engine's, or if a route names an entry point, a middleware or a service that does not exist.
     ///
     /// ## How to fix it
     /// Set the labels under `deploy.labels`, with `…loadbalancer.server.port` and, on several networks,
@@ -43,127 +45,187 @@ check! {
     for each Cluster: run
 }
 
+const SOCKET: &str = "/var/run/docker.sock";
+
+/// The providers that the Traefik instances of the swarm have turned on.
+#[derive(Default)]
+struct Providers {
+    /// The instances that read the labels of services.
+    swarm: Vec<Proxy>,
+    reads_containers: bool,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let networks_of = |service: &Service| -> Vec<String> {
-        service
-            .networks
-            .iter()
-            .map(|id| network_name(id, ctx))
-            .collect()
-    };
-    let mut proxies = Vec::new();
-    let mut by_containers = false;
-    let all = Traefik::all(ctx);
-    for proxy in &all {
-        super::unread_files::of_service(proxy.name, ctx, out);
-        if !proxy.is_scaled_down()
-            && let Some(service) = proxy.service
-            && let Some(wrong) = proxy.wrong_option()
-        {
-            report_option(service, proxy.file, &wrong, services, ctx, out);
-        }
-        match proxy.provider() {
-            Some(provider) if provider.swarm => {
-                if !provider.remote
-                    && let Some(service) = proxy.service
-                {
-                    on_worker(service, ctx, out).unwrap_or_else(|gap| {
-                        out.inconclusive(Subject::Service(service.name.clone()), gap);
-                    });
-                }
-                by_containers |= provider.both;
-                let ports = proxy
-                    .service
-                    .iter()
-                    .flat_map(|service| &service.ports)
-                    .map(|port| port.ingress);
-                proxies.push(Proxy::new(provider, proxy.networks(ctx), ports));
-            }
-            Some(_) => by_containers = true,
-            None => {}
-        }
+    let traefiks = Traefik::all(ctx);
+    if traefiks.is_empty() {
+        check_traefik_on_host(services, ctx, out);
     }
-    if all.is_empty() {
-        on_host(services, ctx, out);
+
+    let mut providers = Providers::default();
+    for traefik in &traefiks {
+        check_proxy(traefik, services, ctx, out);
+        providers.add(traefik, ctx);
     }
-    if proxies.is_empty() && !by_containers {
+    if providers.swarm.is_empty() && !providers.reads_containers {
         return Ok(());
     }
-    let (named, defined) = (names_are_known(ctx), Defined::find(&all, services));
+
+    let network_names = names_are_known(ctx);
+    let defined = Defined::find(&traefiks, services);
     for service in services
         .iter()
         .filter(|service| service.replicas != Some(0))
     {
-        let labels = service
-            .labels
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()));
-        let on_containers = service
-            .container_labels
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()));
-        let found = if proxies.is_empty() {
-            flaw_without_swarm(labels, on_containers)
-        } else {
-            let is_seen =
-                by_containers && !all.iter().all(|proxy| proxy.is_apart_from(service, ctx));
-            let unseen = if is_seen {
-                Vec::new()
-            } else {
-                on_containers.collect()
-            };
-            flaw(labels.clone(), unseen.into_iter())
-                .or_else(|| proxy_flaw(labels.clone(), &proxies))
-                .or_else(|| {
-                    // Traefik may also pick the address on the ingress network, which takes only published ports.
-                    let mut networks = networks_of(service);
-                    networks.extend(
-                        service
-                            .ports
-                            .iter()
-                            .any(|port| port.ingress)
-                            .then(|| "ingress".to_owned()),
-                    );
-                    named
-                        .as_ref()
-                        .ok()
-                        .and_then(|()| network_flaw(labels, &networks, &proxies))
-                })
-        };
-        let Some(found) = found else {
-            if !proxies.is_empty()
-                && !defined
-                    .as_ref()
-                    .is_some_and(|it| it.report(service, services, out))
-            {
-                closed_port(service, ctx, out).unwrap_or_else(|gap| {
-                    out.inconclusive(Subject::Service(service.name.clone()), gap);
-                });
-            }
-            continue;
-        };
-        let name = &service.name;
-        let shown = format!(
-            "{name}: networks {}; labels {}",
-            networks_of(service).join(", "),
-            shown_labels(service)
-        );
-        let finding = out.report(
-            Subject::Service(name.clone()),
-            format!("{name} {}", found.text()),
-            Evidence::value(services, shown),
-        );
-        if matches!(found, Flaw::NoNetwork(..) | Flaw::OnService) {
-            finding.confidence(Confidence::Medium);
+        let mut found = find_label_flaw(service, &providers, &traefiks, ctx);
+        if found.is_none() && network_names.is_ok() {
+            found = find_network_flaw(service, &providers, ctx);
         }
-        finding.remedy(remedy(service, &found, &all, ctx));
+
+        if let Some(found) = found {
+            report_flaw(service, &found, &traefiks, services, ctx, out);
+        } else if !providers.swarm.is_empty() {
+            let is_reported = defined
+                .as_ref()
+                .is_some_and(|defined| defined.report(service, services, out));
+            if !is_reported && let Err(gap) = check_labelled_port(service, ctx, out) {
+                out.inconclusive(Subject::Service(service.name.clone()), gap);
+            }
+        }
     }
-    named
+    network_names
+}
+
+impl Providers {
+    fn add<'a>(&mut self, traefik: &Traefik<'a>, ctx: &CheckContext<'a>) {
+        let Some(provider) = traefik.provider() else {
+            return;
+        };
+        self.reads_containers |= !provider.swarm || provider.both;
+        if provider.swarm {
+            let ports = traefik
+                .service
+                .iter()
+                .flat_map(|service| &service.ports)
+                .map(|port| port.ingress);
+            self.swarm
+                .push(Proxy::new(provider, traefik.networks(ctx), ports));
+        }
+    }
+}
+
+fn check_proxy(
+    traefik: &Traefik<'_>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    super::gaps::record_unread_files_of_service(traefik.name, ctx, out);
+    let Some(service) = traefik.service else {
+        return;
+    };
+
+    if !traefik.is_scaled_down()
+        && let Some(wrong) = traefik.wrong_option()
+    {
+        report_option(service, traefik.file, &wrong, services, ctx, out);
+    }
+
+    let needs_manager = traefik
+        .provider()
+        .is_some_and(|provider| provider.swarm && !provider.remote);
+    if needs_manager && let Err(gap) = check_runs_on_manager(service, ctx, out) {
+        out.inconclusive(Subject::Service(service.name.clone()), gap);
+    }
+}
+
+fn find_label_flaw<'a>(
+    service: &'a Service,
+    providers: &Providers,
+    traefiks: &[Traefik<'a>],
+    ctx: &CheckContext<'a>,
+) -> Option<Flaw> {
+    let labels = as_pairs(&service.labels);
+    let container_labels = as_pairs(&service.container_labels);
+    if providers.swarm.is_empty() {
+        return flaw_without_swarm(labels, container_labels);
+    }
+
+    let are_containers_seen = providers.reads_containers
+        && !traefiks
+            .iter()
+            .all(|traefik| traefik.is_apart_from(service, ctx));
+    let unseen_labels = if are_containers_seen {
+        Vec::new()
+    } else {
+        container_labels.collect()
+    };
+    flaw(labels.clone(), unseen_labels.into_iter()).or_else(|| proxy_flaw(labels, &providers.swarm))
+}
+
+fn find_network_flaw(
+    service: &Service,
+    providers: &Providers,
+    ctx: &CheckContext<'_>,
+) -> Option<Flaw> {
+    if providers.swarm.is_empty() {
+        return None;
+    }
+
+    let mut networks = networks_of(service, ctx);
+    // Traefik may also pick the address on the ingress network, which takes only published ports.
+    if service.ports.iter().any(|port| port.ingress) {
+        networks.push("ingress".to_owned());
+    }
+    network_flaw(as_pairs(&service.labels), &networks, &providers.swarm)
+}
+
+fn as_pairs(labels: &BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)> + Clone {
+    labels
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()))
+}
+
+fn networks_of(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
+    service
+        .networks
+        .iter()
+        .map(|id| network_name(id, ctx))
+        .collect()
+}
+
+fn report_flaw<'a>(
+    service: &'a Service,
+    found: &Flaw,
+    traefiks: &[Traefik<'_>],
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    let name = &service.name;
+    let shown = format!(
+        "{name}: networks {}; labels {}",
+        networks_of(service, ctx).join(", "),
+        list_traefik_labels(service)
+    );
+    let finding = out.report(
+        Subject::Service(name.clone()),
+        format!("{name} {}", found.text()),
+        Evidence::value(services, shown),
+    );
+
+    if matches!(found, Flaw::NoNetwork(..) | Flaw::OnService) {
+        finding.confidence(Confidence::Medium);
+    }
+    finding.remedy(remedy_for_flaw(service, found, traefiks, ctx));
 }
 
 /// Reports a Traefik that runs on a node itself, from where no route leads into an overlay.
-fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+fn check_traefik_on_host(
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
     let Some((host, pid)) = ctx
         .snapshot
         .hosts
@@ -172,6 +234,7 @@ fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut F
     else {
         return;
     };
+
     // A port that is bound to one address must not become public.
     let public = host.listeners.items().iter().filter(|socket| {
         traefik_pid(socket) == Some(pid)
@@ -182,7 +245,8 @@ fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut F
         .map(|socket| format!("-p mode=host,published={0},target={0}", socket.port))
         .collect();
     ports.dedup();
-    // A file of Traefik may lead to a published port.
+
+    // Skip services with a published port, because a route in one of Traefik's files may lead there.
     for service in services.iter().filter(|service| {
         service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)
     }) {
@@ -194,7 +258,8 @@ fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut F
         else {
             continue;
         };
-        let (name, node) = (&service.name, &host.name);
+        let name = &service.name;
+        let node = &host.name;
         let summary = format!(
             "Traefik cannot reach {name} because it runs on {node} itself, outside the network {network}"
         );
@@ -203,7 +268,7 @@ fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut F
             summary,
             Evidence::value(
                 services,
-                format!("{name}: labels {}", shown_labels(service)),
+                format!("{name}: labels {}", list_traefik_labels(service)),
             ),
         )
         .also_affects(host)
@@ -225,7 +290,7 @@ fn traefik_pid(socket: &Listener) -> Option<u32> {
     }
 }
 
-/// Reports an option with which a Traefik exits or finds no service.
+/// Reports an endpoint option with which Traefik finds no service.
 fn report_option(
     proxy: &Service,
     file: Option<&str>,
@@ -234,51 +299,22 @@ fn report_option(
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    const SOCKET: &str = "/var/run/docker.sock";
     let name = &proxy.name;
     let option = wrong.name.split('=').next().unwrap_or_default();
-    // Its tasks show whether it exits, and `service/crash-loop` why. On the network of its node it reaches the loopback address.
+    // On the host network Traefik does reach a loopback endpoint, but port 2377 is wrong there too.
     let is_on_host = proxy
         .networks
         .iter()
         .any(|id| network_name(id, ctx) == "host");
-    if !option.ends_with("endpoint") || (is_on_host && !wrong.name.ends_with(":2377")) {
+    let may_reach_endpoint = is_on_host && !wrong.name.ends_with(":2377");
+    // Other wrong options make Traefik exit, which `service/crash-loop` explains.
+    if !option.ends_with("endpoint") || may_reach_endpoint {
         return;
     }
-    let is_option = |word: &str| {
-        word.trim_start_matches('-')
-            .to_ascii_lowercase()
-            .starts_with(&format!("{option}="))
-    };
-    let corrected = |word: &String| {
-        if is_option(word) {
-            format!("--{option}=unix://{SOCKET}")
-        } else {
-            quote_word(word)
-        }
-    };
-    let args = with_joined_values(&proxy.args);
-    let line = args.iter().map(corrected).collect::<Vec<_>>().join(" ");
-    let change = if args.iter().any(|word| is_option(word)) {
-        ServiceValue::Arguments.option(proxy, &line)
-    } else {
-        Some(format!(
-            "--env-add TRAEFIK_{}=unix://{SOCKET}",
-            option.replace('.', "_").to_ascii_uppercase()
-        ))
-    };
-    let mount = format!(
-        " --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager"
-    );
-    let mount = if proxy.mounts_engine_socket() {
-        ""
-    } else {
-        &mount
-    };
-    let options = if file.is_none() {
-        change.map(|change| change + mount)
-    } else {
-        None
+
+    let options = match file {
+        Some(_) => None,
+        None => options_to_use_socket(proxy, option),
     };
     let summary = format!("{name} is configured with {}, {}", wrong.name, wrong.effect);
     let step = Step::update_by_hand(
@@ -286,11 +322,12 @@ fn report_option(
         format!("{}, in {}", wrong.fix, file.unwrap_or("the stack file too")),
         options,
     )
-    .with_effect(if mount.is_empty() {
+    .with_effect(if proxy.mounts_engine_socket() {
         Effect::RestartsTasks
     } else {
         Effect::GrantsAccess
     });
+
     out.report(
         Subject::Service(name.clone()),
         summary,
@@ -307,11 +344,48 @@ fn report_option(
     );
 }
 
-/// Its labels for Traefik.
-fn shown_labels(service: &Service) -> String {
+/// The options of `docker service update` that point Traefik's endpoint `option` at the engine's socket.
+fn options_to_use_socket(proxy: &Service, option: &str) -> Option<String> {
+    let args = with_joined_values(&proxy.args);
+    let mut options = if args.iter().any(|word| sets_option(word, option)) {
+        let corrected: Vec<_> = args
+            .iter()
+            .map(|word| {
+                if sets_option(word, option) {
+                    format!("--{option}=unix://{SOCKET}")
+                } else {
+                    quote_word(word)
+                }
+            })
+            .collect();
+        ServiceValue::Arguments.option(proxy, &corrected.join(" "))?
+    } else {
+        format!(
+            "--env-add TRAEFIK_{}=unix://{SOCKET}",
+            option.replace('.', "_").to_ascii_uppercase()
+        )
+    };
+
+    if !proxy.mounts_engine_socket() {
+        options += &format!(
+            " --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager"
+        );
+    }
+    Some(options)
+}
+
+fn sets_option(argument: &str, option: &str) -> bool {
+    argument
+        .trim_start_matches('-')
+        .to_ascii_lowercase()
+        .starts_with(&format!("{option}="))
+}
+
+fn list_traefik_labels(service: &Service) -> String {
     let labels = service.labels.iter().chain(&service.container_labels);
-    let own = labels.filter(|(name, _)| name.starts_with("traefik."));
-    own.map(|(name, value)| format!("{name}={value}"))
+    let for_traefik = labels.filter(|(name, _)| name.starts_with("traefik."));
+    for_traefik
+        .map(|(name, value)| format!("{name}={value}"))
         .collect::<Vec<_>>()
         .join(", ")
 }

@@ -15,7 +15,7 @@ check! {
     /// `docker service update --force` starts the tasks again, one after the other, and spreads them.
     ///
     /// ## When it is wrong
-    /// If the other nodes lack something that swarm does not know, such as the data of a local volume.
+    /// The other nodes lack something that swarm does not know about, such as the data of a local volume.
     ///
     /// Source: moby#24103; Docker docs "Administer and maintain a swarm", section "Force the swarm to rebalance".
     "service/unbalanced": Info, "all tasks of a service run on one node";
@@ -25,50 +25,30 @@ check! {
     for each Cluster: run
 }
 
-/// How long the tasks run where they are before it counts.
+/// The tasks must have run for this long before they are reported.
 const MIN_TASK_AGE: SignedDuration = SignedDuration::from_mins(15);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     let nodes = ctx.snapshot.nodes.get()?;
+
     for service in services.iter().filter(|service| may_spread(service)) {
-        let own = || ctx.tasks_of(service);
-        let running: Vec<&Task> = own()
+        let running: Vec<&Task> = ctx
+            .tasks_of(service)
             .filter(|task| task.state == TaskState::Running && task.desired == TaskState::Running)
             .collect();
-        let Some(first) = running.first() else {
-            continue;
-        };
-        if running.len() <= 1 {
-            continue;
-        }
-        let together = running.iter().all(|task| task.node == first.node);
-        let settled = running
-            .iter()
-            .all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
-            && ctx.age_of(service.updated) > MIN_TASK_AGE;
-        if !together || !settled {
-            continue;
-        }
-        let Some(node) = nodes
-            .iter()
-            .find(|node| first.node.as_ref() == Some(&node.id))
-        else {
+        let Some(node) = common_node(&running, nodes) else {
             continue;
         };
         let free: Vec<&Node> = nodes
             .iter()
-            .filter(|other| {
-                other.id != node.id
-                    && is_open(other)
-                    && satisfies(&service.placement.constraints, other)
-            })
-            .filter(|other| other.platform == node.platform)
+            .filter(|other| could_take_over(other, node, service))
             .collect();
-        if free.is_empty() {
+        if free.is_empty() || !has_settled(service, &running, ctx) {
             continue;
         }
+
         let names: Vec<&str> = free.iter().take(8).map(|node| node.name.as_str()).collect();
         let all = if running.len() == 2 {
             "both".to_owned()
@@ -93,6 +73,33 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ));
     }
     Ok(())
+}
+
+/// If there are several tasks and all run on one node, returns that node.
+fn common_node<'a>(tasks: &[&Task], nodes: &'a [Node]) -> Option<&'a Node> {
+    let [first, _, ..] = tasks else {
+        return None;
+    };
+    if tasks.iter().any(|task| task.node != first.node) {
+        return None;
+    }
+    nodes
+        .iter()
+        .find(|node| first.node.as_ref() == Some(&node.id))
+}
+
+fn has_settled(service: &Service, tasks: &[&Task], ctx: &CheckContext<'_>) -> bool {
+    ctx.age_of(service.updated) > MIN_TASK_AGE
+        && tasks
+            .iter()
+            .all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
+}
+
+fn could_take_over(other: &Node, current: &Node, service: &Service) -> bool {
+    other.id != current.id
+        && is_open(other)
+        && satisfies(&service.placement.constraints, other)
+        && other.platform == current.platform
 }
 
 /// Whether swarm would spread the tasks of the service: nothing ties them to a node but its constraints.

@@ -1,4 +1,4 @@
-use super::serving::{Symptom, lead};
+use super::serving::{Symptom, find_lead};
 use crate::vital::restate;
 use swarm_model::paths::ClientService;
 use swarm_model::vitals::{Health, Part};
@@ -32,27 +32,31 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .workload_vitals()
         .filter(|vital| vital.health == Health::Broken)
     {
-        let name = match &vital.part {
-            Part::Service(name)
-            | Part::Port { workload: name, .. }
-            | Part::Member { service: name, .. } => name,
-            Part::Route(to) | Part::Dependency(to) => &to.server,
-            _ => {
-                restate(vital, out);
-                continue;
-            }
-        };
         let finding = restate(vital, out);
-        match ClientService::called(name, ctx).map(|workload| lead(&workload, Symptom::Error, ctx))
-        {
-            Some(hypothesis) => hypothesis.complete(finding),
-            None if ctx.service_meant(name).is_some() => {
-                finding.remedy(remedy!("service/read-output", Target::AnyManager, name));
-            }
-            None => {}
+        let Some(name) = responsible_workload(&vital.part) else {
+            continue;
+        };
+
+        if let Some(workload) = ClientService::called(name, ctx) {
+            find_lead(&workload, Symptom::Error, ctx).complete(finding);
+        } else if ctx.service_meant(name).is_some() {
+            finding.remedy(remedy!("service/read-output", Target::AnyManager, name));
         }
     }
+
+    // The check cannot pass without these lists.
     ctx.snapshot.services.get()?;
     ctx.snapshot.tasks.get()?;
-    ctx.snapshot.nodes.get().map(drop)
+    ctx.snapshot.nodes.get()?;
+    Ok(())
+}
+
+fn responsible_workload(part: &Part) -> Option<&str> {
+    match part {
+        Part::Service(name)
+        | Part::Port { workload: name, .. }
+        | Part::Member { service: name, .. } => Some(name),
+        Part::Route(connection) | Part::Dependency(connection) => Some(&connection.server),
+        _ => None,
+    }
 }

@@ -5,7 +5,7 @@ use swarm_catalogue::{Kind, shows};
 use swarm_facts::only;
 use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{Availability, SignedDuration, Sourced, TaskState};
+use swarm_facts::{Availability, SignedDuration, TaskState};
 use swarm_model::placement::{is_open, satisfies};
 use swarm_model::remedies::roll_back::{has_way_back, roll_back_or};
 use swarm_model::tasks::task_slots::{seconds_since, slots};
@@ -39,94 +39,119 @@ const SCHEDULING_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let tasks = ctx.snapshot.tasks.get()?;
-    let nodes = ctx.snapshot.nodes.get()?;
+    ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
+
     for service in services.iter() {
         if service.replicas.is_none() && !service.job {
-            report_global(service, services, nodes, tasks, ctx, out);
+            check_global_service(service, ctx, out)?;
         }
-        let slots = slots(service, ctx);
-        let waiting: Vec<&Task> = slots
-            .iter()
-            .filter_map(|slot| slot.current())
-            .filter(|t| waits(t, ctx))
-            .collect();
-        let Some(first) = waiting.first() else {
-            continue;
-        };
-        let scheduling = Scheduling {
-            service,
-            nodes,
-            tasks,
-            others: services,
-            manager: Target::manager(ctx.manager()),
-            data_node: data_node(service, nodes, ctx),
-        };
-        let mut diagnosis = scheduling.diagnosis(first);
-        let what = if waiting.len() == slots.len() {
-            service.name.clone()
-        } else {
-            format!(
-                "{} of {} tasks of {}",
-                waiting.len(),
-                slots.len(),
-                service.name
-            )
-        };
-        let summary = format!("{what} cannot be scheduled because {}", diagnosis.reason);
-        let shown = format!(
-            "task {}: pending for {} s: {}",
-            first.id,
-            seconds_since(first.created, ctx),
-            first.error
-        );
-        let finding = out.report(
-            Subject::Service(service.name.clone()),
-            summary,
-            Evidence::value(tasks, shown),
-        );
-        if !service.placement.constraints.is_empty() {
-            let shown = format!(
-                "{}: constraints {}",
-                service.name,
-                service.placement.constraints.join(", ")
-            );
-            finding.with(Evidence::value(services, shown));
-        }
-        for shown in std::mem::take(&mut diagnosis.nodes) {
-            finding.with(Evidence::value(nodes, shown));
-        }
-        let closed = nodes
-            .iter()
-            .filter(|node| satisfies(&service.placement.constraints, node) && !is_open(node));
-        finding.on_nodes(closed.map(|node| node.name.clone()));
-        let remedy = diagnosis.remedy(service);
-        let began_with_update = shows(Kind::NoResources, &first.error)
-            && service.changed_parts.contains(&SpecPart::Resources)
-            && service.was_just_updated(ctx.snapshot.taken)
-            && ctx
-                .tasks_of(service)
-                .any(|task| task.template == service.previous_template && task.node.is_some());
-        finding.remedy(if began_with_update && has_way_back(service, ctx) {
-            roll_back_or(&remedy, service)
-        } else {
-            remedy
-        });
+        check_pending_tasks(service, ctx, out)?;
     }
     Ok(())
 }
 
-/// A global service for which no node fits, or only nodes that accept no tasks: swarm creates no task and shows 0/0.
-fn report_global(
-    service: &Service,
-    services: &Sourced<Vec<Service>>,
-    nodes: &Sourced<Vec<Node>>,
-    tasks: &[Task],
-    ctx: &CheckContext<'_>,
+fn check_pending_tasks<'a>(
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
-) {
+) -> CheckResult {
+    let slots = slots(service, ctx);
+    let waiting: Vec<&Task> = slots
+        .iter()
+        .filter_map(|slot| slot.current())
+        .filter(|task| is_stuck_pending(task, ctx))
+        .collect();
+    let Some(first) = waiting.first() else {
+        return Ok(());
+    };
+
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
+    let mut diagnosis = scheduling_of(service, ctx).diagnose(first);
+
+    let what = if waiting.len() == slots.len() {
+        service.name.clone()
+    } else {
+        format!(
+            "{} of {} tasks of {}",
+            waiting.len(),
+            slots.len(),
+            service.name
+        )
+    };
+    let summary = format!("{what} cannot be scheduled because {}", diagnosis.reason);
+    let shown = format!(
+        "task {}: pending for {} s: {}",
+        first.id,
+        seconds_since(first.created, ctx),
+        first.error
+    );
+    let finding = out.report(
+        Subject::Service(service.name.clone()),
+        summary,
+        Evidence::value(tasks, shown),
+    );
+
+    if !service.placement.constraints.is_empty() {
+        let shown = format!(
+            "{}: constraints {}",
+            service.name,
+            service.placement.constraints.join(", ")
+        );
+        finding.with(Evidence::value(services, shown));
+    }
+    for shown in std::mem::take(&mut diagnosis.nodes) {
+        finding.with(Evidence::value(nodes, shown));
+    }
+    let closed = nodes
+        .iter()
+        .filter(|node| satisfies(&service.placement.constraints, node) && !is_open(node));
+    finding.on_nodes(closed.map(|node| node.name.clone()));
+
+    let remedy = diagnosis.remedy(service);
+    if began_with_new_reservation(service, first, ctx) && has_way_back(service, ctx) {
+        finding.remedy(roll_back_or(&remedy, service));
+    } else {
+        finding.remedy(remedy);
+    }
+    Ok(())
+}
+
+fn began_with_new_reservation(service: &Service, pending: &Task, ctx: &CheckContext<'_>) -> bool {
+    let was_scheduled_before = ctx
+        .tasks_of(service)
+        .any(|task| task.template == service.previous_template && task.node.is_some());
+    shows(Kind::NoResources, &pending.error)
+        && service.changed_parts.contains(&SpecPart::Resources)
+        && service.was_just_updated(ctx.snapshot.taken)
+        && was_scheduled_before
+}
+
+fn scheduling_of<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Scheduling<'a> {
+    let nodes = ctx.snapshot.nodes.items();
+    Scheduling {
+        service,
+        nodes,
+        tasks: ctx.snapshot.tasks.items(),
+        others: ctx.snapshot.services.items(),
+        manager: Target::manager(ctx.manager()),
+        data_node: find_data_node(service, nodes, ctx),
+    }
+}
+
+/// If no available node fits a global service, swarm creates no task at all and shows 0/0.
+fn check_global_service<'a>(
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
+
     let constraints = &service.placement.constraints;
-    let fit: Vec<&Node> = nodes
+    let matching: Vec<&Node> = nodes
         .iter()
         .filter(|node| satisfies(constraints, node))
         .collect();
@@ -136,21 +161,16 @@ fn report_global(
         && nodes
             .iter()
             .any(|node| node.availability == Availability::Drain);
-    if constraints.is_empty() && !is_swarm_drained || fit.iter().any(|node| is_open(node)) {
-        return;
+    let is_restricted = !constraints.is_empty() || is_swarm_drained;
+    if !is_restricted || matching.iter().any(|node| is_open(node)) {
+        return Ok(());
     }
-    let scheduling = Scheduling {
-        service,
-        nodes,
-        tasks,
-        others: services,
-        manager: Target::manager(ctx.manager()),
-        data_node: data_node(service, nodes, ctx),
-    };
-    let mut diagnosis = if fit.is_empty() {
-        scheduling.constraints()
+
+    let scheduling = scheduling_of(service, ctx);
+    let mut diagnosis = if matching.is_empty() {
+        scheduling.explain_constraints()
     } else {
-        scheduling.closed(&fit)
+        scheduling.explain_unavailable_nodes(&matching)
     };
     let summary = format!(
         "the global service {} cannot be scheduled because {}",
@@ -160,34 +180,41 @@ fn report_global(
         [] => format!("{}: global", service.name),
         all => format!("{}: global, constraints {}", service.name, all.join(", ")),
     };
+
     let finding = out.report(
         Subject::Service(service.name.clone()),
         summary,
         Evidence::value(services, shown),
     );
-    if fit.is_empty() || !is_swarm_drained {
+    if matching.is_empty() || !is_swarm_drained {
         finding.severity(Severity::Warning);
     }
     for shown in std::mem::take(&mut diagnosis.nodes) {
         finding.with(Evidence::value(nodes, shown));
     }
-    finding.on_nodes(fit.iter().map(|node| node.name.clone()));
+    finding.on_nodes(matching.iter().map(|node| node.name.clone()));
     finding.remedy(diagnosis.remedy(service));
+    Ok(())
 }
 
 /// The node that has the local volume of a service: the only one on which it was seen, or the only node of the swarm.
-fn data_node<'a>(service: &Service, nodes: &'a [Node], ctx: &CheckContext<'_>) -> Option<&'a Node> {
+fn find_data_node<'a>(
+    service: &Service,
+    nodes: &'a [Node],
+    ctx: &CheckContext<'_>,
+) -> Option<&'a Node> {
     let mount = service
         .mounts
         .iter()
         .find(|mount| mount.is_local_volume())?;
+
     let mut holders = Vec::new();
     for host in &ctx.snapshot.hosts {
-        let has_volume = host
-            .volumes
-            .peek()
-            .map(|all| all.iter().any(|volume| volume.name == mount.source));
-        if has_volume.unwrap_or(nodes.len() == 1) {
+        let has_volume = match host.volumes.peek() {
+            Some(volumes) => volumes.iter().any(|volume| volume.name == mount.source),
+            None => nodes.len() == 1,
+        };
+        if has_volume {
             holders.extend(
                 nodes
                     .iter()
@@ -198,7 +225,7 @@ fn data_node<'a>(service: &Service, nodes: &'a [Node], ctx: &CheckContext<'_>) -
     only(holders)
 }
 
-fn waits(task: &Task, ctx: &CheckContext<'_>) -> bool {
+fn is_stuck_pending(task: &Task, ctx: &CheckContext<'_>) -> bool {
     task.state == TaskState::Pending
         && !task.error.is_empty()
         && ctx.age_of(task.created) >= SCHEDULING_GRACE

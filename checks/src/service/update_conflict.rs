@@ -16,7 +16,7 @@ check! {
     /// Repeat the command that failed, and let only one program at a time update a service.
     ///
     /// ## When it is wrong
-    /// If the program repeats refused updates by itself. A refusal is reported for ten minutes.
+    /// The program repeats refused updates by itself. A refusal is reported for ten minutes.
     ///
     /// Source: swarmkit `manager/state/store/memory.go`, `ErrSequenceConflict`; moby#30084.
     "service/update-conflict": Info, "an update was refused because of another one at the same time";
@@ -28,6 +28,7 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
+
     let mut refusals = BTreeMap::new();
     for refused in
         refused_requests(log).filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
@@ -40,11 +41,17 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             *last = refused.line;
         }
     }
+
     for (request, (count, line)) in refusals {
         let object = request
             .trim_start_matches("POST /")
             .trim_end_matches("/update")
             .to_owned();
+        let id = object.rsplit('/').next().unwrap_or_default();
+        if object.starts_with("services/") && was_updated_since(id, line, ctx) {
+            continue;
+        }
+
         let times = if count == 1 {
             "1 update".to_owned()
         } else {
@@ -54,10 +61,6 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let summary = format!(
             "{times} of {object} {verb} refused because the object had changed since it was read"
         );
-        let id = object.rsplit('/').next().unwrap_or_default();
-        if object.starts_with("services/") && is_over(id, line, ctx) {
-            continue;
-        }
         out.report(
             Subject::Node(host.name.clone()),
             summary,
@@ -68,8 +71,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-/// Whether the service was updated since.
-fn is_over(id: &str, refusal: &Line, ctx: &CheckContext<'_>) -> bool {
+fn was_updated_since(id: &str, refusal: &Line, ctx: &CheckContext<'_>) -> bool {
     let Ok(services) = ctx.snapshot.services.get() else {
         return false;
     };

@@ -1,12 +1,12 @@
-use super::start_error::start_step;
+use super::tasks::start_error::start_step;
 use swarm_catalogue::claim::Writer;
 use swarm_catalogue::{ErrorSource, Kind, shows};
-use swarm_facts::TaskState;
 use swarm_facts::UpdateState;
 use swarm_facts::service::{Changed, Service, Task};
+use swarm_facts::{TaskState, Timestamp};
 use swarm_model::freshness;
 use swarm_model::remedies::roll_back::{has_way_back, reverts};
-use swarm_model::tasks::exit_output::{exited, explained, is_killed, last_lines};
+use swarm_model::tasks::exit_output::{Explained, exited, explained, is_killed, last_lines};
 use swarm_model::tasks::state::Version;
 use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of};
 use swarm_model::{
@@ -26,7 +26,7 @@ check! {
     /// after a second one, even with only `--force`, it returns to the settings that failed.
     ///
     /// ## When it is wrong
-    /// A rollback is reported for one day, and only where tasks of the update failed. A paused update is not reported
+    /// A rollback is reported for one day, and only if tasks of the update failed. A paused update is not reported
     /// once every task runs the current version.
     ///
     /// Source: swarmkit `manager/orchestrator/update/updater.go`; moby#34245, #37493.
@@ -38,93 +38,167 @@ check! {
     for each Cluster: run
 }
 
+struct FailedUpdate<'a> {
+    service: &'a Service,
+    /// Otherwise it was rolled back.
+    is_paused: bool,
+    failed_task: Option<&'a Task>,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
+
     for service in services.iter() {
         let Some(update) = &service.update else {
             continue;
         };
-        let update_state = service.update_state();
-        let paused = ctx.state_of(service).version == Version::Paused;
-        let rolled_back = update_state.is_rollback() && !update_state.is_paused();
-        let failed = failed_since(service, tasks, update.started);
-        // A restart of dockerd gives old failures a new time, so it is the creation that ties a task to this update.
-        let lately = failed.is_some_and(|task| task.created >= update.started)
-            && ctx.age_of(update.started) < freshness::DAMAGE;
-        if !(paused || rolled_back && lately) {
-            continue;
+        if let Some(failed) = FailedUpdate::find(service, update.started, tasks, ctx) {
+            let status = format!(
+                "{}: UpdateStatus: {}: {}",
+                service.name, update.state, update.message
+            );
+            failed.report(Evidence::value(services, status), ctx, out)?;
         }
-        let what = match update_state {
-            UpdateState::Paused
-                if ctx.tasks_of(service).any(|task| {
-                    task.state == TaskState::Running && task.template != service.template
-                }) =>
-            {
+    }
+    Ok(())
+}
+
+impl<'a> FailedUpdate<'a> {
+    fn find(
+        service: &'a Service,
+        started: Option<Timestamp>,
+        tasks: &'a [Task],
+        ctx: &CheckContext<'a>,
+    ) -> Option<Self> {
+        let state = service.update_state();
+        let is_paused = ctx.state_of(service).version == Version::Paused;
+        let is_rolled_back = state.is_rollback() && !state.is_paused();
+
+        let failed_task = failed_since(service, tasks, started);
+        // A restart of dockerd gives old failures a new time, so only its creation time ties a task to this update.
+        let has_failed_recently = failed_task.is_some_and(|task| task.created >= started)
+            && ctx.age_of(started) < freshness::DAMAGE;
+
+        let needs_finding = is_paused || (is_rolled_back && has_failed_recently);
+        needs_finding.then_some(Self {
+            service,
+            is_paused,
+            failed_task,
+        })
+    }
+
+    fn report(
+        &self,
+        status: Evidence,
+        ctx: &CheckContext<'a>,
+        out: &mut Findings<'_>,
+    ) -> CheckResult {
+        let tasks = ctx.snapshot.tasks.get()?;
+        // The container is known only if its node was examined.
+        let container = self
+            .failed_task
+            .filter(|task| !is_killed(task))
+            .and_then(|task| exited(ctx, |exited| exited.task == task.id));
+        let cause =
+            container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
+        let cause = cause.as_ref();
+
+        let name = &self.service.name;
+        let finding = out.report(
+            Subject::Service(name.clone()),
+            self.summary(cause, ctx),
+            status,
+        );
+        if !self.is_paused {
+            finding.severity(Severity::Warning);
+        }
+        if let Some(task) = self.failed_task {
+            finding.with(Evidence::value(
+                tasks,
+                format!("task {}: {}: {}", task.id, task.state, task.error),
+            ));
+        }
+
+        let steps = self.steps(cause, tasks, ctx);
+        finding
+            .known_error(cause.map(|cause| &cause.error))
+            .with_all(last_lines(container, cause))
+            .remedy(remedy!("service/finish-update", Target::AnyManager, name).then(steps));
+        Ok(())
+    }
+
+    fn summary(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> String {
+        let service = self.service;
+        if self.failed_task.is_none() && is_stopped_by_new_check(service, ctx) {
+            return format!(
+                "the last update changed the health check of {}, which now stops its tasks",
+                service.name
+            );
+        }
+
+        let old_tasks_run = ctx
+            .tasks_of(service)
+            .any(|task| task.state == TaskState::Running && task.template != service.template);
+        let what = match service.update_state() {
+            UpdateState::Paused if old_tasks_run => {
                 "is paused, so old and new tasks run side by side"
             }
             UpdateState::Paused => "is paused",
             UpdateState::RollbackPaused => "failed, and its rollback is paused",
             _ => "failed and was rolled back",
         };
-        // Without the containers of its node the task alone is the proof.
-        let container = failed
-            .filter(|task| !is_killed(task))
-            .and_then(|task| exited(ctx, |exited| exited.task == task.id));
-        let cause =
-            container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
         let state = cause
-            .as_ref()
             .map(|cause| format!(": {}", cause.error.cause()))
             .unwrap_or_default();
-        let why = failed
+        let why = self
+            .failed_task
             .map(|task| format!(" ({}{state})", task.error))
             .unwrap_or_default();
-        let summary = if failed.is_none() && is_stopped_by_new_check(service, ctx) {
-            format!(
-                "the last update changed the health check of {}, which now stops its tasks",
-                service.name
-            )
-        } else {
-            format!("the update of {} {what}{why}", service.name)
-        };
-        let shown = format!(
-            "{}: UpdateStatus: {}: {}",
-            service.name, update.state, update.message
-        );
-        let subject = Subject::Service(service.name.clone());
-        let finding = out.report(subject, summary, Evidence::value(services, shown));
-        if !paused {
-            finding.severity(Severity::Warning);
+        format!("the update of {} {what}{why}", service.name)
+    }
+
+    fn steps(
+        &self,
+        cause: Option<&Explained<'_>>,
+        tasks: &[Task],
+        ctx: &CheckContext<'_>,
+    ) -> Vec<Step> {
+        let finish = self.step_to_finish(cause, ctx);
+        // After a rollback, no other check reports why the new task did not start.
+        if !self.is_paused
+            && let Some(let_start) = self.step_for_start_error(ctx)
+        {
+            return vec![let_start, finish];
         }
-        if let Some(task) = failed {
-            finding.with(Evidence::value(
-                tasks,
-                format!("task {}: {}: {}", task.id, task.state, task.error),
-            ));
+
+        let change_order = self
+            .failed_task
+            .and_then(|task| stop_first(self.service, task, tasks));
+        match (cause, change_order) {
+            (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
+            (None, Some(order)) => vec![finish, order],
+            _ => vec![finish],
         }
-        finding.known_error(cause.as_ref().map(|cause| &cause.error));
-        for line in last_lines(container, cause.as_ref()) {
-            finding.with(line);
-        }
+    }
+
+    fn step_to_finish(&self, cause: Option<&Explained<'_>>, ctx: &CheckContext<'_>) -> Step {
+        let service = self.service;
         let name = &service.name;
         let first = cause
-            .as_ref()
-            .map(|cause| cause.error.clone().with("service", name).remedy());
-        let first = first
+            .map(|cause| cause.error.clone().with("service", name).remedy())
             .filter(|advice| !advice.is_empty())
             .unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
-        let general = match update_state {
-            UpdateState::Paused if has_way_back(service, ctx) => {
-                step!(
-                    "service/roll-back",
-                    Target::AnyManager,
-                    first,
-                    name,
-                    reverts = reverts(service)
-                )
-            }
+
+        match service.update_state() {
+            UpdateState::Paused if has_way_back(service, ctx) => step!(
+                "service/roll-back",
+                Target::AnyManager,
+                first,
+                name,
+                reverts = reverts(service)
+            ),
             UpdateState::Paused => step!(
                 "service/deploy-what-worked",
                 Target::AnyManager,
@@ -135,30 +209,17 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 step!("service/update-again", Target::AnyManager, first, name)
             }
             _ => step!("service/deploy-again", Target::AnyManager, first, name),
-        };
-        // After a rollback no other check sees the failure.
-        let rejection = failed
-            .filter(|task| never_started(task) && !lacks_image(task))
-            .and_then(|task| {
-                let node = Target::manager(nodes_of([task], ctx).pop());
-                Some(start_step(
-                    &ctx.errors.find(ErrorSource::TaskStart, &task.error)?,
-                    service,
-                    node,
-                ))
-            });
-        let steps = match (
-            &cause,
-            failed.and_then(|task| stop_first(service, task, tasks)),
-        ) {
-            _ if rejection.is_some() && !paused => rejection.into_iter().chain([general]).collect(),
-            (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
-            (None, Some(order)) => vec![general, order],
-            _ => vec![general],
-        };
-        finding.remedy(remedy!("service/finish-update", Target::AnyManager, name).then(steps));
+        }
     }
-    Ok(())
+
+    fn step_for_start_error(&self, ctx: &CheckContext<'_>) -> Option<Step> {
+        let task = self
+            .failed_task
+            .filter(|task| never_started(task) && !lacks_image(task))?;
+        let error = ctx.errors.find(ErrorSource::TaskStart, &task.error)?;
+        let node = Target::manager(nodes_of([task], ctx).pop());
+        Some(start_step(&error, self.service, node))
+    }
 }
 
 /// A program that obeys SIGTERM leaves a task without an error when its health check ends it.
@@ -170,7 +231,7 @@ fn is_stopped_by_new_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
         && ctx.tasks_of(service).any(is_stopped)
 }
 
-/// The step that changes the update order, where the new task exited beside an old one with the same volume.
+/// Changes the update order, if the new task exited beside an old one with the same volume.
 fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> {
     // Anonymous volumes and those with a template in their name may differ between tasks.
     let volume = service.mounts.iter().find(|mount| {
@@ -185,6 +246,7 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
     let overlaps = service.update_config.start_first
         && shows(Kind::ProgramEnded, &failed.error)
         && tasks.iter().any(is_old);
+
     let text = format!(
         "with the order start-first, the old and the new task both use the volume {}. \
          If the program locks its data, stop the old task first, and repeat the update",
@@ -197,7 +259,7 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
 fn failed_since<'a>(
     service: &Service,
     tasks: &'a [Task],
-    began: Option<swarm_facts::Timestamp>,
+    began: Option<Timestamp>,
 ) -> Option<&'a Task> {
     let failed = tasks.iter().filter(|task| {
         task.service == service.id

@@ -1,5 +1,5 @@
 use swarm_facts::service::{Service, Task};
-use swarm_facts::{SignedDuration, TaskState};
+use swarm_facts::{SignedDuration, TaskState, Timestamp};
 use swarm_model::phrase::join_names;
 use swarm_model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
@@ -25,84 +25,110 @@ check! {
     for each Cluster: run
 }
 
-/// From this time without a change of any task an update counts as stalled.
+/// An update counts as stalled if no task has changed for this long.
 const MAX_STANDSTILL: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let tasks = ctx.snapshot.tasks.get()?;
-    let nodes = ctx.snapshot.nodes.get()?;
+    ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
+
     for service in services.iter() {
         let Some(update) = &service.update else {
             continue;
         };
-        if !service.update_state().is_in_progress() {
-            continue;
-        }
-        let limit = MAX_STANDSTILL.as_secs()
-            + i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
-        let own: Vec<&Task> = ctx.tasks_of(service).collect();
-        let quiet = own
-            .iter()
-            .map(|task| seconds_since(task.since, ctx))
-            .min()
-            .unwrap_or(0);
-        let old: Vec<&Task> = slots(service, ctx)
-            .iter()
-            .filter_map(|slot| slot.running())
-            .filter(|task| is_old(service, task))
-            .collect();
-        if quiet < limit || seconds_since(update.started, ctx) < limit || old.is_empty() {
-            continue;
-        }
-        let stuck: Vec<&Task> = own
-            .iter()
-            .copied()
-            .filter(|task| {
-                task.desired == TaskState::Shutdown
-                    && task.state == TaskState::Running
-                    && is_on_down_node(task, nodes)
-            })
-            .collect();
-        let down = nodes_of(stuck.iter().copied(), ctx);
-        let why = match down.as_slice() {
-            [] => String::new(),
-            down => format!(
-                "; tasks on {} cannot confirm that they stopped",
-                join_names(down)
-            ),
-        };
-        let summary = format!(
-            "the update of {} has made no progress for {} min, with {} of its tasks still on the old version{why}",
-            service.name,
-            quiet / 60,
-            old.len()
-        );
-        let shown = format!(
-            "{}: UpdateStatus: {}: {}",
-            service.name, update.state, update.message
-        );
-        let finding = out.report(
-            Subject::Service(service.name.clone()),
-            summary,
-            Evidence::value(services, shown),
-        );
-        for task in stuck.iter().take(3) {
-            let shown = format!(
-                "task {}: running, desired state shutdown, on a down node",
-                task.id
+        if service.update_state().is_in_progress()
+            && let Some(stall) = find_stall(service, update.started, ctx)
+        {
+            let status = format!(
+                "{}: UpdateStatus: {}: {}",
+                service.name, update.state, update.message
             );
-            finding.with(Evidence::value(tasks, shown));
+            report(service, &stall, Evidence::value(services, status), ctx, out)?;
         }
-        finding
-            .on_nodes(down.iter().cloned())
-            .severity(Severity::Warning);
-        finding.remedy(remedy!(
-            "service/continue-update",
-            Target::AnyManager,
-            service = service.name
-        ));
     }
+    Ok(())
+}
+
+struct Stall {
+    quiet_secs: i64,
+    old_tasks: usize,
+}
+
+fn find_stall<'a>(
+    service: &'a Service,
+    started: Option<Timestamp>,
+    ctx: &CheckContext<'a>,
+) -> Option<Stall> {
+    let delay = i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
+    let limit = MAX_STANDSTILL.as_secs() + delay;
+    let quiet_secs = ctx
+        .tasks_of(service)
+        .map(|task| seconds_since(task.since, ctx))
+        .min()
+        .unwrap_or(0);
+    let old_tasks = slots(service, ctx)
+        .iter()
+        .filter_map(|slot| slot.running())
+        .filter(|task| is_old(service, task))
+        .count();
+
+    let is_stalled = quiet_secs >= limit && seconds_since(started, ctx) >= limit && old_tasks > 0;
+    is_stalled.then_some(Stall {
+        quiet_secs,
+        old_tasks,
+    })
+}
+
+fn report(
+    service: &Service,
+    stall: &Stall,
+    status: Evidence,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
+    let stuck: Vec<&Task> = ctx
+        .tasks_of(service)
+        .filter(|task| {
+            task.desired == TaskState::Shutdown
+                && task.state == TaskState::Running
+                && is_on_down_node(task, nodes)
+        })
+        .collect();
+    let down = nodes_of(stuck.iter().copied(), ctx);
+
+    let why = match down.as_slice() {
+        [] => String::new(),
+        down => format!(
+            "; tasks on {} cannot confirm that they stopped",
+            join_names(down)
+        ),
+    };
+    let summary = format!(
+        "the update of {} has made no progress for {} min, with {} of its tasks still on the old version{why}",
+        service.name,
+        stall.quiet_secs / 60,
+        stall.old_tasks
+    );
+
+    let finding = out.report(Subject::Service(service.name.clone()), summary, status);
+    for task in stuck.iter().take(3) {
+        let shown = format!(
+            "task {}: running, desired state shutdown, on a down node",
+            task.id
+        );
+        finding.with(Evidence::value(tasks, shown));
+    }
+    finding
+        .on_nodes(down.iter().cloned())
+        .severity(Severity::Warning);
+    finding.remedy(remedy!(
+        "service/continue-update",
+        Target::AnyManager,
+        service = service.name
+    ));
     Ok(())
 }
 

@@ -19,7 +19,7 @@ check! {
     /// `docker stack deploy` differs from Compose and from a shell. It does not read `.env`, so a variable stays empty. It keeps
     /// the quotes and trailing spaces of an `env_file`, runs no `$(...)`, and cuts a password hash at each single `$`. An image
     /// reads a secret only through a variable that ends with `_FILE`; without that ending the path itself is the password. It is
-    /// an error where the output of the program names the variable or its value, or where the value cannot work.
+    /// an error if the output of the program names the variable or its value, or if the value cannot work.
     ///
     /// ## How to fix it
     /// Update the service as the remedy says, and correct the stack file. `preflight --stack` finds these before a deployment.
@@ -50,6 +50,7 @@ struct Candidate<'a> {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let client_services = LazyCell::new(|| client_services(ctx, |_, _| ()));
+
     for service in services
         .iter()
         .filter(|service| service.replicas != Some(0))
@@ -58,6 +59,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if values.is_empty() {
             continue;
         }
+
         let mut errors = Vec::new();
         for client_service in client_services
             .iter()
@@ -65,6 +67,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         {
             errors.extend(logged_errors(client_service, ctx));
         }
+
         // A file tends to repeat its mistake, so a service gets one finding.
         if let Some(worst) = most_serious(&values, &errors) {
             report(&worst, &values, services, out);
@@ -131,6 +134,7 @@ fn report(
     } else if worst.severity < Severity::Error {
         finding.confidence(Confidence::Medium);
     }
+
     let options = if options.is_empty() {
         None
     } else {
@@ -166,33 +170,30 @@ fn logged_errors<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>)
             errors.push(&failure.line);
         }
     }
+
     if let Some(service) = client_service.service
         && client_service.exits
     {
-        for apps in ctx.snapshot.hosts.iter().flat_map(|host| host.apps.get()) {
-            for exited in apps
-                .exited
-                .iter()
-                .filter(|exited| exited.service == service.id)
-            {
-                errors.extend(
-                    exited
-                        .lines
-                        .iter()
-                        .rev()
-                        .take(MAX_EXIT_LINES)
-                        .map(String::as_str),
-                );
-            }
+        let apps = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.apps.get().ok());
+        let containers = apps.flat_map(|apps| &apps.exited);
+        for exited in containers.filter(|exited| exited.service == service.id) {
+            let last_lines = exited.lines.iter().rev().take(MAX_EXIT_LINES);
+            errors.extend(last_lines.map(String::as_str));
         }
     }
     errors
 }
 
-/// Whether a line has the name of the variable, its value, or the word for a password. Short ones would match by chance.
+/// Whether a line has the variable's name or value, or is about a password. Short names and values would match by chance.
 fn mentions(line: &str, wrong: &WrongValue<'_>) -> bool {
-    let (variable, value) = (wrong.variable, wrong.value().unwrap_or_default());
+    let variable = wrong.variable;
+    let value = wrong.value().unwrap_or_default();
     let mut words = line.split(|char: char| !char.is_ascii_alphanumeric() && char != '_');
+
     let has_name = variable.len() > 2 && words.any(|word| word == variable);
     let has_value = value.len() > 3 && value.trim() == value && line.contains(value);
     has_name || has_value || (is_password(variable) && shows(Kind::AboutPassword, line))

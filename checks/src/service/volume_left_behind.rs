@@ -1,7 +1,8 @@
+use swarm_facts::NodeName;
 use swarm_facts::service::{Mount, Service, Task};
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::placement::constrain;
-use swarm_model::tasks::task_slots::{nodes_of, slots};
+use swarm_model::tasks::task_slots::{Slot, nodes_of, slots};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 check! {
@@ -29,6 +30,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     ctx.snapshot.tasks.get()?;
     ctx.snapshot.nodes.get()?;
+
     for service in services
         .iter()
         .filter(|service| service.replicas.is_some() && is_stateful(&service.image))
@@ -36,28 +38,35 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(volume) = service.mounts.iter().find(|mount| mount.is_local_volume()) else {
             continue;
         };
-        for slot in slots(service, ctx) {
-            let Some(now) = slot.running() else { continue };
-            let before = slot
-                .before(now)
-                .find(|task| task.exit_code.is_some() && task.node != now.node);
-            let Some(before) = before
-                .filter(|before| !ran_there_before(&slot.before(before).collect::<Vec<_>>(), now))
-            else {
-                continue;
-            };
+        if let Some((before, now)) = slots(service, ctx).iter().find_map(find_move) {
             report(service, volume, before, now, ctx, out);
-            break;
         }
     }
     Ok(())
 }
 
-/// Whether the volume on the node of the task is from an earlier task of the slot.
-fn ran_there_before(older: &[&Task], now: &Task) -> bool {
-    older
-        .iter()
-        .any(|task| task.exit_code.is_some() && task.node == now.node)
+/// Returns the last task that ran on another node, and the task that runs now.
+fn find_move<'a>(slot: &Slot<'a>) -> Option<(&'a Task, &'a Task)> {
+    let now = slot.running()?;
+    let before = slot
+        .before(now)
+        .find(|task| task.exit_code.is_some() && task.node != now.node)?;
+
+    // A task that has returned to an earlier node finds its volume there.
+    let has_returned = slot
+        .before(before)
+        .any(|task| task.exit_code.is_some() && task.node == now.node);
+    if has_returned {
+        None
+    } else {
+        Some((before, now))
+    }
+}
+
+fn node_name(task: &Task, ctx: &CheckContext<'_>) -> NodeName {
+    nodes_of([task], ctx)
+        .pop()
+        .unwrap_or_else(|| "another node".into())
 }
 
 fn report(
@@ -71,32 +80,37 @@ fn report(
     let Ok(tasks) = ctx.snapshot.tasks.get() else {
         return;
     };
-    let node = |task: &Task| {
-        nodes_of([task], ctx)
-            .into_iter()
-            .next()
-            .unwrap_or_else(|| "another node".into())
-    };
-    let (old, new) = (node(before), node(now));
+
+    let old = node_name(before, ctx);
+    let new = node_name(now, ctx);
     let source = &volume.source;
     let holder = before
         .node
         .as_ref()
         .and_then(|id| ctx.node(id).ok().flatten());
+
     let summary = format!(
         "{} moved from {old} to {new}, but its local volume {source} stayed on {old}",
         service.name
     );
-    let shown = |task: &Task| format!("task {}: {} on {}", task.id, task.state, node(task));
+    let describe = |task: &Task| {
+        format!(
+            "task {}: {} on {}",
+            task.id,
+            task.state,
+            node_name(task, ctx)
+        )
+    };
     let finding = out.report(
         Subject::Service(service.name.clone()),
         summary,
-        Evidence::value(tasks, shown(now)),
+        Evidence::value(tasks, describe(now)),
     );
     finding
-        .with(Evidence::value(tasks, shown(before)))
+        .with(Evidence::value(tasks, describe(before)))
         .confidence(Confidence::Medium)
         .on_nodes([old.clone()]);
+
     let changes = constrain(service, format!("node.hostname=={old}"), holder.as_slice());
     let step = Step::update(
         &service.name,

@@ -1,19 +1,25 @@
-//! What a finding says about the route that needs a broken connection.
+//! Extends the finding about a broken connection with the proxy route that needs the connection.
 
+use swarm_facts::connection::routes::Route;
 use swarm_model::paths::listening::ListenerMismatch;
 use swarm_model::paths::{PathFailure, Platform, Trace, place_of};
 use swarm_model::{Confidence, Finding, Target};
 
-/// Says which site the finding is about, and who writes its route.
+/// Says which site the finding is about, and where its route is configured.
 pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     let Some(route) = trace.routes().next() else {
         return;
     };
-    finding.with(
-        trace
-            .client_service
-            .evidence(format!("the route {route} in {} needs it", place_of(route))),
-    );
+
+    let text = format!("the route {route} in {} needs it", place_of(route));
+    finding.with(trace.client_service.evidence(text));
+    explain_detached_container(finding, trace);
+    explain_stale_address(finding, trace, route);
+    refer_to_panel(finding, trace);
+}
+
+/// If the backend is a plain container on another network, the remedy is to attach it to the proxy's network.
+fn explain_detached_container(finding: &mut Finding, trace: &Trace<'_, '_>) {
     if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
         (&trace.fault, &trace.server, trace.client_service.container)
         && server.service.is_none()
@@ -21,26 +27,33 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         && let Some(shared) = proxy
             .attachments
             .iter()
-            .find(|own| !["bridge", "ingress"].contains(&own.name.as_str()))
+            .find(|attachment| !["bridge", "ingress"].contains(&attachment.name.as_str()))
     {
-        let (client, network) = (server.name, &shared.name);
+        let client = server.name;
+        let network = &shared.name;
         finding.summary = format!(
             "{} cannot reach the container {client} because that is not on the network {network}",
             trace.client_service.name
         );
+
         let attach = step!("paths/attach-container", node, client, network);
         finding
             .remedy(remedy!("paths/attach-running-client", node, client, network).then([attach]));
     }
-    // An address in a route was more likely copied from a container than from a host whose subnet the overlay hides.
+}
+
+/// An overlay address in a route was probably copied from a container. Less often, the overlay hides an outside host's subnet.
+fn explain_stale_address(finding: &mut Finding, trace: &Trace<'_, '_>, route: &Route) {
     if let Some(PathFailure::Shadowed(network, addr)) = &trace.fault
         && network.driver == "overlay"
         && trace.dependency.host.parse() == Ok(*addr)
     {
-        let (proxy, network) = (trace.client_service.name, &network.name);
+        let proxy = trace.client_service.name;
+        let network = &network.name;
         finding.summary = format!(
             "{proxy} routes {route} to {addr}, which no container on the network {network} has"
         );
+
         let advice = format!(
             "if {addr} is a host outside the swarm, {network} needs another subnet; otherwise write the name of the service"
         );
@@ -53,6 +66,10 @@ pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
         );
         finding.confidence(Confidence::Medium).remedy(remedy);
     }
+}
+
+/// A platform such as Dokploy writes the routes, so they have to be changed in its panel.
+fn refer_to_panel(finding: &mut Finding, trace: &Trace<'_, '_>) {
     let changes_route = matches!(
         trace.fault,
         Some(

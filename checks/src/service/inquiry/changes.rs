@@ -1,4 +1,4 @@
-//! What changed last: a specification, a mounted file, or the node by a boot.
+//! Finds the last change before a failure: an update of the service, an edit of a mounted file, or a reboot of the node.
 
 use super::failure::{Failure, has_repair};
 use swarm_facts::SignedDuration;
@@ -26,49 +26,57 @@ pub(super) fn name_last_change(
     }
     if let Some(edit) = edited_file(&failure.client_service, ctx) {
         finding.summary += &format!("; {edit}");
-    } else if let Some((update, edits)) =
-        SuspectUpdate::of(service, ctx).zip(main_edits(service, ctx))
-    {
-        if update.is_cause {
-            finding.summary += &format!("; this began with the update that {edits}");
-            if !has_repair(finding) && has_way_back(service, ctx) {
-                finding.remedy = finding
-                    .remedy
-                    .as_ref()
-                    .map(|advice| roll_back_or(advice, service));
-            }
-            // Of several edits, the error may point to one.
-            finding.depth = if service.changed.len() > 1 {
-                Depth::Meaning
-            } else {
-                Depth::Setting
-            };
-        } else if update.is_paused {
-            finding.summary += &format!("; swarm has paused the update that {edits}");
+        return;
+    }
+    let (Some(update), Some(edits)) = (SuspectUpdate::of(service, ctx), main_edits(service, ctx))
+    else {
+        return;
+    };
+
+    if update.is_cause {
+        finding.summary += &format!("; this began with the update that {edits}");
+        if !has_repair(finding)
+            && has_way_back(service, ctx)
+            && let Some(remedy) = &mut finding.remedy
+        {
+            *remedy = roll_back_or(remedy, service);
         }
+        // After several edits the setting is not known yet, but the error may still point to one.
+        finding.depth = if service.changed.len() > 1 {
+            Depth::Meaning
+        } else {
+            Depth::Setting
+        };
+    } else if update.is_paused {
+        finding.summary += &format!("; swarm has paused the update that {edits}");
     }
 }
 
-/// A connection that fails since its server has given up the port.
-pub(super) fn name_update_of_server(
-    finding: &mut Finding,
+/// Describes a recent update of the server that mentions the port of the finding's failed connection.
+pub(super) fn describe_server_update(
+    finding: &Finding,
     vitals: &Vitals,
     ctx: &CheckContext<'_>,
-) -> Option<()> {
+) -> Option<String> {
     let (client, target) = finding.connections.first()?;
-    let (_, to) = vitals
+    let (_, connection) = vitals
         .connections()
-        .find(|(_, to)| to.client == *client && to.target == *target)?;
-    let server = ctx
-        .service_meant(&to.server)
-        .filter(|server| server.was_just_updated(ctx.snapshot.taken))?;
-    let port = to.port?.to_string();
-    let edit = edits(server, ctx).into_iter().find(|edit| {
-        edit.split(|char: char| !char.is_ascii_digit())
-            .any(|number| number == port)
-    })?;
-    finding.summary += &format!("; the last update of {} {edit}", server.name);
-    Some(())
+        .find(|(_, connection)| connection.client == *client && connection.target == *target)?;
+    let server = ctx.service_meant(&connection.server)?;
+    if !server.was_just_updated(ctx.snapshot.taken) {
+        return None;
+    }
+
+    let port = connection.port?.to_string();
+    let edit = edits(server, ctx)
+        .into_iter()
+        .find(|edit| contains_number(edit, &port))?;
+    Some(format!("; the last update of {} {edit}", server.name))
+}
+
+fn contains_number(text: &str, number: &str) -> bool {
+    text.split(|char: char| !char.is_ascii_digit())
+        .any(|digits| digits == number)
 }
 
 pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
@@ -78,32 +86,31 @@ pub(super) fn recent_update(service: &Service, ctx: &CheckContext<'_>) -> Option
     main_edits(service, ctx)
 }
 
-/// A mounted file that was edited after the last deployment.
+/// Describes a recent edit of a mounted file, if it came after the last deployment.
 pub(super) fn edited_file(
     client_service: &ClientService<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
     let (client, node) = client_service.log_source?;
     let EditedFile { source, at } = client.edited_file.as_ref()?;
-    let is_last = ctx.age_of(Some(*at)) <= MAX_AGE
+
+    let is_latest_change = ctx.age_of(Some(*at)) <= MAX_AGE
         && client_service
             .service
             .is_none_or(|service| service.updated < Some(*at));
-    is_last.then(|| format!("{source} on {node} was edited at {}", minute(*at)))
+    is_latest_change.then(|| format!("{source} on {node} was edited at {}", minute(*at)))
 }
 
-/// A boot of its node after the last deployment.
-pub(super) fn boot(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+/// Describes a recent boot of the workload's node, if it came after the last deployment.
+pub(super) fn recent_boot(
+    client_service: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
     let (_, node) = client_service.log_source?;
-    let booted = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .find(|host| host.name == *node)?
-        .engine
-        .peek()?
-        .booted?;
-    let is_last =
+    let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
+    let booted = host.engine.peek()?.booted?;
+
+    let is_latest_change =
         ctx.age_of(Some(booted)) <= MAX_AGE && client_service.service?.updated < Some(booted);
-    is_last.then(|| format!("{node} booted at {}", minute(booted)))
+    is_latest_change.then(|| format!("{node} booted at {}", minute(booted)))
 }

@@ -1,5 +1,6 @@
 //! The errors of a failing service, whether its tasks do not start, exit, or keep running.
 
+use swarm_facts::connection::Client;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, TaskState};
 use swarm_model::paths::ClientService;
@@ -28,12 +29,13 @@ impl<'a> Failure<'a> {
             .known_services()
             .iter()
             .zip(ctx.service_vitals())
-            .find(|(own, _)| own.name == name)?;
+            .find(|(service, _)| service.name == name)?;
         let ended = if vital.health == Health::Holds {
             None
         } else {
             ended_tasks(service, ctx).max_by_key(|task| task.since)
         };
+
         let client_service = match ended {
             Some(_) => ClientService::find(
                 |client| client.service == name && client.elsewhere.is_some(),
@@ -42,20 +44,14 @@ impl<'a> Failure<'a> {
             None => ClientService::failing_replica(name, ctx),
         };
         let client_service = client_service.or_else(|| ClientService::of_service(service, ctx))?;
+
         let (mut errors, node) = match (ended, client_service.log_source) {
-            (Some(task), _) => (last_words(task, ctx), nodes_of([task], ctx).pop()),
-            (None, Some((client, node))) => {
-                let before_halt = if client.silent_since.is_some() {
-                    &client.errors[..]
-                } else {
-                    &[]
-                };
-                let errors = client.present_errors().chain(before_halt.iter().rev());
-                (errors.map(String::as_str).collect(), Some(node.clone()))
-            }
+            (Some(task), _) => (errors_of_ended_task(task, ctx), nodes_of([task], ctx).pop()),
+            (None, Some((client, node))) => (errors_of_running_task(client), Some(node.clone())),
             (None, None) => (Vec::new(), None),
         };
         errors.truncate(MAX_ERRORS);
+
         Some(Self {
             service,
             client_service,
@@ -107,13 +103,24 @@ pub(super) fn ended_tasks<'a>(
     })
 }
 
-fn last_words<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a str> {
+fn errors_of_running_task(client: &Client) -> Vec<&str> {
+    let mut errors: Vec<&str> = client.present_errors().map(String::as_str).collect();
+    // If the program has fallen silent, its earlier errors count too.
+    if client.silent_since.is_some() {
+        errors.extend(client.errors.iter().rev().map(String::as_str));
+    }
+    errors
+}
+
+/// Falls back on all of the last lines if the program failed and none of them looks like an error.
+fn errors_of_ended_task<'a>(task: &'a Task, ctx: &CheckContext<'a>) -> Vec<&'a str> {
     if never_started(task) || is_killed(task) {
         return vec![&task.error];
     }
     let Some((_, container)) = exited(ctx, |container| container.service == task.service) else {
         return Vec::new();
     };
+
     let newest_first = container
         .lines
         .iter()

@@ -9,58 +9,59 @@ use swarm_model::tasks::usage::usage_of;
 
 const MAX_LEADS: usize = 3;
 
-/// What is unusual about a workload and about its servers, the best first. What the `headline` quotes is left out.
+/// Lists what is unusual about a workload and its servers, the best lead first. Leaves out anything that `headline` already says.
 pub fn leads(name: &str, headline: &str, ctx: &CheckContext<'_>) -> Vec<String> {
-    let find = |name: &str| {
-        ClientService::failing_replica(name, ctx)
-            .or_else(|| ClientService::called(name, ctx))
-            .or_else(|| ClientService::of_service(ctx.service_meant(name)?, ctx))
-    };
-    let Some(first) = find(name) else {
+    let Some(workload) = find_workload(name, ctx) else {
         return Vec::new();
     };
-    let behind = Vec::from_iter(
-        servers(&first, ctx)
-            .into_iter()
-            .filter_map(|server| find(server.name)),
-    );
+    let its_servers: Vec<_> = servers(&workload, ctx)
+        .into_iter()
+        .filter_map(|server| find_workload(server.name, ctx))
+        .collect();
 
-    let mut leads = events(&first, headline, ctx);
+    let mut leads = recent_events(&workload, headline, ctx);
     leads.extend(peers::node_differences(name, ctx));
-    leads.extend(
-        behind
-            .iter()
-            .flat_map(|server| events(server, headline, ctx)),
-    );
-    // Healthy services differ too, so a difference matters only beside a failure.
-    if !headline.is_empty() {
-        leads.extend(peers::client_differences(&first, ctx));
-        leads.extend(
-            [&first]
-                .into_iter()
-                .chain(&behind)
-                .filter_map(|client_service| overrides::unusual(client_service.service?, ctx)),
-        );
-        leads.extend(changes::boot(&first, ctx));
+    for server in &its_servers {
+        leads.extend(recent_events(server, headline, ctx));
     }
+
+    // Healthy services differ too, so a difference matters only if something has failed.
+    let has_failure = !headline.is_empty();
+    if has_failure {
+        leads.extend(peers::client_differences(&workload, ctx));
+        let involved = std::iter::once(&workload).chain(&its_servers);
+        for service in involved.filter_map(|involved| involved.service) {
+            leads.extend(overrides::describe_unique_overrides(service, ctx));
+        }
+        leads.extend(changes::recent_boot(&workload, ctx));
+    }
+
     leads.truncate(MAX_LEADS);
     leads
 }
 
-/// What has happened to one workload.
-fn events(
+fn find_workload<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<ClientService<'a>> {
+    ClientService::failing_replica(name, ctx)
+        .or_else(|| ClientService::called(name, ctx))
+        .or_else(|| ClientService::of_service(ctx.service_meant(name)?, ctx))
+}
+
+fn recent_events(
     client_service: &ClientService<'_>,
     headline: &str,
     ctx: &CheckContext<'_>,
 ) -> Vec<String> {
-    let (name, is_new) = (client_service.name, |text: &str| !headline.contains(text));
+    let name = client_service.name;
+    let is_new = |text: &str| !headline.contains(text);
     let mut events = Vec::new();
+
     if let Some(gauge) = usage_of(name, ctx)
         .flat_map(|(_, usage)| &usage.gauges)
         .find(|gauge| gauge.was_reached())
     {
         events.push(format!("{name} has hit a limit: {}", describe_gauge(gauge)));
     }
+
     if let Some(edits) = client_service
         .service
         .and_then(|service| changes::recent_update(service, ctx))
@@ -69,6 +70,7 @@ fn events(
         events.push(format!("the last update of {name} {edits}"));
     }
     events.extend(changes::edited_file(client_service, ctx).filter(|edit| is_new(edit)));
+
     if let Some((client, _)) = client_service.log_source
         && let Some(error) = client
             .present_errors()
@@ -79,14 +81,14 @@ fn events(
         events.push(format!(
             "{name} has logged: {}{}",
             client.whole_message(error),
-            meaning(error, client_service, ctx).unwrap_or_default()
+            explain_line(error, client_service, ctx).unwrap_or_default()
         ));
     }
     events
 }
 
-/// What the catalogue knows about a line, as further sentences.
-fn meaning(
+/// The catalogue's explanation of a line, as sentences to append to it.
+fn explain_line(
     line: &String,
     client_service: &ClientService<'_>,
     ctx: &CheckContext<'_>,

@@ -1,5 +1,7 @@
-//! Three questions for a failure whose setting no check has found: where do the names in its error end, what differs from
-//! what works, and what changed last? An answer is a cause if a second fact confirms it, and otherwise a lead.
+//! Looks further into a failure if no check has found the setting that causes it.
+//!
+//! It asks three questions. Does the error quote the value of a setting? How does the service differ from one that works? What
+//! changed last? An answer counts as the cause if a second fact confirms it. Otherwise it is shown as a lead.
 
 mod changes;
 mod failure;
@@ -10,7 +12,7 @@ mod peers;
 pub use leads::leads;
 pub(super) use overrides::is_due_to_override;
 
-use super::serving::quoted_by;
+use super::serving::find_quoted_setting;
 use failure::{Failure, has_repair};
 use swarm_model::vitals::{Health, Part, Vitals};
 use swarm_model::{CheckContext, Depth, Finding, Severity, Subject, Target};
@@ -18,7 +20,7 @@ use swarm_model::{CheckContext, Depth, Finding, Severity, Subject, Target};
 /// The most things that are listed as working.
 const MAX_WORKING: usize = 4;
 
-/// Completes a finding about a service with the answers.
+/// Adds the cause, or else some leads, to a finding about a service.
 pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
     let Subject::Service(name) = finding.subject.clone() else {
         return;
@@ -26,36 +28,43 @@ pub fn inquire(finding: &mut Finding, vitals: &Vitals, ctx: &CheckContext<'_>) {
     if finding.severity == Severity::Info {
         return;
     }
-    changes::name_update_of_server(finding, vitals, ctx);
+
+    if let Some(clause) = changes::describe_server_update(finding, vitals, ctx) {
+        finding.summary += &clause;
+    }
     if finding.depth == Depth::Setting {
         return;
     }
+
+    // Each step raises the finding's depth to `Setting` if it finds the cause.
     if let Some(failure) = Failure::find(&name, ctx) {
         changes::name_last_change(finding, &failure, ctx);
         if finding.depth < Depth::Setting {
             overrides::name_override(finding, &failure, ctx);
         }
         if finding.depth < Depth::Setting {
-            follow_names(finding, &failure);
+            name_quoted_setting(finding, &failure);
         }
     }
+
     if finding.depth == Depth::Symptom {
         finding.leads = leads(&name, &finding.summary, ctx);
-        finding.working = working(&name, vitals);
+        finding.working = list_working_parts(&name, vitals);
     } else {
         finding.leads = peers::node_differences(&name, ctx).into_iter().collect();
     }
 }
 
 /// Names the setting whose value an error repeats.
-fn follow_names(finding: &mut Finding, failure: &Failure<'_>) {
+fn name_quoted_setting(finding: &mut Finding, failure: &Failure<'_>) {
     let Some(suspect) = failure
         .errors
         .iter()
-        .find_map(|error| quoted_by(error, &failure.client_service))
+        .find_map(|error| find_quoted_setting(error, &failure.client_service))
     else {
         return;
     };
+
     if !finding.summary.contains(&suspect.name) && !has_repair(finding) {
         finding.summary += &format!(" ({})", suspect.text);
     }
@@ -73,15 +82,20 @@ fn follow_names(finding: &mut Finding, failure: &Failure<'_>) {
     finding.depth = Depth::Setting;
 }
 
-fn working(name: &str, vitals: &Vitals) -> Vec<String> {
-    let is_near = |part: &Part| match part {
-        Part::Service(own) | Part::Port { workload: own, .. } => own == name,
+/// Describes the ports and connections of the service that do work.
+fn list_working_parts(name: &str, vitals: &Vitals) -> Vec<String> {
+    let involves_service = |part: &Part| match part {
+        Part::Service(owner)
+        | Part::Port {
+            workload: owner, ..
+        } => owner == name,
         Part::Route(to) | Part::Dependency(to) => to.client == name || to.server == name,
         _ => false,
     };
+
     let holding = vitals
         .iter()
-        .filter(|vital| vital.health == Health::Holds && is_near(&vital.part));
+        .filter(|vital| vital.health == Health::Holds && involves_service(&vital.part));
     holding
         .map(|vital| vital.part.success())
         .take(MAX_WORKING)

@@ -1,4 +1,4 @@
-//! Most images work with their defaults. A setting that replaces one is the cause if the error is one that it leads to.
+//! Most images work with their defaults. A setting that overrides a default is the likely cause if it is known to produce the error.
 
 use super::failure::{Failure, has_repair};
 use serde::Deserialize;
@@ -39,11 +39,11 @@ impl Override {
         self.errors.iter().any(|words| error.contains(words))
     }
 
-    fn in_service(&self, service: &Service) -> Option<(String, Remedy)> {
-        let (name, (key, value)) = (
-            &service.name,
-            service.overrides.get_key_value(self.key.as_ref()?)?,
-        );
+    /// If the service has this override, returns a clause for the summary and the remedy.
+    fn find_in_service(&self, service: &Service) -> Option<(String, Remedy)> {
+        let name = &service.name;
+        let (key, value) = service.overrides.get_key_value(self.key.as_ref()?)?;
+
         let text = format!("correct {key} in the stack file, or remove it");
         let mut step = Step::update_by_hand(name, text, self.reset.clone());
         if self.protects {
@@ -53,12 +53,13 @@ impl Override {
         Some((format!("{name} has {key}={value}"), remedy))
     }
 
-    fn in_engine(&self, host: &Host) -> Option<(String, Remedy)> {
-        let (key, _) = host
-            .daemon_options()
-            .ok()??
+    /// Like [`Self::find_in_service`], for an option in daemon.json.
+    fn find_in_daemon_json(&self, host: &Host) -> Option<(String, Remedy)> {
+        let options = host.daemon_options().ok()??;
+        let (key, _) = options
             .iter()
             .find(|(key, value)| Some(*key) == self.engine_key.as_ref() && **value != false)?;
+
         let remedy = remedy!(
             "service/reset-engine-default",
             host,
@@ -83,31 +84,31 @@ pub(super) fn name_override(finding: &mut Finding, failure: &Failure<'_>, ctx: &
         .iter()
         .filter(|row| failure.errors.iter().any(|error| row.leads_to(error)));
     let found = fitting.find_map(|row| {
-        row.in_service(failure.service)
-            .or_else(|| row.in_engine(host?))
+        row.find_in_service(failure.service)
+            .or_else(|| row.find_in_daemon_json(host?))
     });
     let Some((clause, remedy)) = found else {
         return name_command(finding, failure);
     };
+
     finding.summary += &format!("; {clause}");
     // The remedy for a known error is narrower than dropping the setting.
     if !has_repair(finding) {
-        failure.advise(
-            finding,
-            if failure.ended.is_some() {
-                remedy
-            } else {
-                remedy.on_claim()
-            },
-        );
+        let remedy = if failure.ended.is_some() {
+            remedy
+        } else {
+            remedy.on_claim()
+        };
+        failure.advise(finding, remedy);
         finding.confidence(Confidence::Medium);
     }
     finding.depth = Depth::Setting;
 }
 
-/// A command of the service's own that ends without an error, or that the error names as a program.
+/// Blames the service's own command or entrypoint if it ends without an error, or if the error is about it.
 fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
-    let (service, Some(task)) = (failure.service, failure.ended) else {
+    let service = failure.service;
+    let Some(task) = failure.ended else {
         return;
     };
     let (key, words) = if service.command.is_empty() {
@@ -116,37 +117,41 @@ fn name_command(finding: &mut Finding, failure: &Failure<'_>) {
         ("entrypoint", &service.command)
     };
     let Some(program) = words.first() else { return };
-    let is_named = |error: &&str| {
-        finding.depth == Depth::Symptom
-            && (error.contains(&format!("not found: {program}"))
-                || error.contains("-c requires an argument"))
-    };
-    // A program that its health check stops may exit with 0 too.
+
+    let is_named_by_error = finding.depth == Depth::Symptom
+        && failure
+            .errors
+            .iter()
+            .any(|error| is_about_command(error, program));
+    // A program may also exit with 0 when a failed health check stops it.
     let ends_quietly = task.error.is_empty() && service.health_test.is_empty();
     // An entrypoint that ends in `-c` takes only the first word of the command.
     let drops_arguments =
         service.command.last().is_some_and(|last| last == "-c") && service.args.len() > 1;
+    let is_suspect = ends_quietly || drops_arguments || is_named_by_error;
     let line = harmless_command(words).join(" ");
-    if line.len() <= MAX_COMMAND
-        && (ends_quietly || drops_arguments || failure.errors.iter().any(is_named))
-    {
-        finding.summary += &format!("; its {key} is `{line}`");
-        if finding.depth == Depth::Symptom {
-            failure.advise(
-                finding,
-                remedy!(
-                    "paths/check-setting",
-                    Target::AnyManager,
-                    name = service.name,
-                    setting = format!("the {key}")
-                ),
-            );
-        }
-        finding.depth = Depth::Setting;
+    if !is_suspect || line.len() > MAX_COMMAND {
+        return;
     }
+
+    finding.summary += &format!("; its {key} is `{line}`");
+    if finding.depth == Depth::Symptom {
+        let remedy = remedy!(
+            "paths/check-setting",
+            Target::AnyManager,
+            name = service.name,
+            setting = format!("the {key}")
+        );
+        failure.advise(finding, remedy);
+    }
+    finding.depth = Depth::Setting;
 }
 
-/// Whether an override of the service leads to this error. That outweighs the guess of a row that was written for any program.
+fn is_about_command(error: &str, program: &str) -> bool {
+    error.contains(&format!("not found: {program}")) || error.contains("-c requires an argument")
+}
+
+/// Whether an override of the service produces this error. That outweighs a general entry of the catalogue.
 pub(in crate::service) fn is_due_to_override(error: &str, service: &Service) -> bool {
     TABLE.setting.iter().any(|row| {
         row.key
@@ -157,19 +162,23 @@ pub(in crate::service) fn is_due_to_override(error: &str, service: &Service) -> 
 }
 
 /// The overrides that no other service has, as a lead.
-pub(super) fn unusual(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    let others = || {
-        ctx.known_services()
+pub(super) fn describe_unique_overrides(
+    service: &Service,
+    ctx: &CheckContext<'_>,
+) -> Option<String> {
+    let mut settings = Vec::new();
+    for (key, value) in &service.overrides {
+        let is_shared = ctx
+            .known_services()
             .iter()
-            .filter(|other| other.id != service.id)
-    };
-    let own = service
-        .overrides
-        .iter()
-        .filter(|(key, value)| others().all(|other| other.overrides.get(*key) != Some(value)));
-    // Each service has amounts of its own.
-    let own = own.filter(|(key, _)| !["limits.cpus", "limits.memory"].contains(&key.as_str()));
-    let settings = Vec::from_iter(own.map(|(key, value)| format!("{key}={value}")));
+            .any(|other| other.id != service.id && other.overrides.get(key) == Some(value));
+        // Resource limits normally differ between services.
+        let is_limit = ["limits.cpus", "limits.memory"].contains(&key.as_str());
+        if !is_shared && !is_limit {
+            settings.push(format!("{key}={value}"));
+        }
+    }
+
     (!settings.is_empty()).then(|| format!("only {} has {}", service.name, settings.join(", ")))
 }
 

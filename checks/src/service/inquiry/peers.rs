@@ -3,7 +3,7 @@
 use super::failure::ended_tasks;
 use crate::service::serving::servers;
 use std::collections::{BTreeMap, BTreeSet};
-use swarm_facts::connection::Origin;
+use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, TaskState};
 use swarm_model::paths::{ClientService, Server};
@@ -11,8 +11,8 @@ use swarm_model::requests::sent;
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{CheckContext, freshness};
 
-/// The beginnings of the keys of daemon.json that differ between healthy nodes too.
-const OWN_OF_NODE: [&str; 8] = [
+/// Prefixes of the daemon.json keys that differ between healthy nodes too.
+const NODE_SPECIFIC_KEYS: [&str; 8] = [
     "data-root",
     "debug",
     "hosts",
@@ -31,24 +31,26 @@ pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<Str
     let running = ctx
         .tasks_of(service)
         .filter(|task| task.state == TaskState::Running && task.template == service.template);
-    let (bad, good) = (
-        failing.first()?,
-        nodes_of(running, ctx)
-            .into_iter()
-            .find(|node| !failing.contains(node))?,
-    );
+    let bad = failing.first()?;
+    let good = nodes_of(running, ctx)
+        .into_iter()
+        .find(|node| !failing.contains(node))?;
 
-    let are_examined = ctx.is_examined(bad) && ctx.is_examined(&good);
-    let mut found = differences(
-        &traits(bad, are_examined, ctx),
-        &traits(&good, are_examined, ctx),
-    );
+    let mut bad_traits = traits_from_node_list(bad, ctx);
+    let mut good_traits = traits_from_node_list(&good, ctx);
+    if ctx.is_examined(bad) && ctx.is_examined(&good) {
+        bad_traits.extend(traits_from_host(bad, ctx));
+        good_traits.extend(traits_from_host(&good, ctx));
+    }
+
+    let mut found = describe_differences(&bad_traits, &good_traits);
     let local = service
         .mounts
         .iter()
         .filter(|mount| mount.kind == "bind" || mount.is_local_volume());
     found.extend(local.map(|mount| format!("its own copy of {}", mount.source)));
     found.truncate(MAX_DIFFERENCES);
+
     (!found.is_empty()).then(|| {
         format!(
             "{name} shows no failure on {good}, and {bad} has {}",
@@ -57,43 +59,47 @@ pub(super) fn node_differences(name: &str, ctx: &CheckContext<'_>) -> Option<Str
     })
 }
 
+/// The nodes on which a task has failed a request, logs errors, or has recently ended.
 fn failing_nodes<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<NodeName> {
     let exchanges = sent(ctx)
         .into_iter()
         .flat_map(|sent| &sent.request.backends)
         .flat_map(|backend| &backend.tasks);
-    let failed_at = BTreeSet::from_iter(
+    let failed_addresses = BTreeSet::from_iter(
         exchanges
             .filter(|exchange| !exchange.succeeded())
             .map(|exchange| exchange.addr.ip()),
     );
+
     let clients = ctx
         .snapshot
         .hosts
         .iter()
         .flat_map(|host| host.clients.items());
-    let with_errors = BTreeSet::from_iter(
+    let containers_with_errors = BTreeSet::from_iter(
         clients
             .filter(|client| client.present_errors().next().is_some())
             .map(|client| &client.container),
     );
+
     let failing = ctx
         .tasks_of(service)
         .filter(|task| task.state == TaskState::Running)
         .filter(|task| {
-            task.addresses.iter().any(|addr| failed_at.contains(addr))
+            task.addresses
+                .iter()
+                .any(|addr| failed_addresses.contains(addr))
                 || task
                     .container
                     .as_ref()
-                    .is_some_and(|id| with_errors.contains(id))
+                    .is_some_and(|id| containers_with_errors.contains(id))
         });
     let ended =
         ended_tasks(service, ctx).filter(|task| ctx.age_of(task.since) <= freshness::RETRIED);
     nodes_of(failing.chain(ended), ctx)
 }
 
-/// What should be the same on all nodes.
-fn traits(name: &NodeName, is_examined: bool, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
+fn traits_from_node_list(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
     let mut traits = BTreeMap::new();
     if let Some(node) = ctx
         .snapshot
@@ -108,28 +114,36 @@ fn traits(name: &NodeName, is_examined: bool, ctx: &CheckContext<'_>) -> BTreeMa
         );
         traits.insert("engine".to_owned(), node.engine.clone());
     }
-    if is_examined && let Some(host) = ctx.snapshot.hosts.iter().find(|host| host.name == *name) {
-        traits.extend(
-            host.os
-                .peek()
-                .map(|os| ("kernel".to_owned(), os.kernel.clone())),
-        );
-        for (key, value) in host.daemon_options().ok().flatten().into_iter().flatten() {
-            if !OWN_OF_NODE.iter().any(|start| key.starts_with(start)) {
-                traits.insert(
-                    key.clone(),
-                    value
-                        .as_str()
-                        .map_or_else(|| value.to_string(), str::to_owned),
-                );
+    traits
+}
+
+fn traits_from_host(name: &NodeName, ctx: &CheckContext<'_>) -> BTreeMap<String, String> {
+    let mut traits = BTreeMap::new();
+    let Some(host) = ctx.snapshot.hosts.iter().find(|host| host.name == *name) else {
+        return traits;
+    };
+
+    if let Some(os) = host.os.peek() {
+        traits.insert("kernel".to_owned(), os.kernel.clone());
+    }
+    if let Ok(Some(options)) = host.daemon_options() {
+        for (key, value) in options {
+            if !NODE_SPECIFIC_KEYS
+                .iter()
+                .any(|prefix| key.starts_with(prefix))
+            {
+                let text = value
+                    .as_str()
+                    .map_or_else(|| value.to_string(), str::to_owned);
+                traits.insert(key.clone(), text);
             }
         }
     }
     traits
 }
 
-/// Each value stands beside its name, by which a withheld one is recognised.
-fn differences(
+/// Writes each value as `key=value`, because a value that must be withheld is recognised by its key.
+fn describe_differences(
     failing: &BTreeMap<String, String>,
     working: &BTreeMap<String, String>,
 ) -> Vec<String> {
@@ -150,47 +164,63 @@ pub(super) fn client_differences<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
+    client_service
+        .dependencies
+        .iter()
+        .find_map(|dependency| compare_with_working_client(dependency, client_service, ctx))
+}
+
+fn compare_with_working_client<'a>(
+    dependency: &Dependency,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<String> {
     let service = client_service.service?;
-    client_service.dependencies.iter().find_map(|dependency| {
-        let Origin::Variable { variable, .. } = &dependency.origin else {
-            return None;
-        };
-        let server = Server::behind(&dependency.host, client_service, ctx)?.name;
-        let works = |other: &&Service| {
-            let Some(other) = ClientService::called(&other.name, ctx) else {
-                return false;
-            };
-            let is_quiet = other
-                .log_source
-                .is_some_and(|(log, _)| log.present_errors().next().is_none());
-            is_quiet && !other.exits && servers(&other, ctx).iter().any(|own| own.name == server)
-        };
-        let peer = ctx
-            .known_services()
-            .iter()
-            .filter(|other| other.id != service.id && other.env.contains_key(variable))
-            .find(works)?;
-        // DB_USER belongs to DB_HOST, and PGUSER to PGHOST.
-        let family = variable
-            .split_inclusive('_')
-            .next()?
-            .trim_end_matches("HOST");
-        let settings = |service: &Service| {
-            service
-                .env
-                .clone()
-                .into_iter()
-                .filter(|(name, _)| name.starts_with(family))
-                .collect()
-        };
-        let found = differences(&settings(service), &settings(peer));
-        (!found.is_empty()).then(|| {
-            format!(
-                "{} uses {server} without errors, and {} has {}",
-                peer.name,
-                service.name,
-                found.join("; ")
-            )
-        })
-    })
+    let Origin::Variable { variable, .. } = &dependency.origin else {
+        return None;
+    };
+    let server = Server::behind(&dependency.host, client_service, ctx)?.name;
+    let peer = ctx
+        .known_services()
+        .iter()
+        .filter(|other| other.id != service.id && other.env.contains_key(variable))
+        .find(|other| is_working_client(other, server, ctx))?;
+
+    // DB_USER belongs to DB_HOST, and PGUSER to PGHOST.
+    let prefix = variable
+        .split_inclusive('_')
+        .next()?
+        .trim_end_matches("HOST");
+    let found = describe_differences(
+        &variables_with_prefix(service, prefix),
+        &variables_with_prefix(peer, prefix),
+    );
+    if found.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{} uses {server} without errors, and {} has {}",
+        peer.name,
+        service.name,
+        found.join("; ")
+    ))
+}
+
+fn is_working_client(service: &Service, server: &str, ctx: &CheckContext<'_>) -> bool {
+    let Some(client) = ClientService::called(&service.name, ctx) else {
+        return false;
+    };
+    let is_quiet = client
+        .log_source
+        .is_some_and(|(log, _)| log.present_errors().next().is_none());
+    is_quiet && !client.exits && servers(&client, ctx).iter().any(|used| used.name == server)
+}
+
+fn variables_with_prefix(service: &Service, prefix: &str) -> BTreeMap<String, String> {
+    service
+        .env
+        .clone()
+        .into_iter()
+        .filter(|(name, _)| name.starts_with(prefix))
+        .collect()
 }

@@ -1,4 +1,4 @@
-//! A path that the user of a program may not use: a config, or one of the image.
+//! Explains a "permission denied" for a config, or for a path in the image.
 
 use super::Reason;
 use std::path::Path;
@@ -7,26 +7,29 @@ use swarm_model::service_edit::mounted;
 use swarm_model::{Claim, Target, shell_quote};
 
 /// Folders that the engine fills, and not the image.
-const OF_ENGINE: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/var/run"];
+const ENGINE_FOLDERS: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/var/run"];
 
-/// A config in the line that only its owner may read, who is not the user of the service.
-pub(super) fn closed_config(line: &str, service: &Service) -> Option<Reason> {
-    let user = service.user.split(':').next().unwrap_or_default();
-    let is_closed = |config_file: &&ConfigFile| {
-        config_file.mode & 0o004 == 0 && config_file.uid != user && line.contains(&config_file.path)
-    };
-    let config = service.configs.iter().find(is_closed)?;
+/// Finds a config in the error line that belongs to another user and is not world-readable.
+pub(super) fn explain_private_config(line: &str, service: &Service) -> Option<Reason> {
+    const READABLE_BY_OTHERS: u32 = 0o004;
+
+    let user = user_without_group(service);
+    let config = service.configs.iter().find(|config| {
+        config.mode & READABLE_BY_OTHERS == 0 && config.uid != user && line.contains(&config.path)
+    })?;
+
     let opened = match user.parse::<u32>() {
         Ok(_) => ConfigFile {
             uid: user.to_owned(),
             ..config.clone()
         },
-        // Only the image knows the number of its user.
+        // Only the image knows the UID of a named user, so give others the owner's read and execute bits instead.
         Err(_) => ConfigFile {
             mode: config.mode | (config.mode & 0o500) >> 6,
             ..config.clone()
         },
     };
+
     let ConfigFile {
         name, uid, mode, ..
     } = config;
@@ -47,16 +50,26 @@ pub(super) fn closed_config(line: &str, service: &Service) -> Option<Reason> {
     })
 }
 
-pub(super) fn reason(path: Claim<'_>, service: &Service) -> Option<Reason> {
+fn user_without_group(service: &Service) -> &str {
+    service.user.split(':').next().unwrap_or_default()
+}
+
+/// A path that nothing is mounted on belongs to the image, which may not allow this user to use it.
+pub(super) fn explain_image_path(path: Claim<'_>, service: &Service) -> Option<Reason> {
     let path = path.unconfirmed();
     let mounted = service.mounts.iter().map(|mount| mount.target.as_str());
     let configs = service.configs.iter().map(|config| config.path.as_str());
     let secrets = service.secrets.iter().map(|(_, file)| file.as_str());
-    let mut given = mounted.chain(configs).chain(secrets).chain(OF_ENGINE);
-    let is_root = ["root", "0"].contains(&service.user.split(':').next().unwrap_or_default());
-    if is_root || !path.starts_with('/') || given.any(|place| Path::new(path).starts_with(place)) {
+    let is_mounted = mounted
+        .chain(configs)
+        .chain(secrets)
+        .chain(ENGINE_FOLDERS)
+        .any(|target| Path::new(path).starts_with(target));
+    let is_root = ["root", "0"].contains(&user_without_group(service));
+    if is_root || is_mounted || !path.starts_with('/') {
         return None;
     }
+
     Some(Reason {
         clause: "that path belongs to the image and is not mounted".to_owned(),
         remedy: remedy!(

@@ -1,12 +1,12 @@
-//! The mounted file or config that an unknown error of a program names.
+//! Points to the line of a config or mounted file that a program's error names.
 
 use swarm_facts::service::Service;
 use swarm_model::remedy::shell_quote;
 use swarm_model::tasks::exit_output::is_error;
 use swarm_model::tasks::mounted_files::print_lines;
-use swarm_model::{Claim, Remedy, Target};
+use swarm_model::{Claim, Remedy, Step, Target};
 
-/// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
+/// Returns a remedy if one of the last errors names a config or a bind-mounted file.
 pub(in crate::service) fn correct_file(
     lines: &[String],
     service: &Service,
@@ -16,83 +16,102 @@ pub(in crate::service) fn correct_file(
         .iter()
         .rev()
         .filter(|line| is_error(line))
-        .flat_map(|line| places(line));
-    places.find_map(|(path, line)| correct(Claim::new(path), line, service, node))
+        .flat_map(|line| parse_file_locations(line));
+    places.find_map(|(path, line)| correct_location(Claim::new(path), line, service, node))
 }
 
-/// The absolute paths in a line, each with the number behind it or behind the word `line`.
-fn places(text: &str) -> Vec<(&str, Option<u32>)> {
+/// Finds absolute paths, each with the line number that follows it or follows the word `line`.
+fn parse_file_locations(text: &str) -> Vec<(&str, Option<u32>)> {
     let words = text.split(|char: char| char.is_whitespace() || "\"'`,;:=()[]".contains(char));
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
-    let number = |at: usize| words.get(at + 1)?.parse().ok();
-    let of_line = words
+    let number_after = |index: usize| words.get(index + 1)?.parse().ok();
+    let named_line = words
         .iter()
         .position(|word| *word == "line")
-        .and_then(number);
+        .and_then(number_after);
+
     let paths = words
         .iter()
         .enumerate()
         .filter(|(_, word)| word.starts_with('/'));
     paths
-        .map(|(at, path)| (*path, number(at).or(of_line)))
+        .map(|(index, path)| (*path, number_after(index).or(named_line)))
         .collect()
 }
 
-fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target) -> Option<Remedy> {
-    let name = &service.name;
-    let place =
-        |file: &str| line.map_or_else(|| file.to_owned(), |line| format!("line {line} of {file}"));
-    let excerpt = line.map(|line| format!("-n {},{line}p", line.saturating_sub(3).max(1)));
-    let (file, step) = match service
+fn correct_location(
+    path: Claim<'_>,
+    line: Option<u32>,
+    service: &Service,
+    node: &Target,
+) -> Option<Remedy> {
+    match service
         .configs
         .iter()
         .find(|config| config.path == path.unconfirmed())
     {
-        Some(config) => {
-            let file = format!("the config {}", config.name);
-            let read = format!(
-                "docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {}",
-                shell_quote(&config.name)
-            );
-            let command =
-                excerpt.map_or_else(|| read.clone(), |excerpt| format!("{read} | sed {excerpt}"));
-            let step = step!(
-                "service/correct-config-source",
-                Target::AnyManager,
-                place = place(&file)
-            );
-            (file, step.running([command]))
-        }
-        None => {
-            // Without a line it may be any data that the program works on.
-            let excerpt = excerpt?;
-            let path = path
-                .in_mount(service)
-                .filter(|path| path.mount.kind == "bind")?;
-            let file = path.under(&path.mount.source);
-            let command = print_lines(&path, &excerpt, service)?;
-            let step = step!(
-                "service/correct-mounted-file",
-                node.clone(),
-                place = place(&file)
-            );
-            (file, step.running([command]).using([path.path]))
-        }
+        Some(config) => Some(correct_config(&config.name, line, service)),
+        // Without a line number, a mounted file may be any data that the program works on.
+        None => correct_mounted_file(path, line?, service, node),
+    }
+}
+
+fn correct_config(config: &str, line: Option<u32>, service: &Service) -> Remedy {
+    let file = format!("the config {config}");
+    let read = format!(
+        "docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {}",
+        shell_quote(config)
+    );
+    let (place, command) = match line {
+        Some(line) => (
+            format!("line {line} of {file}"),
+            format!("{read} | sed {}", sed_excerpt(line)),
+        ),
+        None => (file.clone(), read),
     };
-    Some(
-        remedy!(
-            "service/correct-refused-file",
-            Target::AnyManager,
-            file,
-            name
-        )
-        .then([step]),
+
+    let step = step!("service/correct-config-source", Target::AnyManager, place);
+    remedy_with_step(&file, service, step.running([command]))
+}
+
+fn correct_mounted_file(
+    path: Claim<'_>,
+    line: u32,
+    service: &Service,
+    node: &Target,
+) -> Option<Remedy> {
+    let path = path
+        .in_mount(service)
+        .filter(|path| path.mount.kind == "bind")?;
+    let file = path.under(&path.mount.source);
+    let command = print_lines(&path, &sed_excerpt(line), service)?;
+
+    let place = format!("line {line} of {file}");
+    let step = step!("service/correct-mounted-file", node.clone(), place)
+        .running([command])
+        .using([path.path]);
+    Some(remedy_with_step(&file, service, step))
+}
+
+/// The arguments that make sed print a line and the three before it.
+fn sed_excerpt(line: u32) -> String {
+    format!("-n {},{line}p", line.saturating_sub(3).max(1))
+}
+
+fn remedy_with_step(file: &str, service: &Service, step: Step) -> Remedy {
+    let name = &service.name;
+    remedy!(
+        "service/correct-refused-file",
+        Target::AnyManager,
+        file,
+        name
     )
+    .then([step])
 }
 
 #[cfg(test)]
 mod tests {
-    use super::places;
+    use super::parse_file_locations;
 
     #[test]
     fn programs_name_a_file_and_its_line() {
@@ -123,7 +142,7 @@ mod tests {
                 None,
             ),
         ] {
-            assert_eq!(places(text), [(path, line)], "{text}");
+            assert_eq!(parse_file_locations(text), [(path, line)], "{text}");
         }
     }
 }

@@ -6,42 +6,42 @@ use swarm_model::CheckContext;
 use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::tasks::last_update::SuspectUpdate;
 
-/// The update that took away the file or the variable which the program misses.
-pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
-    let configs = service.configs.iter().map(|config| &config.path);
-    let present = configs.chain(service.mounts.iter().map(|mount| &mount.target));
-    let has_secret = |path: &str| {
-        service
-            .secrets
-            .iter()
-            .any(|(_, file)| path.ends_with(file.as_str()))
-    };
+/// Blames the last update if it removed the file or variable that the program misses.
+pub(super) fn explain_removal(missing: &str, service: &Service) -> Option<Reason> {
     let relative = missing.trim_start_matches('.');
-    let gone = service.changed.iter().find(|changed| match changed {
-        Changed::Variable(name) => name == missing && !service.env.contains_key(name),
-        Changed::File(path) => {
-            (path.ends_with(relative) || missing.starts_with(&format!("{path}/")))
-                && !present.clone().any(|it| it == path)
-                && !has_secret(path)
-        }
-        _ => false,
-    });
-    let gone = gone?;
     if relative.is_empty() {
         return None;
     }
+
+    let gone = service.changed.iter().find(|changed| match changed {
+        Changed::Variable(name) => name == missing && !service.env.contains_key(name),
+        Changed::File(path) => {
+            let held_missing_file =
+                path.ends_with(relative) || missing.starts_with(&format!("{path}/"));
+            held_missing_file && !is_still_provided(path, service)
+        }
+        _ => false,
+    })?;
     Some(Reason {
         clause: format!("its last update removed {gone}"),
         remedy: roll_back(service),
     })
 }
 
-/// The update that gave the program a user which is denied something.
-pub(super) fn other_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
-    if !service.changed.contains(&Changed::User) {
+fn is_still_provided(path: &str, service: &Service) -> bool {
+    service.configs.iter().any(|config| config.path == path)
+        || service.mounts.iter().any(|mount| mount.target == path)
+        || service
+            .secrets
+            .iter()
+            .any(|(_, file)| path.ends_with(file.as_str()))
+}
+
+/// Blames the last update for a "permission denied" if it changed the user.
+pub(super) fn explain_changed_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
+    if !service.changed.contains(&Changed::User) || SuspectUpdate::of(service, ctx).is_none() {
         return None;
     }
-    SuspectUpdate::of(service, ctx)?;
     Some(Reason {
         clause: "its last update changed the user".to_owned(),
         remedy: roll_back(service),

@@ -1,11 +1,11 @@
-//! Why a program may not listen on a port below 1024. From 20.10 on the engine allows that to each user of a container.
+//! Explains why a program may not listen on a port below 1024. Since 20.10 the engine normally allows that for every user.
 
 use super::Reason;
 use swarm_facts::service::Service;
 use swarm_model::networks::network_names::network_name;
 use swarm_model::{CheckContext, Target};
 
-pub(super) fn reason(service: &Service, ctx: &CheckContext<'_>) -> Reason {
+pub(super) fn explain(service: &Service, ctx: &CheckContext<'_>) -> Reason {
     let name = &service.name;
     if service
         .networks
@@ -18,6 +18,7 @@ pub(super) fn reason(service: &Service, ctx: &CheckContext<'_>) -> Reason {
             remedy: remedy!("service/bind-as-root", Target::AnyManager, name).on_claim(),
         };
     }
+
     let clause = match service.sysctls.get("net.ipv4.ip_unprivileged_port_start") {
         Some(first) => format!("the service sets ip_unprivileged_port_start to {first}"),
         None => "its container reserves these for root".to_owned(),

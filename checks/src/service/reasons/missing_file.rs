@@ -4,19 +4,21 @@ use super::Reason;
 use std::path::Path;
 use swarm_catalogue::claim::{Claim, Writer};
 use swarm_catalogue::quote::field;
-use swarm_facts::service::Service;
+use swarm_facts::service::{Mount, Service};
 use swarm_model::remedy::shell_quote;
 use swarm_model::service_edit::rights;
 use swarm_model::{Step, Target};
 
 /// A single file that the swarm puts into the containers.
-struct Given {
+struct ProvidedFile {
     path: String,
-    /// The options of `docker service update` that move it, up to its new target.
-    moved: (String, String),
+    /// The options of `docker service update` that add it again, such as `--secret-rm NAME --secret-add`.
+    option: String,
+    /// The value of the last option, without its `target` field.
+    fields: String,
 }
 
-pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> Option<Reason> {
+pub(super) fn explain(missing: Claim<'_>, writer: Writer, service: &Service) -> Option<Reason> {
     let name = &service.name;
     let provide = remedy!(
         "service/provide-file",
@@ -24,14 +26,16 @@ pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> O
         name,
         missing = missing.unconfirmed()
     );
-    let given = given(service);
-    if let Some(file) = meant(missing.unconfirmed(), &given) {
-        let remedy = provide.then([bring_together(missing, file, &given, service)]);
+
+    let provided = provided_files(service);
+    if let Some(file) = find_misplaced_file(missing.unconfirmed(), &provided) {
+        let remedy = provide.then([align_paths(missing, file, &provided, service)]);
         return Some(Reason {
             clause: format!("it is at {}", file.path),
             remedy: remedy.on_claim(),
         });
     }
+
     let is_absolute = missing.unconfirmed().starts_with('/');
     let mount = missing
         .in_mount(service)
@@ -41,7 +45,7 @@ pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> O
         "put the file into {} on each node that runs {name}. If the image has it, remove the mount, and update the stack file too",
         mount.source
     );
-    // A running web server writes such a line for each request of a page that does not exist.
+    // A running web server logs such a line for every page that does not exist, so offer the command only after an exit.
     let option =
         (writer == Writer::Exited).then(|| format!("--mount-rm {}", shell_quote(&mount.target)));
     Some(Reason {
@@ -54,36 +58,42 @@ pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> O
 }
 
 /// Points the variables of the service at the file, or else moves the file to where the program looks for it.
-fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &Service) -> Step {
+fn align_paths(
+    missing: Claim<'_>,
+    file: &ProvidedFile,
+    provided: &[ProvidedFile],
+    service: &Service,
+) -> Step {
     let mut repointed = Vec::new();
     for (variable, value) in service
         .env
         .iter()
         .filter(|(_, value)| value.starts_with('/'))
     {
-        if let Some(meant) = meant(value, given) {
+        if let Some(meant) = find_misplaced_file(value, provided) {
             repointed.push(format!(
                 "--env-add {}",
                 shell_quote(&format!("{variable}={}", meant.path))
             ));
         }
     }
-    // A certificate comes with its key, whose variable is redacted.
+
+    // A certificate comes with its key, whose variable is redacted. So files with the same stem are handled together.
     let stem = Path::new(&file.path).file_stem();
-    let together: Vec<&Given> = given
+    let related: Vec<&ProvidedFile> = provided
         .iter()
         .filter(|other| Path::new(&other.path).file_stem() == stem)
         .collect();
-    if service
+    let is_path_from_variable = service
         .env
         .values()
-        .any(|value| value == missing.unconfirmed())
-        && repointed.len() >= together.len()
-    {
+        .any(|value| value == missing.unconfirmed());
+    if is_path_from_variable && repointed.len() >= related.len() {
         let text = "write the paths that the files have, and update the stack file too";
         return Step::update_by_hand(&service.name, text, repointed.join(" "));
     }
-    // Any other path could be one that the program serves to its clients.
+
+    // Move the file only to a path that the settings name, or within its folder. The program might serve any other to its clients.
     let Some(wanted) = missing
         .in_settings(service)
         .or_else(|| missing.beside(&file.path))
@@ -94,23 +104,20 @@ fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &S
             path = file.path
         );
     };
+
     let mut options = Vec::new();
-    for Given {
+    for ProvidedFile {
         path,
-        moved: (option, fields),
-    } in together
+        option,
+        fields,
+    } in related
     {
-        let file_name = if *path != file.path {
-            Path::new(path).file_name()
-        } else {
-            None
-        };
-        let target = match file_name {
-            Some(name) => Path::new(wanted.as_str())
+        let target = match Path::new(path).file_name() {
+            Some(name) if *path != file.path => Path::new(wanted.as_str())
                 .with_file_name(name)
                 .display()
                 .to_string(),
-            None => wanted.as_str().to_owned(),
+            _ => wanted.as_str().to_owned(),
         };
         options.push(format!(
             "{option} {}",
@@ -125,70 +132,71 @@ fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &S
     .using([wanted])
 }
 
-/// The file with the name of this path, where it is elsewhere and nothing is at the path.
-fn meant<'a>(path: &str, given: &'a [Given]) -> Option<&'a Given> {
-    // `docker stack deploy` puts the stack before a name, and a config without a target has no extension.
-    let plain = |path: &str| {
-        let name = path
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .to_ascii_lowercase();
-        name.replace(['-', '.'], "_")
-    };
-    let wanted = plain(path);
-    let is_alike = |given: &&Given| {
-        let own = plain(&given.path);
-        own.ends_with(&format!("_{wanted}"))
-            || wanted.ends_with(&format!("_{own}"))
-            || wanted.starts_with(&format!("{own}_"))
-    };
-    let found = given
-        .iter()
-        .find(|it| plain(&it.path) == wanted)
-        .or_else(|| given.iter().find(is_alike));
-    if !given.iter().all(|it| it.path != path) {
+/// If no file is at `path`, finds one with the same or a similar name.
+fn find_misplaced_file<'a>(path: &str, provided: &'a [ProvidedFile]) -> Option<&'a ProvidedFile> {
+    if provided.iter().any(|file| file.path == path) {
         return None;
     }
-    found
+
+    let wanted = normalized_name(path);
+    let same_name = provided
+        .iter()
+        .find(|file| normalized_name(&file.path) == wanted);
+    same_name.or_else(|| {
+        provided
+            .iter()
+            .find(|file| is_similar(&normalized_name(&file.path), &wanted))
+    })
 }
 
-fn given(service: &Service) -> Vec<Given> {
-    let of_swarm = |kind: &str, name: &str, path: String| Given {
-        path,
-        moved: (
-            format!("--{kind}-rm {} --{kind}-add", shell_quote(name)),
-            format!("source={name}"),
-        ),
-    };
-    let secrets = service.secrets.iter().map(|(name, file)| {
-        of_swarm(
-            "secret",
-            name,
-            Path::new("/run/secrets").join(file).display().to_string(),
-        )
-    });
-    let configs = service.configs.iter().map(|config| {
-        let mut file = of_swarm("config", &config.name, config.path.clone());
-        file.moved.1 += &rights(config);
-        file
-    });
-    let files = service
-        .mounts
-        .iter()
-        .filter(|mount| mount.kind == "bind" && Path::new(&mount.target).extension().is_some());
-    let files = files.map(|it| Given {
-        path: it.target.clone(),
-        moved: (
-            "--mount-add".to_owned(),
-            format!(
-                "type=bind,{}{}",
-                field("source", &it.source),
-                if it.read_only { ",readonly" } else { "" }
-            ),
-        ),
-    });
-    secrets.chain(configs).chain(files).collect()
+fn normalized_name(path: &str) -> String {
+    let name = path.rsplit('/').next().unwrap_or_default();
+    name.to_ascii_lowercase().replace(['-', '.'], "_")
+}
+
+/// `docker stack deploy` puts the stack's name before a name, and a config without a target has no extension.
+fn is_similar(name: &str, wanted: &str) -> bool {
+    name.ends_with(&format!("_{wanted}"))
+        || wanted.ends_with(&format!("_{name}"))
+        || wanted.starts_with(&format!("{name}_"))
+}
+
+fn provided_files(service: &Service) -> Vec<ProvidedFile> {
+    let mut files = Vec::new();
+    for (name, file) in &service.secrets {
+        let path = Path::new("/run/secrets").join(file).display().to_string();
+        files.push(ProvidedFile::from_swarm("secret", name, path));
+    }
+    for config in &service.configs {
+        let mut file = ProvidedFile::from_swarm("config", &config.name, config.path.clone());
+        file.fields += &rights(config);
+        files.push(file);
+    }
+    for mount in &service.mounts {
+        if mount.kind == "bind" && Path::new(&mount.target).extension().is_some() {
+            files.push(ProvidedFile::from_bind_mount(mount));
+        }
+    }
+    files
+}
+
+impl ProvidedFile {
+    fn from_swarm(kind: &str, name: &str, path: String) -> Self {
+        Self {
+            path,
+            option: format!("--{kind}-rm {} --{kind}-add", shell_quote(name)),
+            fields: format!("source={name}"),
+        }
+    }
+
+    fn from_bind_mount(mount: &Mount) -> Self {
+        let access = if mount.read_only { ",readonly" } else { "" };
+        Self {
+            path: mount.target.clone(),
+            option: "--mount-add".to_owned(),
+            fields: format!("type=bind,{}{}", field("source", &mount.source), access),
+        }
+    }
 }
 
 #[cfg(test)]
@@ -206,7 +214,7 @@ mod tests {
             ..Service::default()
         };
         let command = |service: &Service, path| {
-            reason(Claim::new(path), Writer::Exited, service)
+            explain(Claim::new(path), Writer::Exited, service)
                 .map(|it| it.remedy.steps[0].commands().concat())
         };
         assert_eq!(command(&service, "/certs/site.crt").unwrap(), "");

@@ -5,17 +5,17 @@ use swarm_facts::service::Service;
 use swarm_model::remedies::roll_back::has_way_back;
 use swarm_model::remedies::spec_value;
 use swarm_model::tasks::exit_output::Explained;
-use swarm_model::{CheckContext, Repair, Step, Target};
+use swarm_model::{CheckContext, Remedy, Repair, Step, Target};
 
-/// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
-pub(super) fn reason(
+/// Returns `None` if the service sets the variable. `service/value-lost` reports an empty value.
+pub(super) fn explain(
     cause: &Explained<'_>,
     service: &Service,
     ctx: &CheckContext<'_>,
 ) -> Option<Reason> {
-    let (claim, required) = (cause.claim(), cause.error.cause());
-    let variable = claim.unconfirmed();
-    if let Some(mut removed) = super::last_update::removed(variable, service)
+    let variable = cause.claim().unconfirmed();
+    let required = cause.error.cause();
+    if let Some(mut removed) = super::last_update::explain_removal(variable, service)
         && has_way_back(service, ctx)
     {
         // The earlier value may have been wrong, and the history of the tasks is too short to show that.
@@ -31,55 +31,36 @@ pub(super) fn reason(
             ..removed
         });
     }
+
     if variable.is_empty() || service.env.contains_key(variable) {
         return None;
     }
+    let services = ctx.snapshot.services.get().ok()?;
+
     let name = &service.name;
     let set = remedy!("service/set-variable", Target::AnyManager, variable, name);
-    let copied = |old: &str| spec_value(service, false, &format!("s/^{old}=//p"));
-    let is_plain = |own: &&String| {
-        own.chars()
-            .all(|char| char.is_ascii_alphanumeric() || char == '_')
-    };
-    let is_near = |own: &&String| {
-        strsim::osa_distance(&own.to_ascii_uppercase(), variable) <= variable.len() / 8
-    };
-    let is_file = |own: &&String| own.eq_ignore_ascii_case(&format!("{variable}_FILE"));
-    let secret = service
-        .secrets
-        .iter()
-        .find(|(_, file)| file.to_ascii_uppercase().ends_with(variable));
-    let all = ctx.snapshot.services.get().ok()?;
-    let mut of_stack = all
-        .iter()
-        .filter(|it| it.stack().is_some() && it.stack() == service.stack());
-    let mut question = None;
-    let (clause, text, value) = if let Some(own) = service.env.keys().filter(is_plain).find(is_near)
-    {
-        (
-            format!("{required}, but the service calls it {own}"),
-            "correct the name".to_owned(),
-            Some(copied(own)),
-        )
-    } else if let Some(given) = service
-        .env
-        .keys()
-        .find(is_file)
-        .or(secret.map(|(secret, _)| secret))
-    {
+    if let Some(misspelled) = find_misspelled_name(variable, service) {
+        let value = spec_value(service, false, &format!("s/^{misspelled}=//p"));
+        let step = set_variable("correct the name", Some(&value), None, cause, service);
+        return Some(Reason {
+            clause: format!("{required}, but the service calls it {misspelled}"),
+            remedy: set.then([step]),
+        });
+    }
+
+    if let Some(given) = find_file_with_value(variable, service) {
         let text = format!(
             "let the command of the service read it: sh -c 'export {variable}=\"$(cat FILE)\"; exec PROGRAM'"
         );
-        (
-            format!("{required}, but it does not read the file of {given}"),
-            text,
-            None,
-        )
-    } else if let Some(other) =
-        of_stack.find(|it| it.env.get(variable).is_some_and(|value| !value.is_empty()))
-    {
-        let clause = format!("{required}, but only {} has it", other.name);
-        // The value may be a secret of the neighbour.
+        let step = set_variable(&text, None, None, cause, service);
+        return Some(Reason {
+            clause: format!("{required}, but it does not read the file of {given}"),
+            remedy: set.then([step]),
+        });
+    }
+
+    if let Some(other) = find_in_same_stack(variable, service, services) {
+        // The value may be a secret of the other service, so no command copies it.
         let step = step!(
             "service/share-variable",
             Target::AnyManager,
@@ -87,35 +68,90 @@ pub(super) fn reason(
             other = other.name
         );
         return Some(Reason {
-            clause,
+            clause: format!("{required}, but only {} has it", other.name),
             remedy: set.then([step]).on_claim(),
         });
-    } else {
-        question = Some(Repair::SetVariable {
-            service: name.clone(),
-            name: variable.to_owned(),
-        });
-        let text = "replace VALUE with the right value; see the image's documentation".to_owned();
-        (
-            format!("{variable} is not set"),
-            text,
-            Some("VALUE".to_owned()),
-        )
+    }
+
+    Some(ask_for_value(set, cause, service))
+}
+
+fn ask_for_value(remedy: Remedy, cause: &Explained<'_>, service: &Service) -> Reason {
+    let variable = cause.claim().unconfirmed();
+    let question = Repair::SetVariable {
+        service: service.name.clone(),
+        name: variable.to_owned(),
     };
-    let confirmed = claim.at_exit(cause.writer).zip(value);
+    let text = "replace VALUE with the right value; see the image's documentation";
+    let step = set_variable(text, Some("VALUE"), Some(question), cause, service);
+    Reason {
+        clause: format!("{variable} is not set"),
+        remedy: remedy.then([step]),
+    }
+}
+
+fn find_misspelled_name<'a>(variable: &str, service: &'a Service) -> Option<&'a String> {
+    let max_typos = variable.len() / 8;
+    service
+        .env
+        .keys()
+        .filter(|name| {
+            name.chars()
+                .all(|char| char.is_ascii_alphanumeric() || char == '_')
+        })
+        .find(|name| strsim::osa_distance(&name.to_ascii_uppercase(), variable) <= max_typos)
+}
+
+/// Returns the name of the `_FILE` variable or of the secret that holds the value.
+fn find_file_with_value<'a>(variable: &str, service: &'a Service) -> Option<&'a String> {
+    let file_variable = format!("{variable}_FILE");
+    if let Some(name) = service
+        .env
+        .keys()
+        .find(|name| name.eq_ignore_ascii_case(&file_variable))
+    {
+        return Some(name);
+    }
+
+    let (secret, _) = service
+        .secrets
+        .iter()
+        .find(|(_, file)| file.to_ascii_uppercase().ends_with(variable))?;
+    Some(secret)
+}
+
+fn find_in_same_stack<'a>(
+    variable: &str,
+    service: &Service,
+    services: &'a [Service],
+) -> Option<&'a Service> {
+    let stack = service.stack()?;
+    services
+        .iter()
+        .filter(|other| other.stack() == Some(stack))
+        .find(|other| {
+            other
+                .env
+                .get(variable)
+                .is_some_and(|value| !value.is_empty())
+        })
+}
+
+/// The step has a command only if there is a value, and the program named the variable when it exited.
+fn set_variable(
+    text: &str,
+    value: Option<&str>,
+    question: Option<Repair>,
+    cause: &Explained<'_>,
+    service: &Service,
+) -> Step {
+    let confirmed = cause.claim().at_exit(cause.writer).zip(value);
     let option = confirmed
         .as_ref()
         .map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
-    let step = Step::update_by_hand(
-        name,
-        format!("{text}, and update the stack file too"),
-        option,
-    );
-    let step = step
+
+    let text = format!("{text}, and update the stack file too");
+    Step::update_by_hand(&service.name, text, option)
         .using(confirmed.map(|(variable, _)| variable))
-        .offering(question);
-    Some(Reason {
-        clause,
-        remedy: set.then([step]),
-    })
+        .offering(question)
 }

@@ -1,4 +1,4 @@
-//! What the specifications add to the error that a program wrote: why it happens in this swarm, and the change that ends it.
+//! Compares a program's error with the service specifications, to find why it happens in this swarm and which change ends it.
 
 mod denied_path;
 mod given_file;
@@ -14,7 +14,7 @@ mod socket_proxy;
 mod underscore;
 
 pub(super) use given_file::correct_file;
-pub(super) use needed_service::{Needed, needed};
+pub(super) use needed_service::{Needed, find_needed_service};
 
 use swarm_catalogue::Kind;
 use swarm_catalogue::claim::Writer;
@@ -23,9 +23,8 @@ use swarm_model::paths::ClientService;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Remedy};
 
-/// The reason for an error.
 pub(super) struct Reason {
-    /// As it follows "because".
+    /// The text that follows "because".
     pub(super) clause: String,
     pub(super) remedy: Remedy,
 }
@@ -40,52 +39,45 @@ pub(super) fn with_reason(cause: &Explained<'_>, reason: Option<&str>) -> String
     }
 }
 
-/// `None` where the specifications show no reason.
-pub(super) fn reason<'a>(
+/// Returns `None` if the specifications show no reason for the error.
+pub(super) fn find_reason<'a>(
     cause: &Explained<'_>,
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {
-    let removed = || last_update::removed(cause.claim().unconfirmed(), service);
-    let reason = match cause.error.row.kind? {
-        Kind::RefusedLogin => refused_login::reason(cause, service, ctx),
-        Kind::MissingFile => {
-            removed().or_else(|| missing_file::reason(cause.claim(), cause.writer, service))
+    let kind = cause.error.row.kind?;
+    let claim = cause.claim();
+    let mut reason = match kind {
+        Kind::RefusedLogin => refused_login::explain(cause, service, ctx),
+        Kind::MissingFile => last_update::explain_removal(claim.unconfirmed(), service)
+            .or_else(|| missing_file::explain(claim, cause.writer, service)),
+        Kind::OwnMount => denied_path::explain_private_config(cause.line, service)
+            .or_else(|| last_update::explain_changed_user(service, ctx))
+            .or_else(|| denied_path::explain_image_path(claim, service)),
+        Kind::DamagedData => shared_folder::explain(cause, service, ctx),
+        Kind::ForeignAddress => own_vip::explain_failed_bind(service),
+        Kind::Unresolved if service.is_called(claim.unconfirmed()) => {
+            own_vip::explain_failed_lookup(service)
         }
-        Kind::OwnMount => denied_path::closed_config(cause.line, service)
-            .or_else(|| last_update::other_user(service, ctx))
-            .or_else(|| denied_path::reason(cause.claim(), service)),
-        Kind::DamagedData => shared_folder::reason(cause, service, ctx),
-        Kind::ForeignAddress => own_vip::reason(service),
-        Kind::Unresolved if service.is_called(cause.claim().unconfirmed()) => {
-            own_vip::unresolved(service)
-        }
-        Kind::UnresolvedWithoutHost => own_vip::unresolved(service),
-        Kind::LowPort => Some(low_port::reason(service, ctx)),
-        Kind::MissingVariable => missing_variable::reason(cause, service, ctx),
-        Kind::AsksWorker => socket_proxy::reason(service, ctx),
-        Kind::Underscore => underscore::reason(service, ctx),
+        Kind::UnresolvedWithoutHost => own_vip::explain_failed_lookup(service),
+        Kind::LowPort => Some(low_port::explain(service, ctx)),
+        Kind::MissingVariable => missing_variable::explain(cause, service, ctx),
+        Kind::AsksWorker => socket_proxy::explain(service, ctx),
+        Kind::Underscore => underscore::explain(service, ctx),
         _ => None,
     }?;
-    // While the program runs, nothing but its output says that anything is wrong. For a refused login or name, the
-    // specifications of both ends show the fault.
-    let is_claim = cause.writer == Writer::Running
-        && !matches!(
-            cause.error.row.kind,
-            Some(Kind::RefusedLogin | Kind::Underscore)
-        );
-    Some(if is_claim {
-        Reason {
-            remedy: reason.remedy.on_claim(),
-            ..reason
-        }
-    } else {
-        reason
-    })
+
+    // While the program runs, only its own output claims that something is wrong. A refused login or host name is different,
+    // because the specifications of both ends confirm it.
+    let is_confirmed = matches!(kind, Kind::RefusedLogin | Kind::Underscore);
+    if cause.writer == Writer::Running && !is_confirmed {
+        reason.remedy = reason.remedy.on_claim();
+    }
+    Some(reason)
 }
 
-/// The service that answers with the error, so that a fault in its settings may be the cause.
-pub(super) fn refusing<'a>(
+/// The service that refuses the login. A fault in its settings may be the cause.
+pub(super) fn find_refusing_server<'a>(
     cause: &Explained<'_>,
     service: &'a Service,
     ctx: &CheckContext<'a>,
@@ -94,5 +86,5 @@ pub(super) fn refusing<'a>(
     if !cause.error.is(Kind::RefusedLogin) {
         return None;
     }
-    Some(refused_login::server(cause, &client_service, ctx)?.name)
+    Some(refused_login::find_database(cause, &client_service, ctx)?.name)
 }

@@ -15,60 +15,44 @@ pub(in crate::service) struct Needed<'a> {
     running: usize,
     /// When the first of its running tasks began to run.
     since: Option<Timestamp>,
-    /// Whether it has the name that the program uses.
-    is_called: bool,
+    /// Whether the name that the program uses resolves to this service.
+    name_resolves: bool,
 }
 
-/// The service that a program needs by its last lines. Where they name no host, it is one in its settings of which no task runs.
-pub(in crate::service) fn needed<'a>(
+/// Finds the service that the error names. If it names no host, finds a configured host whose service has no running task.
+pub(in crate::service) fn find_needed_service<'a>(
     cause: &Explained<'_>,
-    by: &Service,
+    client: &Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Needed<'a>> {
     if !matches!(
         cause.error.row.kind,
         Some(Kind::WithoutHost | Kind::UnresolvedWithoutHost)
     ) {
-        return behind(cause.claim().unconfirmed(), by, ctx);
+        return resolve_host(cause.claim().unconfirmed(), client, ctx);
     }
-    let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, ctx));
-    configured.find(|needed| needed.is_called && needed.running == 0)
+
+    let mut configured =
+        configured_hosts(client).filter_map(|(_, host)| resolve_host(host, client, ctx));
+    configured.find(|needed| needed.name_resolves && needed.running == 0)
 }
 
-/// The service that a host stands for on the networks of the service that needs it: a name, an alias, a VIP or the address of a
-/// task.
-fn behind<'a>(host: &str, by: &Service, ctx: &CheckContext<'a>) -> Option<Needed<'a>> {
-    let (services, tasks) = (
-        ctx.snapshot.services.get().ok()?,
-        ctx.snapshot.tasks.get().ok()?,
-    );
-    let name = host.strip_prefix("tasks.").unwrap_or(host);
-    let addr: Option<IpAddr> = host.parse().ok();
-    let has = |service: &Service, addr: IpAddr| {
-        let of_task = |task: &Task| task.service == service.id && task.addresses.contains(&addr);
-        service.vips.iter().any(|(_, vip)| *vip == addr) || tasks.iter().any(of_task)
+/// Resolves a name, alias, VIP or task address to a service, as seen from the client's networks.
+fn resolve_host<'a>(host: &str, client: &Service, ctx: &CheckContext<'a>) -> Option<Needed<'a>> {
+    let services = ctx.snapshot.services.get().ok()?;
+    let tasks = ctx.snapshot.tasks.get().ok()?;
+
+    let mut others = services.iter().filter(|service| service.id != client.id);
+    let called = match host.parse() {
+        Ok(addr) => others.find(|service| has_address(service, addr, tasks)),
+        Err(_) => others.find(|service| has_name(service, host, client)),
     };
-    let stands_for = |service: &&Service| match addr {
-        Some(addr) => has(service, addr),
-        None => by.networks.iter().any(|network| {
-            service.goes_by(name, network)
-                || service.has_hostname(host) && service.networks.contains(network)
-        }),
-    };
-    // `docker service create` gives no service the short name that it has in a stack.
-    let is_meant = |service: &&Service| {
-        let short = service.name.rsplit_once('_').map(|(_, short)| short);
-        short == Some(name)
-            && by
-                .networks
-                .iter()
-                .any(|network| service.networks.contains(network))
-    };
-    let called = services
-        .iter()
-        .filter(|service| service.id != by.id)
-        .find(stands_for);
-    let service = called.or_else(|| services.iter().find(is_meant))?;
+    let service = called.or_else(|| {
+        services
+            .iter()
+            .find(|service| has_short_name(service, host, client))
+    })?;
+
     let running = || {
         ctx.tasks_of(service)
             .filter(|task| task.state == TaskState::Running)
@@ -79,15 +63,41 @@ fn behind<'a>(host: &str, by: &Service, ctx: &CheckContext<'a>) -> Option<Needed
         services,
         running: running().count(),
         since,
-        is_called: called.is_some(),
+        name_resolves: called.is_some(),
     })
 }
 
+fn has_address(service: &Service, addr: IpAddr, tasks: &[Task]) -> bool {
+    service.vips.iter().any(|(_, vip)| *vip == addr)
+        || tasks
+            .iter()
+            .any(|task| task.service == service.id && task.addresses.contains(&addr))
+}
+
+fn has_name(service: &Service, host: &str, client: &Service) -> bool {
+    let name = host.strip_prefix("tasks.").unwrap_or(host);
+    client.networks.iter().any(|network| {
+        service.goes_by(name, network)
+            || (service.has_hostname(host) && service.networks.contains(network))
+    })
+}
+
+/// In a stack, `shop_db` is also called `db`. A client may expect that, but `docker service create` adds no such alias.
+fn has_short_name(service: &Service, host: &str, client: &Service) -> bool {
+    let name = host.strip_prefix("tasks.").unwrap_or(host);
+    let short_name = service.name.rsplit_once('_').map(|(_, short)| short);
+    short_name == Some(name)
+        && client
+            .networks
+            .iter()
+            .any(|network| service.networks.contains(network))
+}
+
 impl Needed<'_> {
-    /// Why it does not answer, as far as the managers know it.
+    /// Why the service does not answer, as far as the managers know.
     pub(in crate::service) fn state(&self) -> Option<String> {
         let name = &self.service.name;
-        if !self.is_called {
+        if !self.name_resolves {
             return Some(format!("the service is called {name}"));
         }
         match (self.service.replicas, self.running) {
@@ -97,19 +107,19 @@ impl Needed<'_> {
         }
     }
 
-    /// Whether it runs, and did not yet when this task of its client ended.
+    /// Whether the service started only after this task of its client had ended.
     pub(in crate::service) fn came_after(&self, task: &Task) -> bool {
-        self.is_called
+        self.name_resolves
             && self
                 .since
                 .zip(task.since)
                 .is_some_and(|(runs, ended)| runs > ended)
     }
 
-    /// How to start it where it was stopped, or to call it by its name.
+    /// Advises using the right name, or scaling the service up.
     pub(in crate::service) fn remedy(&self) -> Option<Remedy> {
         let name = &self.service.name;
-        if !self.is_called {
+        if !self.name_resolves {
             return Some(remedy!("service/configure-name", Target::AnyManager, name));
         }
         (self.service.replicas == Some(0))
@@ -120,7 +130,7 @@ impl Needed<'_> {
         let wanted = self
             .service
             .replicas
-            .map_or_else(|| "global".to_owned(), |it| format!("{it} replicas"));
+            .map_or_else(|| "global".to_owned(), |count| format!("{count} replicas"));
         Evidence::value(
             self.services,
             format!("{}: {wanted}, {} running", self.service.name, self.running),

@@ -8,21 +8,17 @@ use swarm_model::Target;
 /// Parts of the names of variables that say where to listen, the most telling first.
 const LISTEN_WORDS: [&str; 4] = ["BIND", "LISTEN", "ADDR", "HOST"];
 
-/// Why the program cannot bind its address.
-pub(super) fn reason(service: &Service) -> Option<Reason> {
-    let setting = own_names(service).into_iter().next()?;
+pub(super) fn explain_failed_bind(service: &Service) -> Option<Reason> {
+    let setting = variables_with_own_name(service).into_iter().next()?;
     Some(setting.reason("resolves to the VIP of the service", service))
 }
 
-/// Why a lookup fails at its start: swarm publishes the name of a service only after a task has started.
-pub(super) fn unresolved(service: &Service) -> Option<Reason> {
-    // This error does not show that the program was about to listen, so the variable has to.
-    let is_for_listening = |setting: &OwnName<'_>| {
-        setting.variable == "HOST"
-            || setting.variable.contains("BIND")
-            || setting.variable.contains("LISTEN")
-    };
-    let setting = own_names(service).into_iter().find(is_for_listening)?;
+/// Swarm publishes the name of a service only after a task has started, so a lookup at startup fails.
+pub(super) fn explain_failed_lookup(service: &Service) -> Option<Reason> {
+    // A failed lookup does not show that the program was about to listen, so the variable's name must show it.
+    let setting = variables_with_own_name(service)
+        .into_iter()
+        .find(OwnName::is_for_listening)?;
     Some(setting.reason("tells it to listen on the name of its own service", service))
 }
 
@@ -34,6 +30,12 @@ struct OwnName<'a> {
 }
 
 impl OwnName<'_> {
+    fn is_for_listening(&self) -> bool {
+        self.variable == "HOST"
+            || self.variable.contains("BIND")
+            || self.variable.contains("LISTEN")
+    }
+
     fn reason(&self, effect: &str, service: &Service) -> Reason {
         let Self {
             variable,
@@ -53,12 +55,13 @@ impl OwnName<'_> {
     }
 }
 
-fn own_names(service: &Service) -> Vec<OwnName<'_>> {
+fn variables_with_own_name(service: &Service) -> Vec<OwnName<'_>> {
     let mut found = Vec::new();
-    // A clustered program also advertises that address, and the checks of applications know its rules.
+    // A clustered program also advertises that address, so leave it to the checks that know the program.
     if service.vips.is_empty() || Program::of_service(service, &Default::default()).is_some() {
         return found;
     }
+
     for word in LISTEN_WORDS {
         for (variable, value) in service
             .env

@@ -12,44 +12,49 @@ use swarm_model::remedy::shell_quote;
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Target};
 
-/// The database that refuses the login. `None` also where its name leads to several services.
-pub(super) fn server<'a>(
+/// Finds the database that refuses the login. A host name that leads to several services is ignored.
+pub(super) fn find_database<'a>(
     cause: &Explained<'_>,
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
-    let own = client_service.networks();
-    let is_unique = |host: &str| {
-        ctx.services_called(host)
-            .filter(|it| own.iter().any(|id| it.goes_by(host, id)))
-            .nth(1)
-            .is_none()
-    };
-    let configured = client_service
-        .dependencies
-        .iter()
-        .filter(|dependency| dependency.origin != Origin::Output);
-    let hosts = configured
-        .map(|it| it.host.as_str())
-        .filter(|host| is_unique(host));
-    let servers = hosts.filter_map(|host| Server::behind(host, client_service, ctx));
-    let databases = servers.filter(|it| {
-        it.service
-            .is_some_and(|service| is_stateful(&service.image))
-    });
-    // Of several, the one that the line names.
-    let is_named = |service: &Service| service.names().any(|name| cause.line.contains(name));
-    let found = databases
-        .min_by_key(|it| !it.service.is_some_and(is_named))
-        .or_else(|| sharing_a_secret(client_service, ctx));
     if cause.error.row.ambiguous {
         return None;
     }
-    found
+
+    let databases = client_service
+        .dependencies
+        .iter()
+        .filter(|dependency| dependency.origin != Origin::Output)
+        .filter(|dependency| !leads_to_several_services(&dependency.host, client_service, ctx))
+        .filter_map(|dependency| Server::behind(&dependency.host, client_service, ctx))
+        .filter(|server| {
+            server
+                .service
+                .is_some_and(|service| is_stateful(&service.image))
+        });
+
+    // Prefer the database that the error names.
+    let is_named = |service: &Service| service.names().any(|name| cause.line.contains(name));
+    databases
+        .min_by_key(|server| !server.service.is_some_and(is_named))
+        .or_else(|| database_sharing_a_secret(client_service, ctx))
 }
 
-/// The only database that has a secret of the client, whose image may have the address.
-fn sharing_a_secret<'a>(
+fn leads_to_several_services(
+    host: &str,
+    client: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> bool {
+    let networks = client.networks();
+    let reachable = ctx
+        .services_called(host)
+        .filter(|service| networks.iter().any(|id| service.goes_by(host, id)));
+    reachable.count() > 1
+}
+
+/// The address may be built into the client's image. Then the only database that shares a secret with it is the best guess.
+fn database_sharing_a_secret<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<Server<'a>> {
@@ -66,11 +71,19 @@ fn shared_secret<'a>(client: &'a Service, database: &Service) -> Option<&'a Stri
         .secrets
         .iter()
         .map(|(secret, _)| secret)
-        .find(|secret| database.secrets.iter().any(|(own, _)| own == *secret))
+        .find(|secret| has_secret(database, secret))
 }
 
-/// A database that has made its data with its present secret accepts that secret, so the client sends something else.
-fn unused_secret(client: &Service, database: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
+fn has_secret(service: &Service, secret: &str) -> bool {
+    service.secrets.iter().any(|(name, _)| name == secret)
+}
+
+/// A database whose volume was created with its present secret accepts that secret, so the client must send something else.
+fn explain_unused_secret(
+    client: &Service,
+    database: &Service,
+    ctx: &CheckContext<'_>,
+) -> Option<Reason> {
     let secret = shared_secret(client, database)?;
     let mount = database
         .mounts
@@ -85,6 +98,7 @@ fn unused_secret(client: &Service, database: &Service, ctx: &CheckContext<'_>) -
         .filter(|volume| volume.name == mount.source)
         .map(|volume| volume.created)
         .min()??;
+
     (created.as_second() >= database.updated?.as_second()).then(|| Reason {
         clause: format!(
             "it does not send the secret {secret}, with which {} was set up",
@@ -100,56 +114,63 @@ fn unused_secret(client: &Service, database: &Service, ctx: &CheckContext<'_>) -
     })
 }
 
-pub(super) fn reason<'a>(
+pub(super) fn explain<'a>(
     cause: &Explained<'_>,
     client: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<Reason> {
     let client_service = ClientService::of_service(client, ctx)?;
-    let server = server(cause, &client_service, ctx);
+    let server = find_database(cause, &client_service, ctx);
     let database = server.as_ref().and_then(|server| server.service);
-    let is_shared = |secret: &String| {
-        database.is_some_and(|it| it.secrets.iter().any(|(own, _)| own == secret))
-    };
-    let has_break = |file: &String| {
-        client_service
+
+    for (secret, file) in &client.secrets {
+        let has_line_break = client_service
             .log_source
-            .is_some_and(|(it, _)| it.with_line_break.contains(file))
-    };
-    let suspect = |(secret, file): &&(String, String)| {
-        has_break(file) && (database.is_none() || is_shared(secret))
-    };
-    if let Some((secret, file)) = client.secrets.iter().find(suspect) {
-        return Some(line_break(&client_service, secret, file));
+            .is_some_and(|(task, _)| task.with_line_break.contains(file));
+        if has_line_break && database.is_none_or(|database| has_secret(database, secret)) {
+            return Some(explain_line_break(&client_service, secret, file));
+        }
     }
-    // It sends the path of the secret, and not its content.
-    let sends_path = client.env.iter().any(|(name, value)| {
-        is_password(name) && value.starts_with("/run/secrets/") && !name.ends_with("_FILE")
-    });
+
     let (server, database) = server.zip(database)?;
-    if sends_path {
+    if sends_path_as_password(client) {
         return None;
     }
-    let is_same =
-        |(_, own): &(String, usize)| database.hidden.logins.iter().any(|(_, other)| own == other);
-    if !client.secrets.iter().any(|(secret, _)| is_shared(secret))
-        && !client.hidden.logins.iter().any(is_same)
-    {
-        different(client, database)
+
+    if !share_a_password(client, database) {
+        explain_different_passwords(client, database)
     } else if lacks_user(database, ctx) {
         // PostgreSQL answers an unknown user in the same words, and only its own log has the difference.
         None
     } else {
-        unused_secret(client, database, ctx).or_else(|| older_in_data(&server, database))
+        explain_unused_secret(client, database, ctx)
+            .or_else(|| explain_old_password_in_data(&server, database))
     }
 }
 
+fn sends_path_as_password(client: &Service) -> bool {
+    client.env.iter().any(|(name, value)| {
+        is_password(name) && value.starts_with("/run/secrets/") && !name.ends_with("_FILE")
+    })
+}
+
+fn share_a_password(client: &Service, database: &Service) -> bool {
+    let database_logins = &database.hidden.logins;
+    shared_secret(client, database).is_some()
+        || client
+            .hidden
+            .logins
+            .iter()
+            .any(|(_, password)| database_logins.iter().any(|(_, other)| password == other))
+}
+
 /// The official images remove the line break when they read a secret, and most programs do not.
-fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
-    let (name, new) = (shell_quote(client.name), format!("{secret}.2"));
+fn explain_line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
+    let name = shell_quote(client.name);
+    let new = format!("{secret}.2");
     let container = client
         .container
-        .map(|(it, _)| shell_quote(&it.name))
+        .map(|(task, _)| shell_quote(&task.name))
         .unwrap_or_default();
     let path = shell_quote(&format!("/run/secrets/{file}"));
     let commands = [
@@ -163,6 +184,7 @@ fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
             shell_quote(&format!("source={new},target={file}"))
         ),
     ];
+
     let in_stack_file = client.service.and_then(Service::stack).map(|stack| {
         step!(
             "service/name-new-secret",
@@ -193,8 +215,12 @@ fn lacks_user<'a>(database: &'a Service, ctx: &CheckContext<'a>) -> bool {
 }
 
 /// An image sets the password only while the data folder is empty.
-fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
-    database.mounts.iter().find(|mount| mount.kind != "tmpfs")?;
+fn explain_old_password_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
+    let keeps_data = database.mounts.iter().any(|mount| mount.kind != "tmpfs");
+    if !keeps_data {
+        return None;
+    }
+
     let name = &database.name;
     let filter = shell_quote(&format!("label=com.docker.swarm.service.name={name}"));
     let script = r#"echo "ALTER USER CURRENT_USER PASSWORD :'\''new'\''" | psql -U "${POSTGRES_USER:-postgres}" -d postgres -v new="${POSTGRES_PASSWORD:-$(cat "$POSTGRES_PASSWORD_FILE")}""#;
@@ -203,10 +229,11 @@ fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
     let command = ["postgres", "postgis", "timescaledb"]
         .contains(&base_name(&database.image))
         .then_some(command);
+
     let node = server
         .instances
         .iter()
-        .find_map(|it| it.node.as_ref())
+        .find_map(|task| task.node.as_ref())
         .map_or(Target::AnyManager, Target::from);
     let changed = if database.hidden.login_changed {
         "was changed, and its"
@@ -221,37 +248,41 @@ fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
     })
 }
 
-fn different(client: &Service, database: &Service) -> Option<Reason> {
-    let (own, _) = client.hidden.logins.first()?;
-    if client.hidden.logins.len() != 1 {
+fn explain_different_passwords(client: &Service, database: &Service) -> Option<Reason> {
+    let [(client_variable, _)] = &client.hidden.logins[..] else {
         return None;
-    }
-    let (its, _) = database
+    };
+    // Prefer the password of an ordinary user to that of root.
+    let (database_variable, _) = database
         .hidden
         .logins
         .iter()
         .min_by_key(|(name, _)| name.contains("ROOT"))?;
-    let value = spec_value(database, false, &format!("s/^{its}=//p"));
+
+    let value = spec_value(database, false, &format!("s/^{database_variable}=//p"));
     let is_plain = |name: &str| shell_quote(name) == name;
     let command = format!(
-        "docker service update --env-add \"{own}={value}\" {}",
+        "docker service update --env-add \"{client_variable}={value}\" {}",
         shell_quote(&client.name)
     );
-    let command = (is_password(own) && is_plain(own) && is_plain(its)).then_some(command);
+    let can_be_copied =
+        is_password(client_variable) && is_plain(client_variable) && is_plain(database_variable);
+    let command = can_be_copied.then_some(command);
     let remedy = remedy!(
         "service/share-database-password",
         Target::AnyManager,
         client = client.name,
         database = database.name,
-        own
+        own = client_variable
     )
     .running(command);
+
     Some(Reason {
         clause: format!(
-            "the password in {own} differs from {its} of {}",
+            "the password in {client_variable} differs from {database_variable} of {}",
             database.name
         ),
-        remedy: if is_same_account(client, database, its) {
+        remedy: if is_same_account(client, database, database_variable) {
             remedy
         } else {
             remedy.on_claim()
@@ -269,6 +300,7 @@ fn is_same_account(client: &Service, database: &Service, variable: &str) -> bool
         // A server such as Redis has one password and no users.
         None => return !client.env.keys().any(|name| name.contains("USER")),
     };
+
     let in_variable = client
         .env
         .iter()
@@ -282,5 +314,6 @@ fn is_same_account(client: &Service, database: &Service, variable: &str) -> bool
     let in_command = words
         .windows(2)
         .any(|pair| ["-U", "-u", "--user", "--username"].contains(&pair[0]) && pair[1] == account);
+
     !account.contains("***") && (in_variable || in_command)
 }

@@ -7,16 +7,21 @@ use swarm_facts::service::{Mount, Service, base_name};
 use swarm_model::tasks::exit_output::Explained;
 use swarm_model::{CheckContext, Step, Target};
 
-pub(super) fn reason(
+pub(super) fn explain(
     cause: &Explained<'_>,
     service: &Service,
     ctx: &CheckContext<'_>,
 ) -> Option<Reason> {
-    let is_shared = service.update_config.start_first && service.previous_image.is_some();
+    let tasks_have_overlapped =
+        service.update_config.start_first && service.previous_image.is_some();
+    if !tasks_have_overlapped {
+        return None;
+    }
     let mount = service
         .mounts
         .iter()
-        .find(|mount| is_shared && !mount.read_only && !mount.source.is_empty())?;
+        .find(|mount| !mount.read_only && !mount.source.is_empty())?;
+
     let name = &service.name;
     let mut remedy = cause.remedy(
         format!("Update {name} with stop-first, and restore its data"),
@@ -34,9 +39,10 @@ pub(super) fn reason(
             "-d --update-order stop-first --rollback-order stop-first".to_owned(),
         ),
     );
-    remedy
-        .steps
-        .extend(reset_postgres(service, mount, ctx).into_iter().flatten());
+    if let Some(steps) = reset_postgres(service, mount, ctx) {
+        remedy.steps.extend(steps);
+    }
+
     Some(Reason {
         clause: format!(
             "its update order start-first runs two tasks on {}",
@@ -46,7 +52,7 @@ pub(super) fn reason(
     })
 }
 
-/// The steps that start PostgreSQL again where there is no backup.
+/// The steps that start PostgreSQL again if there is no backup.
 fn reset_postgres(service: &Service, mount: &Mount, ctx: &CheckContext<'_>) -> Option<[Step; 3]> {
     let data = service
         .env
@@ -55,13 +61,16 @@ fn reset_postgres(service: &Service, mount: &Mount, ctx: &CheckContext<'_>) -> O
     if base_name(&service.image) != "postgres" || !Path::new(data).starts_with(&mount.target) {
         return None;
     }
+
     let last = ctx
         .tasks_of(service)
         .filter(|task| task.state == TaskState::Failed)
         .max_by_key(|task| task.created)?;
     let node = &ctx.node(last.node.as_ref()?).ok()??.name;
-    let (volume, image) = (format!("{}:{}", mount.source, mount.target), &service.image);
+    let volume = format!("{}:{}", mount.source, mount.target);
+    let image = &service.image;
     let copy = format!("{}-{}", service.name, last.id);
+
     Some([
         step!("service/copy-data", node, volume, image, data, copy),
         step!("service/reset-postgres", node, volume, image, data, copy),

@@ -1,4 +1,4 @@
-//! The service through which a program without the engine's socket asks the engine.
+//! A program that reaches the engine through a socket proxy gets a worker's answers if that proxy runs on a worker.
 
 use super::Reason;
 use swarm_facts::TaskState;
@@ -6,30 +6,18 @@ use swarm_facts::only;
 use swarm_facts::service::{Service, Task};
 use swarm_model::{CheckContext, Target};
 
-pub(super) fn reason(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
-    let has_socket = Service::mounts_engine_socket;
-    let is_near = |other: &Service| {
-        other
-            .networks
-            .iter()
-            .any(|network| client.networks.contains(network))
-    };
+pub(super) fn explain(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let services = ctx.snapshot.services.get().ok()?;
-    if has_socket(client) {
+    if client.mounts_engine_socket() {
         return None;
     }
+
     let proxies = services
         .iter()
-        .filter(|other| has_socket(other) && is_near(other));
+        .filter(|other| other.mounts_engine_socket() && share_a_network(other, client));
     let proxy = only(proxies)?;
-    let is_on_worker = |task: &Task| {
-        let node = task
-            .node
-            .as_ref()
-            .and_then(|id| ctx.node(id).ok().flatten());
-        task.state == TaskState::Running && node.is_some_and(|node| !node.wants_manager)
-    };
-    ctx.tasks_of(proxy).any(is_on_worker).then(|| Reason {
+    let is_on_worker = ctx.tasks_of(proxy).any(|task| runs_on_worker(task, ctx));
+    is_on_worker.then(|| Reason {
         clause: format!("{} has the socket and runs there", proxy.name),
         remedy: remedy!(
             "service/keep-on-managers",
@@ -37,4 +25,18 @@ pub(super) fn reason(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason>
             service = proxy.name
         ),
     })
+}
+
+fn share_a_network(left: &Service, right: &Service) -> bool {
+    left.networks
+        .iter()
+        .any(|network| right.networks.contains(network))
+}
+
+fn runs_on_worker(task: &Task, ctx: &CheckContext<'_>) -> bool {
+    let node = task
+        .node
+        .as_ref()
+        .and_then(|id| ctx.node(id).ok().flatten());
+    task.state == TaskState::Running && node.is_some_and(|node| !node.wants_manager)
 }

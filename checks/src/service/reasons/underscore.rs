@@ -1,25 +1,33 @@
-//! Which client calls a server by a name with an underscore, which is no valid host name.
+//! Finds the client that calls a server by a name with an underscore, which is not a valid host name.
 
 use super::Reason;
 use swarm_facts::service::Service;
 use swarm_model::CheckContext;
-use swarm_model::paths::{Trace, client_services, readdress};
+use swarm_model::paths::{ClientService, Trace, client_services, readdress};
 
-pub(super) fn reason<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option<Reason> {
+pub(super) fn explain<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option<Reason> {
     client_services(ctx, |_, _| ())
         .iter()
-        .find_map(|client_service| {
-            let named = client_service.dependencies.iter().filter(|dependency| {
-                dependency.host.contains('_') && server.is_called(&dependency.host)
-            });
-            let trace = named.map(|it| Trace::of(client_service, it, ctx)).next()?;
-            let network = trace.server.as_ref()?.network?;
-            let alias = server
-                .aliases()
-                .find(|alias| !alias.contains('_') && server.goes_by(alias, network))?;
-            Some(Reason {
-                clause: format!("{} calls it {}", client_service.name, trace.dependency.host),
-                remedy: readdress(&trace, alias, trace.dependency.port, ctx),
-            })
-        })
+        .find_map(|client_service| suggest_alias(client_service, server, ctx))
+}
+
+fn suggest_alias<'a>(
+    client_service: &ClientService<'a>,
+    server: &Service,
+    ctx: &CheckContext<'a>,
+) -> Option<Reason> {
+    let dependency = client_service
+        .dependencies
+        .iter()
+        .find(|dependency| dependency.host.contains('_') && server.is_called(&dependency.host))?;
+    let trace = Trace::of(client_service, dependency, ctx);
+    let network = trace.server.as_ref()?.network?;
+    let alias = server
+        .aliases()
+        .find(|alias| !alias.contains('_') && server.goes_by(alias, network))?;
+
+    Some(Reason {
+        clause: format!("{} calls it {}", client_service.name, trace.dependency.host),
+        remedy: readdress(&trace, alias, trace.dependency.port, ctx),
+    })
 }

@@ -1,11 +1,13 @@
-//! A request that reached the published port. It breaks at the last workload that is seen to fail.
+//! Reports a request that reached the published port and then failed. The last workload that is seen to fail gets the finding.
 
-use super::{Case, complete, entrance};
+use super::{Case, complete_with_lead, entrance};
 use crate::service::lost_packet;
 use crate::service::serving::{self, Hypothesis, Symptom};
+use swarm_facts::TaskState;
 use swarm_facts::connection::access;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
 use swarm_facts::loss::Namespace;
+use swarm_facts::service::Task;
 use swarm_model::Condition::{Delivery, Request, Response};
 use swarm_model::paths::listening::{ListenerMismatch, deaf};
 use swarm_model::paths::{ClientService, Server, Trace};
@@ -13,8 +15,16 @@ use swarm_model::remedies::roll_back::roll_back;
 use swarm_model::requests::{FailedBackend, describe};
 use swarm_model::{Condition, Finding, Findings, Role, Severity, Subject, Target};
 
+/// Whether a workload may only be passing on the failure of one of its servers.
+#[derive(Clone, Copy, PartialEq)]
+enum Fault {
+    Own,
+    MayBeRelayed,
+}
+
 pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
-    let (request, front) = (case.visit.sent.request, &case.visit.sent.request.front);
+    let request = case.visit.sent.request;
+    let front = &request.front;
     let summary = format!(
         "{} {}",
         case.request_to(&case.visit.server()),
@@ -28,27 +38,29 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
             out,
         );
         finding.needs = case.visit.workload.map(Subject::workload);
-        return complete(
+        return complete_with_lead(
             finding.on_nodes([case.visit.node.clone()]),
             entrance::without_workload(case),
         );
     };
-    // A router that Traefik has dropped leaves a 404, and a server without the host in nginx any answer.
+
+    // Traefik answers 404 for a router that it has dropped. An nginx without a server for the host may answer anything.
     let is_forwarded = request
         .backends
         .iter()
         .flat_map(|backend| &backend.tasks)
         .any(|task| task.reply == front.reply);
-    if (matches!(front.reply, Reply::Status(404 | 503)) && !is_forwarded
-        || request.routing.is_some())
+    let is_error_of_proxy = matches!(front.reply, Reply::Status(404 | 503)) && !is_forwarded;
+    if (is_error_of_proxy || request.routing.is_some())
         && let Some((name, lead)) = case.missing_route()
     {
-        return complete(
+        return complete_with_lead(
             case.report(Subject::workload(name), summary, &[Request], out)
                 .needs_service(name),
             lead,
         );
     }
+
     if let Some(failed) = case.visit.failed_backend(proxy, case.ctx) {
         return report_backend(case, proxy, &failed, out);
     }
@@ -59,32 +71,45 @@ pub(super) fn report_failure(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     {
         return report_disagreement(case, proxy, working, summary, out);
     }
-    // No backend was asked. A proxy makes the other errors itself, but it only passes a 500 on.
+    report_by_status(case, proxy, summary, out);
+}
+
+/// No backend was asked, so only the status shows where the request failed.
+fn report_by_status<'a>(
+    case: &Case<'a, '_>,
+    proxy: &ClientService<'a>,
+    summary: String,
+    out: &mut Findings<'_>,
+) {
+    let request = case.visit.sent.request;
+    let reply = request.front.reply;
+    let is_gateway_error =
+        matches!(reply, Reply::Status(502..=504) | Reply::Silent) && request.backends.is_empty();
     let mut traces = proxy
         .dependencies
         .iter()
         .map(|dependency| Trace::of(proxy, dependency, case.ctx));
-    let is_gateway_error = matches!(front.reply, Reply::Status(502..=504) | Reply::Silent)
-        && request.backends.is_empty();
-    match (
-        &named(case)[..],
-        traces.find(|trace| is_gateway_error && trace.is_tried() && trace.is_forwarding()),
-    ) {
-        (_, Some(broken)) => {
-            report_at(case, proxy.name, summary, false, out).needs_service(broken.target());
+    if let Some(broken) =
+        traces.find(|trace| is_gateway_error && trace.is_tried() && trace.is_forwarding())
+    {
+        report_at(case, proxy.name, summary, Fault::Own, out).needs_service(broken.target());
+        return;
+    }
+
+    let only_backend = match backend_workloads(case)[..] {
+        [only] => Some(only),
+        _ => None,
+    };
+    // A proxy passes on a 500 from its backend, and produces the other errors itself.
+    if reply == Reply::Status(500) {
+        report_application(case, only_backend.unwrap_or(proxy).name, summary, out);
+    } else if proxy.is_proxy() {
+        let finding = report_at(case, proxy.name, summary, Fault::Own, out);
+        if let Some(backend) = only_backend {
+            finding.needs_service(backend.name);
         }
-        ([only], _) if front.reply == Reply::Status(500) => {
-            report_application(case, only.name, summary, out)
-        }
-        _ if !proxy.is_proxy() || front.reply == Reply::Status(500) => {
-            report_application(case, proxy.name, summary, out)
-        }
-        ([only], _) => {
-            report_at(case, proxy.name, summary, false, out).needs_service(only.name);
-        }
-        _ => {
-            report_at(case, proxy.name, summary, false, out);
-        }
+    } else {
+        report_application(case, proxy.name, summary, out);
     }
 }
 
@@ -94,7 +119,8 @@ fn report_backend<'a>(
     failed: &FailedBackend<'a>,
     out: &mut Findings<'_>,
 ) {
-    let (request, name) = (case.visit.sent.request, failed.name);
+    let request = case.visit.sent.request;
+    let name = failed.name;
     let Some(answer) = failed.answer else {
         let summary = format!(
             "{} {} on its route to {name}",
@@ -103,6 +129,7 @@ fn report_backend<'a>(
         );
         return report_application(case, name, summary, out);
     };
+
     let summary = format!("{} {}", case.request_to(name), describe(answer));
     if let Some(limit) = blocking_limit(case, name, answer) {
         let finding = case.report(Subject::workload(name), summary, &[], out);
@@ -110,62 +137,77 @@ fn report_backend<'a>(
             explains: &[Request],
             ..Role::NONE
         };
-        return complete(finding, limit);
+        return complete_with_lead(finding, limit);
     }
-    // A backend that does not know the page may be the wrong one, and the proxy chose it.
     if answer.reply == Reply::Status(404) {
-        let is_new = proxy
-            .service
-            .is_some_and(|service| service.was_just_updated(case.ctx.snapshot.taken));
-        let place = request
-            .routing
-            .as_ref()
-            .map(|at| format!(" (line {} of {})", at.line, at.file))
-            .unwrap_or_default();
-        let summary = format!(
-            "{} forwards {}{place}, which answers 404",
-            proxy.name,
-            case.request_to(name)
-        );
-        // A page that is not found has nothing to do with the connections that the service makes for other pages.
-        report_at(
-            case,
-            if is_new { proxy.name } else { name },
-            summary,
-            false,
-            out,
-        )
-        .needs = None;
-        return;
+        return report_page_not_found(case, proxy, name, out);
     }
-    let mut tasks = case
-        .ctx
-        .snapshot
-        .tasks
-        .items()
-        .iter()
-        .filter(|task| task.state == swarm_facts::TaskState::Running);
-    let only_one = tasks.find(|task| task.addresses.contains(&answer.addr.ip()));
-    match only_one {
-        Some(task) if failed.backend.tasks.iter().any(Exchange::succeeded) => {
-            let node = task
-                .node
-                .as_ref()
-                .and_then(|id| case.ctx.node(id).ok()?)
-                .map_or("its node", |node| node.name.as_str());
-            let summary = format!(
-                "{summary} at its task {name}.{} on {node}, while another task serves it",
-                task.slot
-            );
-            if let Some(remedy) = &mut report_at(case, name, summary, false, out).remedy {
-                remedy.steps.push(step!(
-                    "paths/replace-odd-task",
-                    Target::AnyManager,
-                    service = name
-                ));
-            }
-        }
+
+    let tasks = case.ctx.snapshot.tasks.items();
+    let failed_task = tasks.iter().find(|task| {
+        task.state == TaskState::Running && task.addresses.contains(&answer.addr.ip())
+    });
+    let another_task_serves = failed.backend.tasks.iter().any(Exchange::succeeded);
+    match failed_task {
+        Some(task) if another_task_serves => report_single_task(case, name, task, &summary, out),
         _ => report_application(case, name, summary, out),
+    }
+}
+
+fn report_page_not_found(
+    case: &Case<'_, '_>,
+    proxy: &ClientService<'_>,
+    backend: &str,
+    out: &mut Findings<'_>,
+) {
+    let place = match &case.visit.sent.request.routing {
+        Some(routing) => format!(" (line {} of {})", routing.line, routing.file),
+        None => String::new(),
+    };
+    let summary = format!(
+        "{} forwards {}{place}, which answers 404",
+        proxy.name,
+        case.request_to(backend)
+    );
+
+    // A proxy that was just updated may have chosen the wrong backend.
+    let is_proxy_updated = proxy
+        .service
+        .is_some_and(|service| service.was_just_updated(case.ctx.snapshot.taken));
+    let culprit = if is_proxy_updated {
+        proxy.name
+    } else {
+        backend
+    };
+    let finding = report_at(case, culprit, summary, Fault::Own, out);
+    // A missing page has nothing to do with the connections that the service makes for other pages.
+    finding.needs = None;
+}
+
+fn report_single_task(
+    case: &Case<'_, '_>,
+    name: &str,
+    task: &Task,
+    summary: &str,
+    out: &mut Findings<'_>,
+) {
+    let node = task
+        .node
+        .as_ref()
+        .and_then(|id| case.ctx.node(id).ok()?)
+        .map_or("its node", |node| node.name.as_str());
+    let summary = format!(
+        "{summary} at its task {name}.{} on {node}, while another task serves it",
+        task.slot
+    );
+
+    let finding = report_at(case, name, summary, Fault::Own, out);
+    if let Some(remedy) = &mut finding.remedy {
+        remedy.steps.push(step!(
+            "paths/replace-odd-task",
+            Target::AnyManager,
+            service = name
+        ));
     }
 }
 
@@ -182,12 +224,7 @@ fn report_disagreement<'a>(
     // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
     if case.visit.sent.request.front.reply == Reply::Status(500)
         && let Some(backend) = behind
-        && let Some((client, _)) = backend.log_source
-        && (client.present_errors().next().is_some()
-            || client
-                .dependencies
-                .iter()
-                .any(|known| known.failure.is_some()))
+        && logs_errors(backend)
     {
         return report_application(
             case,
@@ -196,31 +233,46 @@ fn report_disagreement<'a>(
             out,
         );
     }
+
     let summary = format!("{summary} (its backend {} serves it)", working.host);
-    let finding = report_at(case, proxy.name, summary, false, out);
+    let finding = report_at(case, proxy.name, summary, Fault::Own, out);
     // The labels of a backend are settings of the proxy.
     if let Some(backend) = behind {
         finding.leads_to.push(Subject::workload(backend.name));
     }
 }
 
+fn logs_errors(workload: &ClientService<'_>) -> bool {
+    let Some((client, _)) = workload.log_source else {
+        return false;
+    };
+    client.present_errors().next().is_some()
+        || client
+            .dependencies
+            .iter()
+            .any(|dependency| dependency.failure.is_some())
+}
+
 /// Reports a request that succeeds slowly, at the workload on its route that has a reason to be slow.
 pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     let Some(proxy) = case.proxy() else { return };
-    let backends = named(case);
+    let backends = backend_workloads(case);
     let with_reason = backends
         .iter()
         .copied()
         .chain([proxy])
-        .find(|client_service| serving::lead(client_service, Symptom::Delay, case.ctx).is_reason);
+        .find(|client_service| {
+            serving::find_lead(client_service, Symptom::Delay, case.ctx).is_reason
+        });
     let first = with_reason.unwrap_or(if let [only] = backends[..] {
         only
     } else {
         proxy
     });
-    let last = serving::chain(first, Symptom::Delay, case.client_services, case.ctx)
+    let last = serving::follow_failure(first, Symptom::Delay, case.client_services, case.ctx)
         .pop()
         .unwrap_or(first);
+
     let summary = format!(
         "{} is slow: it {}",
         case.request_to(first.name),
@@ -229,25 +281,27 @@ pub(super) fn report_delay(case: &Case<'_, '_>, out: &mut Findings<'_>) {
     let finding = case
         .report(Subject::workload(last.name), summary, &[Request], out)
         .severity(Severity::Warning);
-    complete(finding, serving::lead(last, Symptom::Delay, case.ctx));
+    complete_with_lead(finding, serving::find_lead(last, Symptom::Delay, case.ctx));
 }
 
-/// A login has stopped our request, but the access log shows that the last one to get past it failed, and the application says why.
+/// If a login stopped our request, reports a 500 that the access log shows for the last request that passed the login.
 pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -> Option<()> {
-    let (request, proxy, ctx) = (case.visit.sent.request, case.proxy()?, case.ctx);
+    let request = case.visit.sent.request;
+    let proxy = case.proxy()?;
+    let ctx = case.ctx;
     if !case.visit.sent.is_typed || !request.is_stopped_at_login() {
         return None;
     }
+
     let backend = request
         .first_backends
         .first()
         .or(request.backends.first())?;
     let application =
         ClientService::failing_replica(Server::behind(&backend.host, proxy, ctx)?.name, ctx)?;
-    let (name, route) = (
-        application.name,
-        access::route(&ctx.interest.url.as_ref()?.path),
-    );
+    let name = application.name;
+    let route = access::route(&ctx.interest.url.as_ref()?.path);
+
     let logs = [proxy.log_source, application.log_source]
         .into_iter()
         .flatten()
@@ -258,18 +312,18 @@ pub(super) fn report_behind_login(case: &Case<'_, '_>, out: &mut Findings<'_>) -
     if last.status != 500 {
         return None;
     }
+
     let summary =
         format!("the last request for {route} that passed the login got HTTP 500 from {name}");
     let finding = case.report(Subject::workload(name), summary, &[Response], out);
-    complete(
+    complete_with_lead(
         finding.needs_service(name),
-        serving::lead(&application, Symptom::Error, ctx),
+        serving::find_lead(&application, Symptom::Error, ctx),
     );
     Some(())
 }
 
-/// The workloads behind the backends of the route.
-pub(super) fn named<'a, 'c>(case: &Case<'a, 'c>) -> Vec<&'c ClientService<'a>> {
+pub(super) fn backend_workloads<'a, 'c>(case: &Case<'a, 'c>) -> Vec<&'c ClientService<'a>> {
     let workload = |backend: &Backend| {
         case.client_service(Server::behind(&backend.host, case.proxy()?, case.ctx)?.name)
     };
@@ -284,53 +338,44 @@ pub(super) fn named<'a, 'c>(case: &Case<'a, 'c>) -> Vec<&'c ClientService<'a>> {
 
 /// Reports at the last workload behind this one whose log or limits show it to fail too.
 fn report_application(case: &Case<'_, '_>, name: &str, summary: String, out: &mut Findings<'_>) {
-    let chain = case
-        .client_service(name)
-        .map(|first| serving::chain(first, symptom(case), case.client_services, case.ctx));
+    let chain = case.client_service(name).map(|first| {
+        serving::follow_failure(first, symptom_of(case), case.client_services, case.ctx)
+    });
     match chain.unwrap_or_default()[..] {
         [_, .., last] => {
             let summary = format!("{summary}, and {name} depends on {}", last.name);
-            report_at(case, last.name, summary, true, out)
+            report_at(case, last.name, summary, Fault::MayBeRelayed, out)
                 .also_affects(Subject::workload(name))
                 .leads_to
                 .push(Subject::workload(name));
         }
         _ => {
-            report_at(case, name, summary, true, out);
+            report_at(case, name, summary, Fault::MayBeRelayed, out);
         }
     }
 }
 
-/// Reports the failure at one workload, with the best lead there. `may_relay` says that it may only pass on that of a server.
+/// Reports the failure at one workload, with the best lead there.
 fn report_at<'f>(
     case: &Case<'_, '_>,
     name: &str,
     summary: String,
-    may_relay: bool,
+    fault: Fault,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let (request, ctx, client_service) =
-        (case.visit.sent.request, case.ctx, case.client_service(name));
-    let mut asked = request.backends.iter().flat_map(|backend| &backend.tasks);
-    // A prompt answer shows that packets pass.
-    let may_lose_packets =
-        symptom(case) == Symptom::Delay || asked.any(|task| task.reply == Reply::Unreachable);
-    let shows: &[Condition] = match (
-        may_relay && !matches!(request.front.reply, Reply::Status(400..500)),
-        may_lose_packets,
-    ) {
-        (true, true) => &[Request, Response, Delivery],
-        (true, false) => &[Request, Response],
-        (false, true) => &[Request, Delivery],
-        (false, false) => &[Request],
-    };
-    let mut involved = client_service
-        .map(|client_service| serving::servers(client_service, ctx))
-        .unwrap_or_default();
-    involved.extend(
-        client_service
-            .and_then(|client_service| Some(Server::of(client_service.service?, &[], ctx))),
-    );
+    let ctx = case.ctx;
+    let client_service = case.client_service(name);
+    let mut involved = Vec::new();
+    if let Some(workload) = client_service {
+        involved = serving::servers(workload, ctx);
+        involved.extend(
+            workload
+                .service
+                .map(|service| Server::of(service, &[], ctx)),
+        );
+    }
+
+    let shows = broken_conditions(case, fault);
     let finding = case
         .report(Subject::workload(name), summary, shows, out)
         .needs_service(name);
@@ -342,19 +387,52 @@ fn report_at<'f>(
         nodes.chain([case.visit.node.clone()]),
     ));
 
-    for (host, loss) in lost_packet::losses(ctx) {
-        let is_involved = matches!(&loss.end, Namespace::Task { service, .. } if involved.iter().any(|server| server.name == service));
-        let lost = lost_packet::lead(host, loss, ctx);
-        if may_lose_packets && is_involved && lost.is_reason {
-            complete(finding.with_all(lost_packet::evidence(host, loss)), lost);
+    for (host, loss) in lost_packet::all_losses(ctx) {
+        let is_involved = match &loss.end {
+            Namespace::Task { service, .. } => involved.iter().any(|server| server.name == service),
+            _ => false,
+        };
+        let lost = lost_packet::explain_loss(host, loss, ctx);
+        if may_lose_packets(case) && is_involved && lost.is_reason {
+            complete_with_lead(
+                finding.with_all(lost_packet::path_evidence(host, loss)),
+                lost,
+            );
             return finding;
         }
     }
-    let Some(client_service) = client_service.or(case.proxy()) else {
-        return finding;
-    };
-    let mut lead = serving::lead(client_service, symptom(case), ctx);
-    // The proxy itself goes wrong, and its config is new.
+
+    if let Some(workload) = client_service.or(case.proxy()) {
+        complete_with_lead(finding, lead_at_workload(case, workload));
+    }
+    finding
+}
+
+/// A prompt answer shows that packets pass.
+fn may_lose_packets(case: &Case<'_, '_>) -> bool {
+    let backends = &case.visit.sent.request.backends;
+    let mut exchanges = backends.iter().flat_map(|backend| &backend.tasks);
+    symptom_of(case) == Symptom::Delay
+        || exchanges.any(|exchange| exchange.reply == Reply::Unreachable)
+}
+
+fn broken_conditions(case: &Case<'_, '_>, fault: Fault) -> &'static [Condition] {
+    let is_client_error = matches!(case.visit.sent.request.front.reply, Reply::Status(400..500));
+    let may_be_relayed = fault == Fault::MayBeRelayed && !is_client_error;
+    match (may_be_relayed, may_lose_packets(case)) {
+        (true, true) => &[Request, Response, Delivery],
+        (true, false) => &[Request, Response],
+        (false, true) => &[Request, Delivery],
+        (false, false) => &[Request],
+    }
+}
+
+fn lead_at_workload<'a>(case: &Case<'a, '_>, client_service: &ClientService<'a>) -> Hypothesis {
+    let ctx = case.ctx;
+    let request = case.visit.sent.request;
+    let mut lead = serving::find_lead(client_service, symptom_of(case), ctx);
+
+    // If the proxy itself fails for no known reason and has a new config, roll that config back.
     if let Some(proxy) = client_service
         .service
         .filter(|service| Some(service.name.as_str()) == case.visit.workload)
@@ -365,8 +443,7 @@ fn report_at<'f>(
     {
         lead.remedy = roll_back(proxy);
     }
-    complete(finding, lead);
-    finding
+    lead
 }
 
 /// The limit that keeps a workload from listening. One that listens somewhere else has another reason to refuse a request.
@@ -374,10 +451,9 @@ fn blocking_limit(case: &Case<'_, '_>, name: &str, answer: &Exchange) -> Option<
     let inside = case
         .client_service(name)
         .and_then(|client_service| client_service.container);
-    match (
-        answer.reply,
-        inside.and_then(|(task, _)| deaf(&task.listeners, &[answer.addr.ip()], answer.addr.port())),
-    ) {
+    let mismatch =
+        inside.and_then(|(task, _)| deaf(&task.listeners, &[answer.addr.ip()], answer.addr.port()));
+    match (answer.reply, mismatch) {
         (Reply::Refused, Some(ListenerMismatch::Silent) | None) => {
             serving::blocking_limit(name, case.ctx)
         }
@@ -385,7 +461,7 @@ fn blocking_limit(case: &Case<'_, '_>, name: &str, answer: &Exchange) -> Option<
     }
 }
 
-fn symptom(case: &Case<'_, '_>) -> Symptom {
+fn symptom_of(case: &Case<'_, '_>) -> Symptom {
     let front = &case.visit.sent.request.front;
     if front.is_slow() || front.reply == Reply::Status(504) {
         Symptom::Delay

@@ -1,59 +1,18 @@
 //! A public address that does not lead to the site: a wrong DNS record, a router, or IPv6.
 
 use super::{Case, entrance};
+use std::net::IpAddr;
+use swarm_facts::connection::request::Exchange;
 use swarm_model::requests::{PublicOutcome, describe};
-use swarm_model::{Condition, Confidence, Findings, Severity, Target};
+use swarm_model::{Condition, Confidence, Findings, Remedy, Severity, Target};
 
 pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
-    let (visit, host, server) = (case.visit, case.visit.host(), case.visit.server());
+    let visit = case.visit;
     for (exchange, outcome) in visit.public() {
-        let (addr, port) = (exchange.addr.ip(), exchange.addr.port());
-        let place = if host == addr.to_string() {
-            format!("at {addr}")
-        } else {
-            format!("{host} resolves to {addr}, where")
+        let Some((summary, remedy)) = explain_outcome(case, exchange, &outcome) else {
+            continue;
         };
-        let entrance = visit.sent.request.front.addr;
-        let mut remedy = remedy!(
-            "paths/point-name-at-swarm",
-            Target::AnyManager,
-            host,
-            addr,
-            port,
-            entrance
-        );
-        let is_of_node = case
-            .ctx
-            .snapshot
-            .hosts
-            .iter()
-            .flat_map(|node| node.interfaces.items())
-            .any(|own| own.holds(addr));
-        let summary = match outcome {
-            PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::FallsBack => {
-                continue;
-            }
-            PublicOutcome::Fails if addr.is_ipv6() && is_of_node && entrance::is_in_mesh(case) => {
-                remedy = remedy!("network/connect-over-ipv4", &visit.node);
-                format!(
-                    "{place} the request {}, because the routing mesh forwards only IPv4",
-                    describe(exchange)
-                )
-            }
-            PublicOutcome::Fails if exchange.is_redirect() => {
-                remedy = remedy!("paths/end-redirect-loop", Target::AnyManager, host);
-                format!("{place} the request is redirected in a circle")
-            }
-            PublicOutcome::Fails | PublicOutcome::NotFromInside => {
-                format!(
-                    "{place} the request {}, although {server} answers at {entrance}",
-                    describe(exchange)
-                )
-            }
-            PublicOutcome::OtherPage => {
-                format!("{place} another page is served than that of {server} at {entrance}")
-            }
-        };
+
         let finding = case
             .report(
                 visit.subject(),
@@ -68,4 +27,67 @@ pub(super) fn report(case: &Case<'_, '_>, out: &mut Findings<'_>) {
                 .confidence(Confidence::Medium);
         }
     }
+}
+
+/// Returns the summary and the remedy, or `None` if the outcome shows no problem.
+fn explain_outcome(
+    case: &Case<'_, '_>,
+    exchange: &Exchange,
+    outcome: &PublicOutcome,
+) -> Option<(String, Remedy)> {
+    let visit = case.visit;
+    let host = visit.host();
+    let server = visit.server();
+    let entrance = visit.sent.request.front.addr;
+    let addr = exchange.addr.ip();
+    let port = exchange.addr.port();
+
+    let place = if host == addr.to_string() {
+        format!("at {addr}")
+    } else {
+        format!("{host} resolves to {addr}, where")
+    };
+    let point_at_swarm = remedy!(
+        "paths/point-name-at-swarm",
+        Target::AnyManager,
+        host,
+        addr,
+        port,
+        entrance
+    );
+    let is_ipv6_of_node = is_node_address(case, addr) && addr.is_ipv6();
+
+    match outcome {
+        PublicOutcome::Serves | PublicOutcome::Inconclusive | PublicOutcome::FallsBack => None,
+        PublicOutcome::Fails if is_ipv6_of_node && entrance::is_in_mesh(case) => Some((
+            format!(
+                "{place} the request {}, because the routing mesh forwards only IPv4",
+                describe(exchange)
+            ),
+            remedy!("network/connect-over-ipv4", &visit.node),
+        )),
+        PublicOutcome::Fails if exchange.is_redirect() => Some((
+            format!("{place} the request is redirected in a circle"),
+            remedy!("paths/end-redirect-loop", Target::AnyManager, host),
+        )),
+        PublicOutcome::Fails | PublicOutcome::NotFromInside => Some((
+            format!(
+                "{place} the request {}, although {server} answers at {entrance}",
+                describe(exchange)
+            ),
+            point_at_swarm,
+        )),
+        PublicOutcome::OtherPage => Some((
+            format!("{place} another page is served than that of {server} at {entrance}"),
+            point_at_swarm,
+        )),
+    }
+}
+
+fn is_node_address(case: &Case<'_, '_>, addr: IpAddr) -> bool {
+    let hosts = &case.ctx.snapshot.hosts;
+    hosts
+        .iter()
+        .flat_map(|host| host.interfaces.items())
+        .any(|interface| interface.holds(addr))
 }

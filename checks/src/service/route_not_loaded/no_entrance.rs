@@ -1,6 +1,6 @@
-//! Sites that the labels of a service declare, or declared before its last update, and that no request can get to.
+//! Finds sites that no request can reach: their proxy publishes no port, or the last update removed their labels.
 
-use crate::service::traefik_proxy::Traefik;
+use crate::service::traefik::proxy::Traefik;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::connection::traefik_rule;
 use swarm_facts::service::Service;
@@ -35,7 +35,7 @@ pub(super) fn report_all(
     let mut served: BTreeSet<&str> = running()
         .flat_map(|service| declared_sites(&service.labels))
         .collect();
-    // Labels on containers are in the wrong place, and their sites need an entrance all the same.
+    // Container labels are the wrong place for a route, but their sites still need an entrance.
     let mut wanted = served.clone();
     wanted.extend(running().flat_map(|service| declared_sites(&service.container_labels)));
     report_closed_proxy(&wanted, services, ctx, out);
@@ -82,7 +82,8 @@ fn report_dropped_sites(
         return;
     }
 
-    let (name, sites) = (&service.name, join_names(&lost));
+    let name = &service.name;
+    let sites = join_names(&lost);
     let summary = format!("the last update of {name} removed the only route for {sites}");
     let shown = format!(
         "{name}: PreviousSpec has the labels {}",
@@ -98,23 +99,24 @@ fn report_dropped_sites(
         flags.join(" "),
     );
 
-    // Nobody releases a new image of a service in order to leave it without any client.
+    // A release of a new image is hardly meant to leave the service without any client.
     let is_release = service.previous_image.as_ref() != Some(&service.image);
     let is_unreachable = service.ports.is_empty() && !has_clients(service, ctx);
 
-    out.report(service, summary, Evidence::value(services, shown))
-        .severity(if is_release && is_unreachable {
-            Severity::Error
-        } else {
-            Severity::Warning
-        })
+    let severity = if is_release && is_unreachable {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+    let finding = out.report(service, summary, Evidence::value(services, shown));
+    finding
+        .severity(severity)
         .confidence(Confidence::Medium)
-        .remedy(remedy!("service/restore-routes", Target::AnyManager, service = name).then([step]))
-        .leads_to
-        .push(service.into());
+        .remedy(remedy!("service/restore-routes", Target::AnyManager, service = name).then([step]));
+    finding.leads_to.push(service.into());
 }
 
-/// Sites are declared, and the only Traefik publishes no port. A tunnel may still lead to it.
+/// Reports the only Traefik if sites are declared and it publishes no port. This is a warning, because a tunnel may lead to it.
 fn report_closed_proxy(
     sites: &BTreeSet<&str>,
     services: &Sourced<Vec<Service>>,
@@ -125,6 +127,7 @@ fn report_closed_proxy(
     else {
         return;
     };
+
     let is_on_host = proxy
         .networks
         .iter()
@@ -132,12 +135,8 @@ fn report_closed_proxy(
     let has_tunnel = services
         .iter()
         .any(|service| service.image.contains("cloudflared"));
-    if sites.is_empty()
-        || !proxy.ports.is_empty()
-        || is_on_host
-        || has_tunnel
-        || has_clients(proxy, ctx)
-    {
+    let has_entrance = !proxy.ports.is_empty() || is_on_host || has_tunnel;
+    if sites.is_empty() || has_entrance || has_clients(proxy, ctx) {
         return;
     }
 
@@ -176,7 +175,7 @@ fn declared_sites(labels: &Labels) -> BTreeSet<&str> {
     for (key, value) in labels {
         if key.starts_with("traefik.http.routers.") && key.ends_with(".rule") {
             sites.extend(traefik_rule::values(value, "Host"));
-        } else if key == "caddy" || key.starts_with("caddy_") && !key.contains('.') {
+        } else if key == "caddy" || (key.starts_with("caddy_") && !key.contains('.')) {
             let addresses = value
                 .split([' ', ','])
                 .filter(|address| address.contains('.'));

@@ -1,6 +1,6 @@
 //! A route that Traefik does not serve, although it logs no error about it.
 
-use super::{declaration, report};
+use super::{describe_declaration, report};
 use std::collections::BTreeSet;
 use swarm_facts::connection::routes::{Obstacle, Route, RouteTable};
 use swarm_model::paths::{ClientService, place_of, workload_of};
@@ -43,14 +43,16 @@ fn report_unhealthy<'a>(
         "the container {name} is unhealthy, and Traefik sends no requests to such a container"
     );
     let finding = out.report(Subject::workload(name), summary, proxy.evidence(state));
+
     let output =
         ClientService::called(name, ctx).and_then(|backend| backend.container?.0.health.as_ref());
     if let Some(output) = output {
         finding.with(proxy.evidence(format!("the last health check of {name} wrote: {output}")));
     }
+
     finding.leads_to.push(Subject::workload(name));
     finding
-        .with(proxy.evidence(declaration(route)))
+        .with(proxy.evidence(describe_declaration(route)))
         .remedy(remedy!(
             "paths/pass-container-health-check",
             proxy.node(),
@@ -75,6 +77,7 @@ fn report_wildcard<'a>(
     } else {
         format!("^[^.]+{}$", domain.replace('.', "\\."))
     };
+
     let summary = format!(
         "{} does not route {route} to {name} because a wildcard in Host needs Traefik 3.7",
         proxy.name
@@ -87,7 +90,8 @@ fn report_wildcard<'a>(
         pattern
     );
     let finding = report(route, summary, remedy, proxy, ctx, out);
-    // The backend is reached under another name, and the wildcard may only be there for a certificate.
+
+    // If another route serves the same backend, the wildcard may be there only for a certificate.
     if table
         .routes
         .iter()

@@ -1,6 +1,6 @@
-//! A route at the port of https that takes only plain HTTP.
+//! Finds routes on the HTTPS port that accept only plain HTTP.
 
-use super::{declaration, is_due, report};
+use super::{Absence, assess_absence, describe_declaration, report};
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_facts::connection::{FileLine, Proxy};
 use swarm_model::paths::{ClientService, edit, place_of};
@@ -18,11 +18,12 @@ pub(super) fn report_all<'a>(
         .iter()
         .filter(|route| lacks_tls(route, table, proxy))
     {
-        if is_due(route, proxy, ctx).is_some() {
+        if !matches!(assess_absence(route, proxy, ctx), Absence::Expected) {
             report_router(route, proxy, ctx, out);
         }
     }
-    if let Some((route, listen)) = plain_listen(table, proxy) {
+
+    if let Some((route, listen)) = find_listen_without_ssl(table, proxy) {
         let FileLine { path, line, .. } = &listen;
         let summary = format!(
             "{} speaks plain HTTP on port 443 because `listen 443` lacks ssl in line {line} of {path}",
@@ -33,14 +34,14 @@ pub(super) fn report_all<'a>(
         out.report(
             Subject::workload(proxy.name),
             summary,
-            proxy.evidence(declaration(route)),
+            proxy.evidence(describe_declaration(route)),
         )
         .remedy(remedy);
     }
 }
 
-/// The directive of nginx that lacks `ssl`. One server that has it turns TLS on for all at that port.
-fn plain_listen<'a>(
+/// Finds the `listen 443` of nginx that lacks `ssl`. If any server has `ssl`, TLS is on for all servers on that port.
+fn find_listen_without_ssl<'a>(
     table: &'a RouteTable,
     proxy: &ClientService<'_>,
 ) -> Option<(&'a Route, FileLine)> {
@@ -51,23 +52,24 @@ fn plain_listen<'a>(
     if has_tls || table.unread.is_some() || !proxy.published().contains(&(443, 443)) {
         return None;
     }
-    table
-        .routes
-        .iter()
-        .filter(|route| route.is_loaded != Some(false))
-        .find_map(|route| {
-            Some((
-                route,
-                FileLine {
-                    line: route.plain_listen_line?,
-                    written: "443".into(),
-                    ..route.file.clone()?
-                },
-            ))
-        })
+
+    for route in &table.routes {
+        if route.is_loaded != Some(false)
+            && let Some(line) = route.plain_listen_line
+            && let Some(file) = &route.file
+        {
+            let listen = FileLine {
+                line,
+                written: "443".into(),
+                ..file.clone()
+            };
+            return Some((route, listen));
+        }
+    }
+    None
 }
 
-/// Whether a router of Traefik is only at the port of https, and takes only plain HTTP there.
+/// Whether a Traefik router is bound only to the HTTPS port, and no router serves its site with TLS.
 fn lacks_tls(route: &Route, table: &RouteTable, proxy: &ClientService<'_>) -> bool {
     let [port] = route.ports[..] else {
         return false;
@@ -93,42 +95,46 @@ fn report_router<'a>(
         "{} answers 404 for https://{route} because the router {router} has no tls key",
         proxy.name
     );
-    let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
-    let service = route
-        .owner
-        .as_ref()
-        .and_then(|name| ctx.service_meant(name))
-        .filter(|service| service.labels.contains_key(&label("rule")));
-    let (site, command) = match (
-        service,
-        route
-            .file
-            .as_ref()
-            .and_then(|file| Some((file.line, file.source.as_ref()?))),
-    ) {
-        (Some(service), _) => (
-            Target::AnyManager,
-            Some(update_command(
-                format!("--label-add {}", shell_quote(&label("tls=true"))),
-                &service.name,
-            )),
-        ),
-        (None, Some((line @ 1.., source)))
-            if proxy.routing().is_some_and(RouteTable::watches_folder) =>
-        {
-            let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
-            (
-                proxy.node(),
-                Some(format!(
-                    "sed -i {} {}",
-                    shell_quote(&script),
-                    shell_quote(source)
-                )),
-            )
-        }
-        _ => (proxy.node(), None),
-    };
-    let remedy =
-        remedy!("paths/add-router-tls", site, route, place = place_of(route)).running(command);
+    let (target, command) = command_to_add_tls(router, route, proxy, ctx);
+    let remedy = remedy!(
+        "paths/add-router-tls",
+        target,
+        route,
+        place = place_of(route)
+    )
+    .running(command);
     report(route, summary, remedy, proxy, ctx, out);
+}
+
+/// There is a command only if the router comes from a service label, or from a file that Traefik watches.
+fn command_to_add_tls(
+    router: &str,
+    route: &Route,
+    proxy: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> (Target, Option<String>) {
+    let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
+    if let Some(owner) = &route.owner
+        && let Some(service) = ctx.service_meant(owner)
+        && service.labels.contains_key(&label("rule"))
+    {
+        let option = format!("--label-add {}", shell_quote(&label("tls=true")));
+        return (
+            Target::AnyManager,
+            Some(update_command(option, &service.name)),
+        );
+    }
+
+    if let Some(FileLine {
+        line: line @ 1..,
+        source: Some(source),
+        ..
+    }) = &route.file
+        && proxy.routing().is_some_and(RouteTable::watches_folder)
+    {
+        let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
+        let command = format!("sed -i {} {}", shell_quote(&script), shell_quote(source));
+        return (proxy.node(), Some(command));
+    }
+    (proxy.node(), None)
 }

@@ -7,12 +7,11 @@ use swarm_model::CheckContext;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::paths::{ClientService, Server};
 
-/// Through how many services a failure is followed.
-const LONGEST: usize = 5;
+const MAX_CHAIN_LENGTH: usize = 5;
 /// The age up to which a failure in a log may belong to the request.
 pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
-/// The other services that one connects to.
+/// The other services that a workload connects to, each once.
 pub fn servers<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
     for server in client_service
@@ -29,35 +28,39 @@ pub fn servers<'a>(client_service: &ClientService<'a>, ctx: &CheckContext<'a>) -
     servers
 }
 
-/// A service, and behind it each next one that is seen to fail too.
-pub fn chain<'a, 'c>(
+/// Starts at `first`, and follows its connections for as long as the next server fails too.
+pub fn follow_failure<'a, 'c>(
     first: &'c ClientService<'a>,
     symptom: Symptom,
     client_services: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Vec<&'c ClientService<'a>> {
-    let (mut chain, mut last) = (vec![first], first);
-    while chain.len() < LONGEST {
-        let behind = servers(last, ctx).into_iter().filter_map(|server| {
+    let mut chain = vec![first];
+    let mut last = first;
+    while chain.len() < MAX_CHAIN_LENGTH {
+        let candidates = servers(last, ctx).into_iter().filter_map(|server| {
             client_services
                 .iter()
                 .find(|client_service| client_service.name == server.name)
         });
-        let mut new = behind.filter(|server| chain.iter().all(|passed| passed.name != server.name));
-        // A proxy in front of this service only repeats its failures.
-        let calls_back = |server: &ClientService<'a>| {
-            servers(server, ctx)
-                .iter()
-                .any(|called| called.name == last.name)
-        };
-        let Some(next) = new.find(|server| !calls_back(server) && is_failing(server, symptom, ctx))
-        else {
+        let next = candidates
+            .filter(|server| chain.iter().all(|visited| visited.name != server.name))
+            // A server that calls back is a proxy in front of this service, and only repeats its failures.
+            .filter(|server| !connects_to(server, last.name, ctx))
+            .find(|server| is_failing(server, symptom, ctx));
+        let Some(next) = next else {
             break;
         };
         chain.push(next);
         last = next;
     }
     chain
+}
+
+fn connects_to<'a>(client: &ClientService<'a>, name: &str, ctx: &CheckContext<'a>) -> bool {
+    servers(client, ctx)
+        .iter()
+        .any(|server| server.name == name)
 }
 
 fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'_>) -> bool {
@@ -69,16 +72,19 @@ fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'
     {
         return true;
     }
-    // A database also logs the errors of its clients.
+
+    // A database also logs the errors of its clients, so its log does not show that it fails.
     let is_database = server
         .service
         .is_some_and(|service| is_stateful(&service.image));
-    if is_database {
-        return false;
-    }
+    !is_database && logs_recent_failure(server, ctx)
+}
+
+fn logs_recent_failure(server: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
     let Some((client, _)) = server.log_source else {
         return false;
     };
+
     let failed_requests = client
         .requests
         .iter()
@@ -88,6 +94,7 @@ fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'
         .dependencies
         .iter()
         .filter_map(|known| Some(known.failure.as_ref()?.at));
+
     client.present_errors().next().is_some()
         || failed_requests
             .chain(failed_connections)

@@ -3,39 +3,46 @@
 use super::Hypothesis;
 use swarm_facts::connection::access::Requests;
 use swarm_facts::{SignedDuration, TaskState};
-use swarm_model::paths::{Server, client_services};
+use swarm_model::paths::{ClientService, Server, client_services};
 use swarm_model::{CheckContext, Target};
 
-/// Fewer requests in a second overload no server.
+/// Requests per second. A lower rate overloads no server.
 const MIN_RATE: f64 = 2.0;
 const MIN_REQUESTS: u32 = 20;
 /// A client that has run for longer is part of the usual load.
 const MAX_CLIENT_AGE: SignedDuration = SignedDuration::from_mins(30);
 
 /// Looks for such a client in the access logs of the proxies in front of a server.
-pub(super) fn flood(server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
-    client_services(ctx, |_, _| ()).iter().find_map(|proxy| {
-        let backend = |requests: &Requests| {
-            Some(Server::behind(proxy.only_backend(&requests.route)?, proxy, ctx)?.name)
+pub(super) fn find_flooding_client(server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+    for proxy in &client_services(ctx, |_, _| ()) {
+        let Some((log, _)) = proxy.log_source else {
+            continue;
         };
-        let mut routes = proxy
-            .log_source?
-            .0
-            .requests
-            .iter()
-            .filter(|requests| backend(requests) == Some(server));
-        routes.find_map(|requests| new_client(requests, server, ctx))
-    })
+        for requests in &log.requests {
+            if backend_of(requests, proxy, ctx) == Some(server)
+                && let Some(lead) = blame_sender(requests, server, ctx)
+            {
+                return Some(lead);
+            }
+        }
+    }
+    None
 }
 
-fn new_client(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+fn backend_of<'a>(
+    requests: &Requests,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a str> {
+    let host = proxy.only_backend(&requests.route)?;
+    Some(Server::behind(host, proxy, ctx)?.name)
+}
+
+fn blame_sender(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
     let (addr, count) = requests.senders.first_key_value()?;
-    let rate = f64::from(*count)
-        / requests
-            .at?
-            .duration_since(requests.since?)
-            .as_secs_f64()
-            .max(1.0);
+    let period = requests.at?.duration_since(requests.since?);
+    let rate = f64::from(*count) / period.as_secs_f64().max(1.0);
+
     let task = ctx
         .snapshot
         .tasks
@@ -47,14 +54,14 @@ fn new_client(requests: &Requests, server: &str, ctx: &CheckContext<'_>) -> Opti
         .known_services()
         .iter()
         .find(|service| service.id == task.service && service.ports.is_empty())?;
+
     let age = ctx.age_of(client.updated);
-    if *count < MIN_REQUESTS
-        || rate < MIN_RATE
-        || age > MAX_CLIENT_AGE
-        || client.updated <= ctx.service_meant(server)?.updated
-    {
+    let is_flood = *count >= MIN_REQUESTS && rate >= MIN_RATE;
+    let is_new = age <= MAX_CLIENT_AGE && client.updated > ctx.service_meant(server)?.updated;
+    if !is_flood || !is_new {
         return None;
     }
+
     let clause = format!(
         "; {}, deployed {} s ago, sent {count} of the last {} requests ({rate:.0} a second)",
         client.name,

@@ -7,68 +7,32 @@ use swarm_model::phrase::bytes;
 use swarm_model::tasks::usage::{blocking_gauge, usage_of};
 use swarm_model::{CheckContext, Remedy, ServiceChange, Step, Target, shell_quote};
 
-/// A stopped process or a limit that fits the symptom, or the error of the C library that the program logs.
-pub(super) fn lead(
+/// The size of /dev/shm in a container, unless it is configured.
+const DEFAULT_SHM_BYTES: u64 = 64 << 20;
+
+/// Finds a stopped process, or a limit that fits the symptom or the error that the program logs.
+pub(super) fn find_limit(
     name: &str,
     symptom: Symptom,
     error: Option<&str>,
     ctx: &CheckContext<'_>,
 ) -> Option<Hypothesis> {
-    if let Some((node, usage)) = usage_of(name, ctx)
-        .find(|(_, usage)| symptom == Symptom::Delay && !usage.stopped.is_empty())
+    if symptom == Symptom::Delay
+        && let Some(lead) = find_stopped_processes(name, ctx)
     {
-        let pids = usage
-            .stopped
-            .iter()
-            .map(u32::to_string)
-            .collect::<Vec<_>>()
-            .join(" ");
-        let remedy = remedy!("service/unpause", node, name).running([format!("kill -CONT {pids}")]);
-        return Some(Hypothesis::reason(
-            format!(" because a signal has stopped processes of {name} on {node}"),
-            remedy,
-        ));
+        return Some(lead);
     }
-    let logs = |words: &str| error.is_some_and(|error| error.to_ascii_lowercase().contains(words));
-    let fits = |gauge: &&Gauge| match gauge.resource {
-        Resource::Cpu => symptom == Symptom::Delay && gauge.was_reached(),
-        Resource::Files => gauge.is_reached() || logs("too many open files"),
-        // A program removes the file that did not fit. Each container has 64 MiB of /dev/shm, so that alone says nothing.
-        Resource::Space(ref path) => {
-            gauge.is_reached()
-                || logs("no space left")
-                    && (gauge.limit < 64 << 20 || logs(path) || logs("shared memory"))
-        }
-        // These counters have no time, so an error about something else comes first.
-        Resource::Memory => {
-            gauge.was_reached()
-                && (error.is_none() || logs("kill") || logs("signal 9") || logs("memory"))
-        }
-        Resource::Processes => {
-            gauge.was_reached()
-                && (error.is_none()
-                    || logs("thread")
-                    || logs("fork")
-                    || logs("temporarily unavailable"))
-        }
-    };
+
+    // Prefer a limit that is reached right now, and then the lowest one.
     let gauge = usage_of(name, ctx)
         .flat_map(|(_, usage)| &usage.gauges)
-        .filter(fits)
+        .filter(|gauge| explains_failure(gauge, symptom, error))
         .min_by_key(|gauge| (!gauge.is_reached(), gauge.limit))?;
-    let mut lead = Hypothesis::reason(
-        format!(" because {name} {}", state(gauge)),
-        raise(name, gauge),
-    );
+    let mut lead = blame_limit(name, gauge);
     if !gauge.was_reached() {
         lead.remedy = lead.remedy.on_claim();
     }
-    let is_idle = |usage: &Usage| {
-        usage
-            .gauges
-            .iter()
-            .any(|own| own.resource == Resource::Cpu && own.hits == 0 && own.used < 25)
-    };
+
     if gauge.resource == Resource::Cpu && usage_of(name, ctx).any(|(_, usage)| is_idle(usage)) {
         lead.clause +=
             " in one task while another is idle, so its clients do not spread their requests";
@@ -76,17 +40,62 @@ pub(super) fn lead(
     Some(lead)
 }
 
-/// A limit that has killed the program, or that leaves it too little CPU time to start.
-pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
-    let gauge = blocking_gauge(name, ctx)?;
+fn find_stopped_processes(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+    let (node, usage) = usage_of(name, ctx).find(|(_, usage)| !usage.stopped.is_empty())?;
+    let pids: Vec<String> = usage.stopped.iter().map(u32::to_string).collect();
+    let pids = pids.join(" ");
+
     Some(Hypothesis::reason(
-        format!(" because {name} {}", state(gauge)),
-        raise(name, gauge),
+        format!(" because a signal has stopped processes of {name} on {node}"),
+        remedy!("service/unpause", node, name).running([format!("kill -CONT {pids}")]),
     ))
 }
 
-/// As it follows the name of the service.
-pub(in crate::service) fn state(gauge: &Gauge) -> String {
+fn explains_failure(gauge: &Gauge, symptom: Symptom, error: Option<&str>) -> bool {
+    let logs = |words: &str| error.is_some_and(|error| error.to_ascii_lowercase().contains(words));
+    match &gauge.resource {
+        Resource::Cpu => symptom == Symptom::Delay && gauge.was_reached(),
+        Resource::Files => gauge.is_reached() || logs("too many open files"),
+        // A program removes the file that did not fit, so the tmpfs may have room again. But every container has a /dev/shm,
+        // so the error counts only if it names the tmpfs, or if the tmpfs is unusually small.
+        Resource::Space(path) => {
+            let is_likely_place =
+                gauge.limit < DEFAULT_SHM_BYTES || logs(path) || logs("shared memory");
+            gauge.is_reached() || (logs("no space left") && is_likely_place)
+        }
+        // These two counters do not say when the limit was hit, so an error about something else overrules them.
+        Resource::Memory => {
+            let is_logged = logs("kill") || logs("signal 9") || logs("memory");
+            gauge.was_reached() && (error.is_none() || is_logged)
+        }
+        Resource::Processes => {
+            let is_logged = logs("thread") || logs("fork") || logs("temporarily unavailable");
+            gauge.was_reached() && (error.is_none() || is_logged)
+        }
+    }
+}
+
+fn is_idle(usage: &Usage) -> bool {
+    usage
+        .gauges
+        .iter()
+        .any(|gauge| gauge.resource == Resource::Cpu && gauge.hits == 0 && gauge.used < 25)
+}
+
+fn blame_limit(name: &str, gauge: &Gauge) -> Hypothesis {
+    Hypothesis::reason(
+        format!(" because {name} {}", describe_reached_limit(gauge)),
+        raise_limit(name, gauge),
+    )
+}
+
+/// A limit that has killed the program, or that leaves it too little CPU time to start.
+pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+    blocking_gauge(name, ctx).map(|gauge| blame_limit(name, gauge))
+}
+
+/// Completes a sentence that begins with the name of the service.
+pub(in crate::service) fn describe_reached_limit(gauge: &Gauge) -> String {
     let limit = gauge.limit;
     match &gauge.resource {
         Resource::Cpu => format!("is throttled at its CPU limit of {}", limit as f64 / 1000.0),
@@ -102,8 +111,8 @@ pub(in crate::service) fn state(gauge: &Gauge) -> String {
     }
 }
 
-/// The measurement.
-pub fn describe(gauge: &Gauge) -> String {
+/// Describes the measured use and the limit.
+pub fn describe_gauge(gauge: &Gauge) -> String {
     let Gauge {
         used, limit, hits, ..
     } = *gauge;
@@ -121,12 +130,13 @@ pub fn describe(gauge: &Gauge) -> String {
     }
 }
 
-pub(in crate::service) fn raise(name: &str, gauge: &Gauge) -> Remedy {
+pub(in crate::service) fn raise_limit(name: &str, gauge: &Gauge) -> Remedy {
     let doubled = |at_least: u64| gauge.limit.saturating_mul(2).max(at_least);
     let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
     let set = |change| Step::update(name, text, [change]).by_hand();
+
     let (what, step) = match &gauge.resource {
-        // A limit above the number of CPUs of the node would be rejected.
+        // A limit above the node's number of CPUs would be rejected. So raise it to one CPU, or remove it with 0.
         Resource::Cpu => (
             "CPU time",
             set(ServiceChange::CpuLimit(u8::from(gauge.limit < 1000))),

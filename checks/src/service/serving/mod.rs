@@ -1,8 +1,11 @@
-//! Why a service that runs does not serve its requests. `service/requests-failing` and `service/request-failed` share this.
+//! Finds out why a running service does not serve its requests, for `service/requests-failing` and `service/request-failed`.
+//!
+//! [`follow_failure`] follows a failure to the last service that fails. [`find_lead`] then returns the best [`Hypothesis`] for that service.
 
 mod chain;
 mod flood;
 mod limits;
+pub mod lost_packet;
 mod named_setting;
 mod overload;
 mod relayed;
@@ -10,16 +13,17 @@ mod route;
 mod setting;
 mod waiting;
 
-pub use chain::{chain, servers};
-pub use limits::{blocking_limit, describe as describe_gauge};
-pub(super) use limits::{raise, state};
+pub use chain::{follow_failure, servers};
+pub use limits::{blocking_limit, describe_gauge};
+pub(super) use limits::{describe_reached_limit, raise_limit};
 pub(super) use named_setting::{name_port_setting, name_quoted_setting};
-pub use overload::overload;
+pub use overload::find_overload;
 pub(super) use relayed::Relayed;
 pub use route::{scaled_down, unrouted};
-pub(super) use setting::quoted_by;
+pub(super) use setting::find_quoted_setting;
 
-use super::reasons::reason;
+use super::reasons::find_reason;
+use setting::Suspect;
 use swarm_catalogue::claim::Writer;
 use swarm_facts::service::{Service, base_name};
 use swarm_model::paths::ClientService;
@@ -29,22 +33,20 @@ use swarm_model::tasks::exit_output::{Explained, explained, is_error};
 use swarm_model::tasks::last_update::main_edits;
 use swarm_model::tasks::usage::usage_of;
 use swarm_model::{CheckContext, Confidence, Depth, Effect, Finding, Remedy, Target};
-use waiting::{timing_out, waiting};
+use waiting::{describe_open_connections, describe_timeouts};
 
 /// How requests fail.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Symptom {
-    /// With an error.
     Error,
     /// They are slow, or get no answer.
     Delay,
 }
 
-/// What points to the reason.
+/// A possible reason for a failure.
 pub struct Hypothesis {
-    /// As it follows the symptom, with the punctuation before it.
+    /// The text to append to the symptom, with its leading punctuation.
     pub clause: String,
-    /// What to do about it.
     pub remedy: Remedy,
     /// Whether it is more than a hint.
     pub is_reason: bool,
@@ -72,27 +74,40 @@ impl Hypothesis {
         finding.confidence(Confidence::Medium).remedy(self.remedy);
     }
 
-    /// Adds what a recent update of the service changed. The rollback comes first only if `is_tied`: an update may just as well have
-    /// been the repair of something else.
+    /// Names a recent update of the service, and offers a rollback as the last step.
+    pub(super) fn mentioning_update(
+        self,
+        service: Option<&Service>,
+        ctx: &CheckContext<'_>,
+    ) -> Self {
+        let is_update_the_cause = false;
+        self.with_update(service, is_update_the_cause, ctx)
+    }
+
+    /// Names a recent update of the service. The rollback replaces the remedy only if the update is known to be the cause,
+    /// because an update may just as well have repaired something else.
     pub fn with_update(
         mut self,
         service: Option<&Service>,
-        is_tied: bool,
+        is_update_the_cause: bool,
         ctx: &CheckContext<'_>,
     ) -> Self {
-        let is_recent = |service: &&Service| service.was_just_updated(ctx.snapshot.taken);
-        // A change of labels alone replaces no task.
-        let can_return = |service: &&Service| {
-            has_way_back(service, ctx) || service.changed.is_empty() && !service.edits.is_empty()
-        };
-        let Some(service) = service.filter(is_recent).filter(can_return) else {
+        let Some(service) = service.filter(|service| service.was_just_updated(ctx.snapshot.taken))
+        else {
             return self;
         };
+        // An update that changed only labels has replaced no task.
+        let changed_only_labels = service.changed.is_empty() && !service.edits.is_empty();
+        let can_roll_back = has_way_back(service, ctx) || changed_only_labels;
+        if !can_roll_back {
+            return self;
+        }
+
         let name = &service.name;
-        self.clause.extend(
-            main_edits(service, ctx).map(|edits| format!("; the last update of {name} {edits}")),
-        );
-        if is_tied {
+        if let Some(edits) = main_edits(service, ctx) {
+            self.clause += &format!("; the last update of {name} {edits}");
+        }
+        if is_update_the_cause {
             return Self::reason(self.clause, roll_back(service));
         }
         self.remedy.steps.push(step!(
@@ -105,8 +120,8 @@ impl Hypothesis {
     }
 }
 
-/// The best lead at the service where requests fail. What the kernel shows comes before what the program says.
-pub fn lead<'a>(
+/// Finds the best lead at the service where requests fail. The kernel's counters take priority over the program's log.
+pub fn find_lead<'a>(
     client_service: &ClientService<'a>,
     symptom: Symptom,
     ctx: &CheckContext<'a>,
@@ -114,118 +129,168 @@ pub fn lead<'a>(
     // Another replica may have got the request.
     let other = ClientService::failing_replica(client_service.name, ctx);
     let client_service = other.as_ref().unwrap_or(client_service);
-    let (name, client) = (
-        client_service.name,
-        client_service.log_source.map(|(client, _)| client),
-    );
-    let errors = client.into_iter().flat_map(|client| {
-        if symptom == Symptom::Delay {
-            &[][..]
-        } else {
-            &client.repeated
-        }
-        .iter()
-        .chain(&client.meanwhile)
-    });
-    let error = errors.rev().find(|line| is_error(line));
-    let known = error.and_then(|line| known_cause(std::slice::from_ref(line), client_service, ctx));
-    if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), ctx) {
+    let name = client_service.name;
+    let error = last_logged_error(client_service, symptom);
+
+    if let Some(lead) = limits::find_limit(name, symptom, error.map(String::as_str), ctx) {
         return lead;
     }
     if symptom == Symptom::Delay
-        && let Some(lead) = flood::flood(name, ctx).or_else(|| overload(name, None, ctx))
+        && let Some(lead) =
+            flood::find_flooding_client(name, ctx).or_else(|| find_overload(name, None, ctx))
     {
         return lead;
     }
-    let mut lead = Hypothesis {
-        clause: String::new(),
-        remedy: if client_service.is_plain() {
-            remedy!("service/read-container-output", client_service.node(), name)
-        } else {
-            remedy!("paths/read-request-log", Target::AnyManager, name)
-        },
+
+    match error {
+        Some(error) => lead_from_error(error, client_service, ctx),
+        None => lead_from_connections(client_service, symptom, ctx),
+    }
+}
+
+/// For a delay, only errors that were logged during the request count.
+fn last_logged_error<'a>(
+    client_service: &ClientService<'a>,
+    symptom: Symptom,
+) -> Option<&'a String> {
+    let (client, _) = client_service.log_source?;
+    let repeated: &[String] = match symptom {
+        Symptom::Error => &client.repeated,
+        Symptom::Delay => &[],
+    };
+    repeated
+        .iter()
+        .chain(&client.meanwhile)
+        .rfind(|line| is_error(line))
+}
+
+fn hint_to_read_log(clause: String, client_service: &ClientService<'_>) -> Hypothesis {
+    let name = client_service.name;
+    let remedy = if client_service.is_plain() {
+        remedy!("service/read-container-output", client_service.node(), name)
+    } else {
+        remedy!("paths/read-request-log", Target::AnyManager, name)
+    };
+    Hypothesis {
+        clause,
+        remedy,
         is_reason: false,
+    }
+}
+
+fn lead_from_connections<'a>(
+    client_service: &ClientService<'a>,
+    symptom: Symptom,
+    ctx: &CheckContext<'a>,
+) -> Hypothesis {
+    let mut clause = describe_timeouts(client_service, ctx);
+    if clause.is_none() && symptom == Symptom::Delay {
+        clause = describe_open_connections(client_service, ctx);
+    }
+    hint_to_read_log(clause.unwrap_or_default(), client_service)
+        .mentioning_update(last_updated_service(client_service, ctx), ctx)
+}
+
+fn lead_from_error<'a>(
+    error: &String,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Hypothesis {
+    let name = client_service.name;
+    let message = match client_service.log_source {
+        Some((client, _)) => client.whole_message(error),
+        None => error.clone(),
     };
-    let Some(error) = error else {
-        lead.clause = timing_out(client_service, ctx)
-            .or_else(|| {
-                if symptom == Symptom::Delay {
-                    waiting(client_service, ctx)
-                } else {
-                    None
-                }
-            })
-            .unwrap_or_default();
-        return lead.with_update(updated_last(client_service, ctx), false, ctx);
-    };
-    let message = client.map_or_else(|| error.clone(), |client| client.whole_message(error));
-    lead.clause = format!("; {name} logs: {}", without_time(&message).trim());
-    let suspect = setting::quoted_by(error, client_service);
-    if let Some(found) = known
-        .as_ref()
-        .zip(client_service.service)
-        .and_then(|(cause, service)| reason(cause, service, ctx))
+    let quote = format!("; {name} logs: {}", without_time(&message).trim());
+    let known = known_cause(std::slice::from_ref(error), client_service, ctx);
+    let suspect = setting::find_quoted_setting(error, client_service);
+    let is_update_the_cause = began_with_update(error, suspect.as_ref(), client_service, ctx);
+
+    if let Some(cause) = &known
+        && let Some(service) = client_service.service
+        && let Some(found) = find_reason(cause, service, ctx)
     {
-        lead = Hypothesis::reason(
-            format!("{}, because {}", lead.clause, found.clause),
-            found.remedy,
+        let clause = format!("{}, because {}", quote, found.clause);
+        return Hypothesis::reason(clause, found.remedy).with_update(
+            Some(service),
+            is_update_the_cause,
+            ctx,
         );
-    } else if let Some(suspect) = &suspect {
-        lead = Hypothesis::reason(
-            format!("{} ({})", lead.clause, suspect.text),
-            remedy!(
-                "paths/check-setting",
-                Target::AnyManager,
-                name = suspect.owner,
-                setting = suspect.name
-            ),
+    }
+
+    if let Some(suspect) = suspect {
+        let remedy = remedy!(
+            "paths/check-setting",
+            Target::AnyManager,
+            name = suspect.owner,
+            setting = suspect.name
         );
-        if let Some(server) = ctx
-            .service_meant(&suspect.owner)
-            .filter(|owner| owner.name != name)
-        {
-            return lead.with_update(
+        let lead = Hypothesis::reason(format!("{} ({})", quote, suspect.text), remedy);
+        // If the setting belongs to a server, that server's update is the one to name.
+        return match ctx.service_meant(&suspect.owner) {
+            Some(server) if server.name != name => lead.with_update(
                 Some(server),
                 setting::was_edited(error, None, server, ctx),
                 ctx,
-            );
-        }
+            ),
+            _ => lead.with_update(client_service.service, is_update_the_cause, ctx),
+        };
     }
-    if let Some(cause) = known.filter(|cause| !cause.error.row.ambiguous && !lead.is_reason) {
-        lead.clause = format!("{}{}", because(&cause.error.cause()), lead.clause);
-        lead.remedy = remedy_for(&cause, client_service, ctx);
+
+    let mut hint = hint_to_read_log(quote, client_service);
+    if let Some(cause) = known.filter(|cause| !cause.error.row.ambiguous) {
+        hint.clause = format!("{}{}", because(&cause.error.cause()), hint.clause);
+        hint.remedy = remedy_for(&cause, client_service, ctx);
     }
-    let of_server = if lead.is_reason {
-        None
-    } else {
-        Relayed::find(error, client_service, ctx)
-    };
-    // Of two updates, the later one is the suspect.
-    let is_server_newer = of_server.as_ref().is_some_and(|relayed| {
-        relayed.is_newer_than(client_service) && relayed.lead(lead.remedy.clone(), ctx).is_reason
-    });
-    let is_tied = client.is_some_and(|client| client.fails_since_start)
+    blame_update_or_server(hint, error, is_update_the_cause, client_service, ctx)
+}
+
+fn began_with_update(
+    error: &str,
+    suspect: Option<&Suspect>,
+    client_service: &ClientService<'_>,
+    ctx: &CheckContext<'_>,
+) -> bool {
+    let fails_since_start = client_service
+        .log_source
+        .is_some_and(|(client, _)| client.fails_since_start);
+    fails_since_start
         || client_service
             .service
-            .is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, ctx));
-    if !is_server_newer {
-        lead = lead.with_update(client_service.service, is_tied, ctx);
+            .is_some_and(|service| setting::was_edited(error, suspect, service, ctx))
+}
+
+/// Extends a hint with the service's own update, or with the server that the error comes from.
+fn blame_update_or_server<'a>(
+    mut lead: Hypothesis,
+    error: &str,
+    is_update_the_cause: bool,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Hypothesis {
+    let Some(relayed) = Relayed::find(error, client_service, ctx) else {
+        return lead.with_update(client_service.service, is_update_the_cause, ctx);
+    };
+
+    // If both were updated, the later update is the suspect.
+    let is_server_to_blame =
+        relayed.is_newer_than(client_service) && relayed.lead(lead.remedy.clone(), ctx).is_reason;
+    if !is_server_to_blame {
+        lead = lead.with_update(client_service.service, is_update_the_cause, ctx);
     }
     if lead.is_reason {
         return lead;
     }
-    let Some(relayed) = of_server else {
-        return lead;
-    };
-    let behind = relayed.lead(lead.remedy, ctx);
+
+    let at_server = relayed.lead(lead.remedy, ctx);
     Hypothesis {
-        clause: lead.clause + &behind.clause,
-        ..behind
+        clause: lead.clause + &at_server.clause,
+        ..at_server
     }
 }
 
 /// Of a service and its servers, the one with the latest update.
-fn updated_last<'a>(
+fn last_updated_service<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
@@ -273,12 +338,12 @@ pub(super) fn known_cause<'l>(
 }
 
 /// The server that an error names by its host or its program.
-fn answering<'a>(
+fn server_named_in<'a>(
     error: &str,
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
-    let has = |name: &str| {
+    let has_word = |name: &str| {
         error
             .split(|char: char| !char.is_alphanumeric() && char != '_')
             .any(|word| word.eq_ignore_ascii_case(name))
@@ -286,7 +351,7 @@ fn answering<'a>(
     servers(client_service, ctx)
         .into_iter()
         .filter_map(|server| server.service)
-        .find(|server| has(base_name(&server.image)) || server.names().any(has))
+        .find(|server| has_word(base_name(&server.image)) || server.names().any(has_word))
 }
 
 /// A line of a log without the date and the time at its start.

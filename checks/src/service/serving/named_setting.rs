@@ -1,6 +1,6 @@
-//! Lets a check name the setting behind its finding.
+//! Adds the name of the setting behind a failure to its finding.
 
-use super::{answering, setting};
+use super::{server_named_in, setting};
 use swarm_facts::service::Service;
 use swarm_model::paths::ClientService;
 use swarm_model::remedies::roll_back::{has_way_back, or_roll_back, roll_back, rollback_in};
@@ -14,12 +14,21 @@ pub(in crate::service) fn name_quoted_setting<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) {
-    if let Some((name, text)) = of_error(client_service, ctx)
+    // The summary may already have the name, in a quote from the log or in the catalogue's text.
+    if let Some((name, text)) = find_source_of_error(client_service, ctx)
         && !finding.summary.contains(&name)
     {
         finding.summary += &format!(" ({text})");
     }
 
+    offer_rollback(finding, client_service, ctx);
+}
+
+fn offer_rollback<'a>(
+    finding: &mut Finding,
+    client_service: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) {
     let Some(service) = client_service
         .service
         .filter(|service| service.was_just_updated(ctx.snapshot.taken))
@@ -35,29 +44,23 @@ pub(in crate::service) fn name_quoted_setting<'a>(
     let Some(remedy) = finding.remedy.take() else {
         return;
     };
-    // The error quotes a value that the update brought in.
-    let is_tied = client_service
-        .log_source
-        .and_then(|(client, _)| client.present_errors().find(|line| is_error(line)))
-        .is_some_and(|error| {
-            setting::was_edited(
-                error,
-                setting::quoted_by(error, client_service).as_ref(),
-                service,
-                ctx,
-            )
-        });
+
+    let error_quotes_edit = present_error(client_service).is_some_and(|error| {
+        let suspect = setting::find_quoted_setting(error, client_service);
+        setting::was_edited(error, suspect.as_ref(), service, ctx)
+    });
     let is_only_advice = remedy.risk() == Risk::Manual;
-    let remedy = if is_tied && is_only_advice && has_way_back(service, ctx) {
+    let mut remedy = if error_quotes_edit && is_only_advice && has_way_back(service, ctx) {
         roll_back(service)
     } else {
         or_roll_back(remedy, service, ctx)
     };
-    let remedy = finding.remedy.insert(remedy);
-    if let Some(rollback) = rollback_in(remedy, service) {
+
+    if let Some(rollback) = rollback_in(&mut remedy, service) {
         rollback.text += &format!(". The update {edits}");
         finding.named_update = Some(service.name.clone());
     }
+    finding.remedy(remedy);
 }
 
 /// Names the variable whose value is one of the ports that a server listens on.
@@ -72,15 +75,20 @@ pub(in crate::service) fn name_port_setting(
     }
 }
 
-fn of_error<'a>(
+fn present_error<'a>(client_service: &ClientService<'a>) -> Option<&'a String> {
+    let (client, _) = client_service.log_source?;
+    client.present_errors().find(|line| is_error(line))
+}
+
+/// Returns the name of the setting or server that the error points to, and a phrase about it.
+fn find_source_of_error<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(String, String)> {
-    let (client, _) = client_service.log_source?;
-    let error = client.present_errors().find(|line| is_error(line))?;
-    if let Some(suspect) = setting::quoted_by(error, client_service) {
+    let error = present_error(client_service)?;
+    if let Some(suspect) = setting::find_quoted_setting(error, client_service) {
         return Some((suspect.name, suspect.text));
     }
-    let server = &answering(error, client_service, ctx)?.name;
+    let server = &server_named_in(error, client_service, ctx)?.name;
     Some((server.clone(), format!("the server is {server}")))
 }

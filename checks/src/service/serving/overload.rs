@@ -1,27 +1,32 @@
 //! A task that gets more connections than its program accepts.
 
-use super::{Hypothesis, raise, state, usage_of};
+use super::{Hypothesis, describe_reached_limit, raise_limit, usage_of};
 use swarm_facts::usage::Resource;
 use swarm_model::{CheckContext, Target};
 
-/// `client` is the service whose connections go unanswered, where it is known.
-pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+/// `client` is the service whose connections go unanswered, if it is known.
+pub fn find_overload(
+    name: &str,
+    client: Option<&str>,
+    ctx: &CheckContext<'_>,
+) -> Option<Hypothesis> {
     let (node, usage) =
         usage_of(name, ctx).find(|(_, usage)| usage.is_overloaded && usage.stopped.is_empty())?;
-    let limit = usage
-        .gauges
-        .iter()
-        .find(|gauge| gauge.is_reached() || gauge.resource == Resource::Cpu && gauge.was_reached());
+    let limit = usage.gauges.iter().find(|gauge| {
+        gauge.is_reached() || (gauge.resource == Resource::Cpu && gauge.was_reached())
+    });
+
     let mut clause =
         format!(" because the task of {name} on {node} is overloaded and drops new connections");
-    clause.extend(limit.map(|gauge| format!("; it {}", state(gauge))));
+    if let Some(gauge) = limit {
+        clause += &format!("; it {}", describe_reached_limit(gauge));
+    }
 
     // A VIP spreads connections. Without one, a client that has resolved the name once stays with the tasks that it got then.
     let has_no_vip = ctx.service_meant(name).is_some_and(|service| service.dnsrr);
     let is_uneven = has_no_vip && usage_of(name, ctx).any(|(_, other)| !other.is_overloaded);
-    let uneven_client = if is_uneven { client } else { None };
-    let remedy = match (uneven_client, limit) {
-        (Some(client), _) => {
+    let remedy = match (client, limit) {
+        (Some(client), _) if is_uneven => {
             clause += ", while other tasks keep up";
             remedy!(
                 "paths/spread-requests",
@@ -30,8 +35,8 @@ pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Opt
                 server = name
             )
         }
-        (None, Some(gauge)) => raise(name, gauge),
-        (None, None) => remedy!("paths/relieve-server", Target::AnyManager, name),
+        (_, Some(gauge)) => raise_limit(name, gauge),
+        (_, None) => remedy!("paths/relieve-server", Target::AnyManager, name),
     };
     Some(Hypothesis::reason(clause, remedy))
 }

@@ -1,6 +1,6 @@
-//! An error that a client only passes on belongs to its server, and to what last changed there.
+//! A client may only be passing on an error of its server. This module finds that server, and what last changed there.
 
-use super::{Hypothesis, answering};
+use super::{Hypothesis, server_named_in};
 use swarm_catalogue::{ErrorSource, Kind};
 use swarm_facts::connection::DATABASE_PORTS;
 use swarm_facts::service::{Changed, Mount, Service};
@@ -41,6 +41,7 @@ impl<'a> Relayed<'a> {
             .or_else(|| ctx.errors.find_as_pasted(error));
         let kind = known.and_then(|known| known.row.kind);
         let lacks_data = kind == Some(Kind::MissingData);
+
         let networks = client_service.networks();
         for server in ctx.snapshot.services.items() {
             let is_neighbour = server.name != client_service.name
@@ -64,12 +65,13 @@ impl<'a> Relayed<'a> {
                 });
             }
         }
+
         let database = if lacks_data || kind == Some(Kind::DatabaseRefusal) {
             only_database(client_service, ctx)
         } else {
             None
         };
-        let server = database.or_else(|| answering(error, client_service, ctx))?;
+        let server = database.or_else(|| server_named_in(error, client_service, ctx))?;
         Some(Self {
             server,
             echo: None,
@@ -78,7 +80,7 @@ impl<'a> Relayed<'a> {
         })
     }
 
-    /// Whether more points to the server than its name in the error.
+    /// Whether there is better evidence than the server's name in the error.
     pub(in crate::service) fn is_certain(&self) -> bool {
         self.echo.is_some() || self.lacks_data
     }
@@ -92,7 +94,8 @@ impl<'a> Relayed<'a> {
 
     /// Names the server and its last change. `remedy` is what the error alone suggests.
     pub(in crate::service) fn lead(&self, remedy: Remedy, ctx: &CheckContext<'a>) -> Hypothesis {
-        let (server, name) = (self.server, &self.server.name);
+        let server = self.server;
+        let name = &server.name;
         let clause = match self.echo {
             Some(_) => format!("; that error comes from {name}"),
             None => format!("; that is about its connection to {name}"),
@@ -102,56 +105,75 @@ impl<'a> Relayed<'a> {
             remedy,
             is_reason: false,
         };
-        let is_remounted = self.lacks_data
-            && server.mounts.iter().any(|mount| {
-                server
-                    .changed
-                    .contains(&Changed::File(mount.target.clone()))
-            });
+
         if self.lacks_data
             && let Some(mount) = server.mounts.iter().find(|mount| mount.is_local_volume())
         {
-            let Mount { source, target, .. } = mount;
-            if let Some((node, old)) = earlier_volume(server, source, ctx) {
-                lead.clause += &format!(
-                    ", which runs on the new volume {source}, while no service uses the older {old}"
-                );
-                lead = Hypothesis::reason(
-                    lead.clause,
-                    remedy!(
-                        "service/return-to-volume",
-                        node,
-                        name,
-                        old,
-                        new = source,
-                        target
-                    ),
-                );
-            } else if lead.remedy.effect() == Effect::Reads {
-                let newest = ctx.tasks_of(server).max_by_key(|task| task.created);
-                lead.clause += &format!(", which runs on the volume {source}");
-                lead.remedy = remedy!(
-                    "service/find-data",
-                    Target::manager(nodes_of(newest, ctx).pop()),
-                    name,
-                    source
-                );
-            }
+            lead = self.add_volume(lead, mount, ctx);
         }
-        let is_tied = self.fails_since_start && !server.changed.is_empty()
-            || is_remounted
-            || !server.replaced_configs.is_empty();
-        lead.with_update(Some(server), is_tied, ctx)
+        lead.with_update(Some(server), self.is_update_the_cause(), ctx)
+    }
+
+    fn is_update_the_cause(&self) -> bool {
+        let server = self.server;
+        let fails_since_update = self.fails_since_start && !server.changed.is_empty();
+        let has_new_mount = server.mounts.iter().any(|mount| {
+            server
+                .changed
+                .contains(&Changed::File(mount.target.clone()))
+        });
+        let has_new_config = !server.replaced_configs.is_empty();
+        fails_since_update || (self.lacks_data && has_new_mount) || has_new_config
+    }
+
+    /// A server that lacks its data may be running on the wrong volume.
+    fn add_volume(
+        &self,
+        mut lead: Hypothesis,
+        mount: &Mount,
+        ctx: &CheckContext<'a>,
+    ) -> Hypothesis {
+        let server = self.server;
+        let name = &server.name;
+        let Mount { source, target, .. } = mount;
+
+        if let Some((node, old)) = earlier_volume(server, source, ctx) {
+            lead.clause += &format!(
+                ", which runs on the new volume {source}, while no service uses the older {old}"
+            );
+            lead = Hypothesis::reason(
+                lead.clause,
+                remedy!(
+                    "service/return-to-volume",
+                    node,
+                    name,
+                    old,
+                    new = source,
+                    target
+                ),
+            );
+        } else if lead.remedy.effect() == Effect::Reads {
+            let newest = ctx.tasks_of(server).max_by_key(|task| task.created);
+            lead.clause += &format!(", which runs on the volume {source}");
+            lead.remedy = remedy!(
+                "service/find-data",
+                Target::manager(nodes_of(newest, ctx).pop()),
+                name,
+                source
+            );
+        }
+        lead
     }
 }
 
-fn is_same_message(one: &str, other: &str) -> bool {
-    let (one, other) = (words(one), words(other));
-    one.windows(SHARED_WORDS)
-        .any(|run| other.windows(SHARED_WORDS).any(|same| same == run))
+fn is_same_message(left: &str, right: &str) -> bool {
+    let left = split_words(left);
+    let right = split_words(right);
+    left.windows(SHARED_WORDS)
+        .any(|phrase| right.windows(SHARED_WORDS).any(|other| other == phrase))
 }
 
-fn words(line: &str) -> Vec<&str> {
+fn split_words(line: &str) -> Vec<&str> {
     line.split(|char: char| !char.is_alphabetic() && char != '_')
         .filter(|word| word.len() > 1)
         .collect()
@@ -168,12 +190,11 @@ fn only_database<'a>(
     });
     let mut databases =
         named.filter_map(|named| Server::behind(&named.host, client_service, ctx)?.service);
-    databases
-        .next()
-        .filter(|first| databases.all(|other| other.id == first.id))
+    let first = databases.next()?;
+    databases.all(|other| other.id == first.id).then_some(first)
 }
 
-/// An unused volume beside the new one of a server, from the same stack or with the same name in another stack.
+/// If a server's volume is new, finds an older, unused one with a similar name on the same node.
 fn earlier_volume<'a>(
     server: &Service,
     mounted: &str,
@@ -186,19 +207,10 @@ fn earlier_volume<'a>(
         .iter()
         .find(|host| nodes.contains(&host.name))?;
     let volumes = host.volumes.peek()?;
-    let age = ctx.age_of(Some(
-        volumes
-            .iter()
-            .find(|volume| volume.name == mounted)?
-            .created?,
-    ));
-    let likeness = |volume: &Volume| {
-        volume
-            .name
-            .split(['_', '-'])
-            .filter(|part| mounted.split(['_', '-']).any(|own| own == *part))
-            .count()
-    };
+    let current = volumes.iter().find(|volume| volume.name == mounted)?;
+    let age = ctx.age_of(Some(current.created?));
+
+    let likeness = |volume: &Volume| count_shared_name_parts(&volume.name, mounted);
     let mounts = ctx
         .snapshot
         .services
@@ -213,4 +225,11 @@ fn earlier_volume<'a>(
     });
     let old = candidates.max_by_key(|volume| (likeness(volume), volume.created))?;
     (age <= MAX_NEW_VOLUME_AGE).then_some((&host.name, &old.name))
+}
+
+fn count_shared_name_parts(name: &str, other: &str) -> usize {
+    let other_parts: Vec<&str> = other.split(['_', '-']).collect();
+    name.split(['_', '-'])
+        .filter(|part| other_parts.contains(part))
+        .count()
 }

@@ -1,7 +1,8 @@
-//! Why a proxy that was seen to refuse a request has no route for it.
+//! Explains why a proxy has no route for a request that it refused. It looks at nginx's files, at Traefik's labels, and at the
+//! route table of any proxy.
 
-use super::super::traefik_proxy::Traefik;
 use super::{Hypothesis, without_time};
+use crate::service::traefik::proxy::Traefik;
 use strsim::levenshtein;
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Routed, Routing, Url};
@@ -13,9 +14,21 @@ use swarm_model::paths::{ClientService, Server, place_of, workload_of};
 use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 
 /// How many letters of a host in a rule may be wrong.
-const TYPOS: usize = 2;
+const MAX_TYPOS: usize = 2;
 
-/// The service whose settings lack the route, and what they lack.
+/// The name of the workload whose settings lack the route, and what they lack.
+type Blame<'a> = (&'a str, Hypothesis);
+
+/// How well a route fits a URL. Routes are compared field by field, so the path matters most.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Fit {
+    has_path: bool,
+    has_port: bool,
+    has_scheme: bool,
+    is_loaded: bool,
+}
+
+/// Returns the name of the workload whose settings lack the route, and what they lack.
 pub fn unrouted<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
@@ -31,9 +44,14 @@ pub fn unrouted<'a>(
         });
         return Some((
             proxy.name,
-            of_nginx(proxy.name, url, routing)?.with_update(proxy.service, has_new_config, ctx),
+            explain_nginx_routing(proxy.name, url, routing)?.with_update(
+                proxy.service,
+                has_new_config,
+                ctx,
+            ),
         ));
     }
+
     let routes = proxy.routing().map_or(&[][..], |table| &table.routes);
     let is_in_file = routes
         .iter()
@@ -41,9 +59,10 @@ pub fn unrouted<'a>(
     let by_labels = if is_in_file {
         None
     } else {
-        in_labels(proxy, url, ctx)
+        explain_from_labels(proxy, url, ctx)
     };
-    let (name, lead) = by_labels.or_else(|| in_table(proxy, routes, url, ctx))?;
+    let (name, lead) = by_labels.or_else(|| explain_from_table(proxy, routes, url, ctx))?;
+
     // The labels of a service may ask for the route in a way that the proxy does not read.
     match Router::taking(url, ctx.snapshot.services.items()) {
         Some(router) if name == proxy.name => Some((&router.service.name, lead)),
@@ -51,10 +70,15 @@ pub fn unrouted<'a>(
     }
 }
 
-/// How far a host is from that of the URL. A `www.` too many or too few counts as one letter.
-fn typos(host: &str, url: &Url) -> usize {
+/// The edit distance between a host and that of the URL. An extra or missing `www.` counts as one letter.
+fn count_typos(host: &str, url: &Url) -> usize {
     let is_same_site = host.trim_start_matches("www.") == url.host.trim_start_matches("www.");
-    levenshtein(host, &url.host).min(if is_same_site { 1 } else { usize::MAX })
+    let distance = levenshtein(host, &url.host);
+    if is_same_site {
+        distance.min(1)
+    } else {
+        distance
+    }
 }
 
 /// The lead for a service that is meant to answer, and was stopped.
@@ -67,41 +91,26 @@ pub fn scaled_down(service: &Service) -> Hypothesis {
     Hypothesis::reason(format!(" because {} is scaled to 0", service.name), remedy)
 }
 
-/// What the routes of any proxy lack for a URL.
-fn in_table<'a>(
+fn explain_from_table<'a>(
     proxy: &ClientService<'a>,
     routes: &'a [Route],
     url: &Url,
     ctx: &CheckContext<'a>,
-) -> Option<(&'a str, Hypothesis)> {
-    let correct = |route: &'a Route, clause: String, advice: String| {
-        let remedy = remedy!(
-            "paths/correct-route",
-            proxy.node(),
-            route,
-            advice,
-            place = place_of(route)
-        );
-        Some((
-            workload_of(route, proxy, ctx),
-            Hypothesis::reason(clause, remedy),
-        ))
-    };
+) -> Option<Blame<'a>> {
     let port = proxy
         .published()
         .into_iter()
         .find(|(published, _)| *published == url.port)
         .map_or(url.port, |(_, inside)| inside);
     let is_traefik = proxy.routing()?.proxy == Proxy::Traefik;
-    let fit = |route: &Route| {
-        (
-            url.path.starts_with(&route.path),
-            route.has_port(port),
-            !is_traefik || route.tls == url.tls,
-            route.is_loaded != Some(false),
-        )
+
+    let fit = |route: &Route| Fit {
+        has_path: url.path.starts_with(&route.path),
+        has_port: route.has_port(port),
+        has_scheme: !is_traefik || route.tls == url.tls,
+        is_loaded: route.is_loaded != Some(false),
     };
-    let names_host = |route: &&Route| {
+    let for_host = routes.iter().filter(|route| {
         if is_traefik {
             route
                 .hosts
@@ -110,107 +119,140 @@ fn in_table<'a>(
         } else {
             route.names_host(url)
         }
+    });
+    let Some(route) = for_host.max_by_key(|route| fit(route)) else {
+        return explain_unknown_host(proxy, routes, url, ctx);
     };
-    let Some(route) = routes
-        .iter()
-        .filter(names_host)
-        .max_by_key(|route| fit(route))
-    else {
-        let is_open = |route: &Route| {
-            route.hosts.is_empty()
-                && route.is_loaded != Some(false)
-                && (!route.backends.is_empty() || routes.len() == 1)
-        };
-        if routes.iter().any(is_open) {
-            return None;
-        }
-        let mut stopped = ctx.snapshot.hosts.iter().flat_map(|host| {
-            host.stopped
-                .items()
-                .iter()
-                .map(move |container| (host, container))
-        });
-        if let Some((host, container)) =
-            stopped.find(|(_, container)| container.hosts.iter().any(|site| url.is_for(site)))
-        {
-            let name = container.name.as_str();
-            let clause = format!(" because the container {name} has stopped");
-            return Some((
-                name,
-                Hypothesis::reason(clause, remedy!("paths/start-container", host, name)),
-            ));
-        }
-        let mut clause = format!(" because it has no route for {}", url.host);
-        let hosts = routes.iter().flat_map(|route| {
-            route
-                .hosts
-                .iter()
-                .map(move |host| (typos(host, url), host, route))
-        });
-        return match hosts.min_by_key(|(distance, ..)| *distance) {
-            Some((..=TYPOS, host, route)) => {
-                clause += &format!("; the closest is {host} in {}", place_of(route));
-                correct(route, clause, format!("replace {host} with {}", url.host))
-            }
-            // The rule that Traefik rejects may be the one with this host.
-            _ => match routes
-                .iter()
-                .find(|route| route.hosts.is_empty() && route.is_loaded == Some(false))
-            {
-                Some(route) => correct(route, clause, "correct the rule".to_owned()),
-                None => Some((
-                    proxy.name,
-                    check(proxy.name, clause, "the routes").with_update(proxy.service, false, ctx),
-                )),
-            },
-        };
-    };
-    let (flaw, advice) = match fit(route) {
-        (false, ..) => (
+
+    let (flaw, advice) = describe_misfit(route, &fit(route), url, port)?;
+    let clause = format!(" because the route {route} in {} {flaw}", place_of(route));
+    Some(blame_route(route, clause, &advice, proxy, ctx))
+}
+
+/// Returns the flaw of the route and the advice for it, or `None` if the route fits.
+fn describe_misfit(route: &Route, fit: &Fit, url: &Url, port: u16) -> Option<(String, String)> {
+    if !fit.has_path {
+        return Some((
             format!("takes only paths below {}", route.path),
             "correct the path".to_owned(),
-        ),
-        (_, false, ..) => (
+        ));
+    }
+    if !fit.has_port {
+        return Some((
             format!("is not served at port {}", url.port),
             format!("add a route at port {port}"),
-        ),
-        (_, _, false, _) if url.tls => ("has no TLS".to_owned(), "add the key tls".to_owned()),
-        (_, _, false, _) => (
-            "serves only https".to_owned(),
-            "add a router without TLS".to_owned(),
-        ),
-        (.., false) => {
-            let (flaw, advice) = match route.obstacle {
-                Some(Obstacle::Unhealthy) => (
-                    "leads to an unhealthy container",
-                    "make the health check pass; nothing has to change",
-                ),
-                Some(Obstacle::WildcardHost) => {
-                    ("has a wildcard, which needs Traefik 3.7", "name each host")
-                }
-                None => ("is not loaded", "correct it"),
-            };
-            (flaw.to_owned(), advice.to_owned())
+        ));
+    }
+
+    let (flaw, advice) = if !fit.has_scheme && url.tls {
+        ("has no TLS", "add the key tls")
+    } else if !fit.has_scheme {
+        ("serves only https", "add a router without TLS")
+    } else if !fit.is_loaded {
+        match route.obstacle {
+            Some(Obstacle::Unhealthy) => (
+                "leads to an unhealthy container",
+                "make the health check pass; nothing has to change",
+            ),
+            Some(Obstacle::WildcardHost) => {
+                ("has a wildcard, which needs Traefik 3.7", "name each host")
+            }
+            None => ("is not loaded", "correct it"),
         }
-        _ => return None,
+    } else {
+        return None;
     };
-    correct(
+    Some((flaw.to_owned(), advice.to_owned()))
+}
+
+fn explain_unknown_host<'a>(
+    proxy: &ClientService<'a>,
+    routes: &'a [Route],
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> Option<Blame<'a>> {
+    let has_catch_all = routes.iter().any(|route| {
+        route.hosts.is_empty()
+            && route.is_loaded != Some(false)
+            && (!route.backends.is_empty() || routes.len() == 1)
+    });
+    if has_catch_all {
+        return None;
+    }
+    if let Some(blame) = find_stopped_container(url, ctx) {
+        return Some(blame);
+    }
+
+    let mut clause = format!(" because it has no route for {}", url.host);
+    let hosts = routes
+        .iter()
+        .flat_map(|route| route.hosts.iter().map(move |host| (host, route)));
+    if let Some((host, route)) = hosts.min_by_key(|(host, _)| count_typos(host, url))
+        && count_typos(host, url) <= MAX_TYPOS
+    {
+        clause += &format!("; the closest is {host} in {}", place_of(route));
+        let advice = format!("replace {host} with {}", url.host);
+        return Some(blame_route(route, clause, &advice, proxy, ctx));
+    }
+
+    // A rule that Traefik has rejected shows no host, and may be the one for this host.
+    if let Some(route) = routes
+        .iter()
+        .find(|route| route.hosts.is_empty() && route.is_loaded == Some(false))
+    {
+        return Some(blame_route(route, clause, "correct the rule", proxy, ctx));
+    }
+
+    let lead =
+        blame_setting(proxy.name, clause, "the routes").mentioning_update(proxy.service, ctx);
+    Some((proxy.name, lead))
+}
+
+fn find_stopped_container<'a>(url: &Url, ctx: &CheckContext<'a>) -> Option<Blame<'a>> {
+    for host in &ctx.snapshot.hosts {
+        for container in host.stopped.items() {
+            if container.hosts.iter().any(|site| url.is_for(site)) {
+                let name = container.name.as_str();
+                let clause = format!(" because the container {name} has stopped");
+                let remedy = remedy!("paths/start-container", host, name);
+                return Some((name, Hypothesis::reason(clause, remedy)));
+            }
+        }
+    }
+    None
+}
+
+fn blame_route<'a>(
+    route: &'a Route,
+    clause: String,
+    advice: &str,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Blame<'a> {
+    let remedy = remedy!(
+        "paths/correct-route",
+        proxy.node(),
         route,
-        format!(" because the route {route} in {} {flaw}", place_of(route)),
         advice,
+        place = place_of(route)
+    );
+    (
+        workload_of(route, proxy, ctx),
+        Hypothesis::reason(clause, remedy),
     )
 }
 
-fn in_labels<'a>(
+fn explain_from_labels<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
-) -> Option<(&'a str, Hypothesis)> {
+) -> Option<Blame<'a>> {
     let options = Traefik::all(ctx)
         .into_iter()
         .find(|traefik| traefik.name == proxy.name)?
         .settings()?;
-    let service = meant(url, ctx.snapshot.services.items())?;
+    let service = find_intended_service(url, ctx.snapshot.services.items())?;
+
     if service.replicas == Some(0) {
         return Some((&service.name, scaled_down(service)));
     }
@@ -225,25 +267,31 @@ fn in_labels<'a>(
             Hypothesis::reason(format!(" because no task of {} runs", service.name), remedy),
         ));
     }
+
     let has_new_labels = service
         .edits
         .iter()
         .any(|edit| edit.name.starts_with("traefik."));
-    let lead = rejected(proxy, service).or_else(|| of_labels(service, url, &options))?;
+    let lead = find_rejected_label(proxy, service)
+        .or_else(|| find_flaw_in_labels(service, url, &options))?;
     Some((
         &service.name,
         lead.with_update(Some(service), has_new_labels, ctx),
     ))
 }
 
-fn check(name: &str, clause: String, setting: &str) -> Hypothesis {
+fn blame_setting(name: &str, clause: String, setting: &str) -> Hypothesis {
     Hypothesis::reason(
         clause,
         remedy!("paths/check-setting", Target::AnyManager, name, setting),
     )
 }
 
-fn of_nginx(name: &str, url: &Url, Routing { routed, file, line }: &Routing) -> Option<Hypothesis> {
+fn explain_nginx_routing(
+    name: &str,
+    url: &Url,
+    Routing { routed, file, line }: &Routing,
+) -> Option<Hypothesis> {
     let place = format!("line {line} of {file}");
     let clause = match routed {
         Routed::NoServer => {
@@ -260,134 +308,155 @@ fn of_nginx(name: &str, url: &Url, Routing { routed, file, line }: &Routing) -> 
         }
         Routed::Forwarded => return None,
     };
-    Some(check(name, clause, &place))
+    Some(blame_setting(name, clause, &place))
 }
 
 /// The service whose rule matches, else the one whose labels come closest to the host, else one with a router that has no rule.
-fn meant<'a>(url: &Url, services: &'a [Service]) -> Option<&'a Service> {
-    let distance = |service: &Service| {
-        let quoted = service
-            .labels
-            .values()
-            .flat_map(|value| value.split(['`', '\'', '"']).skip(1));
-        quoted
-            .map(|host| typos(host, url))
-            .min()
-            .unwrap_or(usize::MAX)
-    };
-    let lacks_rule = |service: &&Service| {
-        service
-            .labels
-            .keys()
-            .any(|label| label.starts_with("traefik.http.routers."))
-            && Router::all(std::slice::from_ref(service)).next().is_none()
-    };
-    let closest = || {
+fn find_intended_service<'a>(url: &Url, services: &'a [Service]) -> Option<&'a Service> {
+    if let Some(router) = Router::taking(url, services) {
+        return Some(router.service);
+    }
+
+    let closest = services
+        .iter()
+        .filter(|service| label_distance(service, url) <= MAX_TYPOS)
+        .min_by_key(|service| label_distance(service, url));
+    closest.or_else(|| {
         services
             .iter()
-            .filter(|service| distance(service) <= TYPOS)
-            .min_by_key(|service| distance(service))
-    };
-    Router::taking(url, services)
-        .map(|router| router.service)
-        .or_else(closest)
-        .or_else(|| services.iter().find(lacks_rule))
-}
-
-/// A label that the service has, and that Traefik logs as unknown.
-fn rejected(proxy: &ClientService<'_>, service: &Service) -> Option<Hypothesis> {
-    let (client, name) = (proxy.log_source?.0, &service.name);
-    let mut errors = client
-        .present_errors()
-        .chain(client.errors.iter().rev())
-        .filter(|error| error.contains(&name.replace('_', "-")));
-    errors.find_map(|error| {
-        let words = || error.split(|char: char| !char.is_alphanumeric());
-        let field = words().skip_while(|word| *word != "node").nth(2);
-        let value = words()
-            .skip_while(|word| *word != "parsing")
-            .skip(1)
-            .find(|word| !word.is_empty());
-        let is_named = |(label, own): &(&String, &String)| {
-            label.split('.').any(|part| Some(part) == field) || Some(own.as_str()) == value
-        };
-        let (label, _) = service
-            .labels
-            .iter()
-            .filter(|(label, _)| label.starts_with("traefik."))
-            .find(is_named)?;
-        let error = without_time(error).split(" container=").next()?;
-        Some(check(
-            name,
-            format!(" because Traefik rejects the label {label} of {name}: {error}"),
-            label,
-        ))
+            .find(|service| has_router_without_rule(service))
     })
 }
 
-fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Option<Hypothesis> {
+fn label_distance(service: &Service, url: &Url) -> usize {
+    let quoted = service
+        .labels
+        .values()
+        .flat_map(|value| value.split(['`', '\'', '"']).skip(1));
+    quoted
+        .map(|host| count_typos(host, url))
+        .min()
+        .unwrap_or(usize::MAX)
+}
+
+fn has_router_without_rule(service: &Service) -> bool {
+    first_router_name(service).is_some()
+        && Router::all(std::slice::from_ref(service)).next().is_none()
+}
+
+fn first_router_name(service: &Service) -> Option<&str> {
+    let rest = service
+        .labels
+        .keys()
+        .find_map(|label| label.strip_prefix("traefik.http.routers."))?;
+    rest.split('.').next()
+}
+
+fn find_rejected_label(proxy: &ClientService<'_>, service: &Service) -> Option<Hypothesis> {
+    let (log, _) = proxy.log_source?;
     let name = &service.name;
-    let lacks = |label: &str, value: &str| {
-        let label = format!("{label}={value}");
-        let text = "if it is meant to be public, add the label, and update the stack file too";
-        let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
-            .with_effect(Effect::GrantsAccess);
-        let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);
-        Some(Hypothesis::reason(
-            format!(" because {name} lacks the label {label}"),
-            remedy,
-        ))
-    };
-    let is_exposed = !options
+    let name_in_log = name.replace('_', "-");
+    let (error, label) = log
+        .present_errors()
+        .chain(log.errors.iter().rev())
+        .filter(|error| error.contains(&name_in_log))
+        .find_map(|error| Some((error, label_named_by(error, service)?)))?;
+
+    let error = without_time(error).split(" container=").next()?;
+    let clause = format!(" because Traefik rejects the label {label} of {name}: {error}");
+    Some(blame_setting(name, clause, label))
+}
+
+/// Traefik names an unknown field as `node: FIELD`, and a bad value as `parsing "VALUE"`.
+fn label_named_by<'a>(error: &str, service: &'a Service) -> Option<&'a String> {
+    let words = || error.split(|char: char| !char.is_alphanumeric());
+    let field = words().skip_while(|word| *word != "node").nth(2);
+    let bad_value = words()
+        .skip_while(|word| *word != "parsing")
+        .skip(1)
+        .find(|word| !word.is_empty());
+
+    let (label, _) = service
+        .labels
         .iter()
-        .any(|(option, value)| option.ends_with(".exposedbydefault") && value == "false");
-    if !service
+        .filter(|(label, _)| label.starts_with("traefik."))
+        .find(|(label, value)| {
+            label.split('.').any(|part| Some(part) == field) || Some(value.as_str()) == bad_value
+        })?;
+    Some(label)
+}
+
+fn blame_missing_label(name: &str, label: &str, value: &str) -> Hypothesis {
+    let label = format!("{label}={value}");
+    let text = "if it is meant to be public, add the label, and update the stack file too";
+    let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
+        .with_effect(Effect::GrantsAccess);
+    let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);
+    Hypothesis::reason(format!(" because {name} lacks the label {label}"), remedy)
+}
+
+fn is_enabled_for_traefik(service: &Service, options: &[(String, String)]) -> bool {
+    let label = service
         .labels
         .get("traefik.enable")
-        .or(service.container_labels.get("traefik.enable"))
-        .map_or(is_exposed, |value| value.eq_ignore_ascii_case("true"))
-    {
-        return lacks("traefik.enable", "true");
+        .or(service.container_labels.get("traefik.enable"));
+    match label {
+        Some(value) => value.eq_ignore_ascii_case("true"),
+        None => !options
+            .iter()
+            .any(|(option, value)| option.ends_with(".exposedbydefault") && value == "false"),
     }
+}
+
+fn find_flaw_in_labels(
+    service: &Service,
+    url: &Url,
+    options: &[(String, String)],
+) -> Option<Hypothesis> {
+    let name = &service.name;
+    if !is_enabled_for_traefik(service, options) {
+        return Some(blame_missing_label(name, "traefik.enable", "true"));
+    }
+
     let routers = Router::all(std::slice::from_ref(service));
-    let Some(router) = routers.max_by_key(|router| {
-        // The router that redirects to https matches more, and must not get TLS.
+    let best = routers.max_by_key(|router| {
+        // Prefer the HTTPS router. A router that only redirects to HTTPS may match better, but must not get TLS.
         let is_for_https = url.tls && router.has_tls() && router.rule.contains(&url.host);
         (
             is_for_https,
             router.matches(url) == Some(true),
             router.has_tls() == url.tls,
         )
-    }) else {
-        let router = service.labels.keys().find_map(|label| {
-            label
-                .strip_prefix("traefik.http.routers.")?
-                .split('.')
-                .next()
-        })?;
-        return lacks(
+    });
+    let Some(router) = best else {
+        let router = first_router_name(service)?;
+        return Some(blame_missing_label(
+            name,
             &format!("traefik.http.routers.{router}.rule"),
             &format!("Host(`{}`)", url.host),
-        );
+        ));
     };
+
     let Router { label, rule, .. } = router;
     let has_tls = router.has_tls()
         || options
             .iter()
             .any(|(option, _)| option.starts_with("entrypoints.") && option.contains(".http.tls"));
     match router.matches(url) {
-        Some(false) => Some(check(
+        Some(false) => Some(blame_setting(
             name,
             format!(" because the rule of {name} does not match it: {label}={rule}"),
             label,
         )),
-        None => Some(check(
+        None => Some(blame_setting(
             name,
             format!("; Traefik may reject or not match the rule of {name}: {label}={rule}"),
             label,
         )),
-        Some(true) if url.tls && !has_tls => lacks(&router.label_of("tls"), "true"),
-        Some(true) if !url.tls && router.has_tls() => Some(check(
+        Some(true) if url.tls && !has_tls => {
+            Some(blame_missing_label(name, &router.label_of("tls"), "true"))
+        }
+        Some(true) if !url.tls && router.has_tls() => Some(blame_setting(
             name,
             format!(" because the router of {name} serves only https"),
             &router.label_of("tls"),

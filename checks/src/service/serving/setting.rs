@@ -1,4 +1,4 @@
-//! The setting that an error quotes. The error is only a claim, so nothing from it goes into a command.
+//! Finds the setting whose value an error quotes. A program can log anything, so no text from the error goes into a command.
 
 use std::path::Path;
 use swarm_facts::connection::{FileLine, ServerSetting, quoted};
@@ -15,22 +15,49 @@ pub(in crate::service) struct Suspect {
     pub(in crate::service) owner: String,
     /// The variable, the mount or the file.
     pub(in crate::service) name: String,
-    /// What it has to do with the error.
+    /// A phrase that links the setting to the error.
     pub(in crate::service) text: String,
 }
 
-pub(in crate::service) fn quoted_by(
+impl Suspect {
+    fn new(service: &Service, name: &str, text: String) -> Self {
+        Self {
+            owner: service.name.clone(),
+            name: name.to_owned(),
+            text,
+        }
+    }
+}
+
+pub(in crate::service) fn find_quoted_setting(
     error: &str,
     client_service: &ClientService<'_>,
 ) -> Option<Suspect> {
-    let (service, client) = (
-        client_service.service?,
-        client_service.log_source.map(|(client, _)| client),
-    );
+    let service = client_service.service?;
+    let holder = find_value_holder(error, service, client_service);
+    let in_mount = quoted(error)
+        .first()
+        .and_then(|word| find_in_mounts(word, service));
+
+    match (holder, in_mount) {
+        (Some(holder), Some(mount)) => Some(Suspect {
+            text: [holder.text, mount.text].join(", and "),
+            ..holder
+        }),
+        (Some(suspect), None) | (None, Some(suspect)) => Some(suspect),
+        (None, None) => find_in_server(client_service),
+    }
+}
+
+/// Looks for the words of the error in the variables, then in the files, then in the command.
+fn find_value_holder(
+    error: &str,
+    service: &Service,
+    client_service: &ClientService<'_>,
+) -> Option<Suspect> {
     let mut words = quoted(error);
-    let in_mount = words.first().and_then(|word| mount(word, service));
     words.extend(distinct_words(error));
-    // An error also says which server answered, and which file was read.
+    // An error also names the server that answered and the file that was read, and those values are not at fault.
     words.retain(|word| {
         client_service
             .dependencies
@@ -38,26 +65,28 @@ pub(in crate::service) fn quoted_by(
             .all(|known| known.host != *word && known.to_string() != *word)
             && service.configs.iter().all(|config| config.path != *word)
     });
-    let in_file = || {
-        client?
-            .quoted_setting
-            .as_ref()
-            .map(|at| (at.path.clone(), source(at, error)))
-    };
-    let holder = words
+
+    if let Some(suspect) = words
         .iter()
-        .find_map(|word| variable(word, service))
-        .or_else(in_file)
-        .or_else(|| words.iter().find_map(|word| argument(word, service)));
-    let (names, texts): (Vec<_>, Vec<_>) = holder.into_iter().chain(in_mount).unzip();
-    if let Some(name) = names.into_iter().next() {
-        return Some(Suspect {
-            owner: service.name.clone(),
-            name,
-            text: texts.join(", and "),
-        });
+        .find_map(|word| find_in_variables(word, service))
+    {
+        return Some(suspect);
     }
-    let ServerSetting { service: owner, at } = client?.server_setting.clone()?;
+    if let Some((client, _)) = client_service.log_source
+        && let Some(line) = &client.quoted_setting
+    {
+        return Some(Suspect::new(
+            service,
+            &line.path,
+            describe_file_line(line, error),
+        ));
+    }
+    words.iter().find_map(|word| find_in_command(word, service))
+}
+
+fn find_in_server(client_service: &ClientService<'_>) -> Option<Suspect> {
+    let (client, _) = client_service.log_source?;
+    let ServerSetting { service: owner, at } = client.server_setting.clone()?;
     let text = format!(
         "{owner} sets {} in line {} of {}",
         at.written, at.line, at.path
@@ -69,7 +98,7 @@ pub(in crate::service) fn quoted_by(
     })
 }
 
-/// The words that are no prose even without quotes, such as `--verbose` and `Europe/Paris`.
+/// The words that look like values even without quotes, such as `--verbose` and `Europe/Paris`.
 fn distinct_words(error: &str) -> impl Iterator<Item = &str> {
     let error = error.split(", client: ").next().unwrap_or(error);
     let words = error
@@ -83,59 +112,63 @@ fn distinct_words(error: &str) -> impl Iterator<Item = &str> {
 }
 
 fn has_part(value: &str, word: &str) -> bool {
-    value == word
-        || !value.starts_with('/')
-            && !value.contains(' ')
-            && value
-                .split([':', '/', '@', '?', '&', '=', ','])
-                .any(|part| part == word)
+    let is_path_or_prose = value.starts_with('/') || value.contains(' ');
+    let mut parts = value.split([':', '/', '@', '?', '&', '=', ',']);
+    value == word || (!is_path_or_prose && parts.any(|part| part == word))
 }
 
 fn is_below(path: &str, folder: &str) -> bool {
     folder.len() > 1 && folder.starts_with('/') && Path::new(path).starts_with(folder)
 }
 
-fn variable(word: &str, service: &Service) -> Option<(String, String)> {
+fn find_in_variables(word: &str, service: &Service) -> Option<Suspect> {
     let holders = service
         .env
         .iter()
         .filter(|(_, value)| has_part(value, word) || is_below(word, value));
+    // Prefer an exact match.
     let (name, _) = holders.min_by_key(|(_, value)| *value != word)?;
     let duplicate = if service.duplicate_variables.contains(name) {
         ", which is set more than once"
     } else {
         ""
     };
-    Some((
-        name.clone(),
+    Some(Suspect::new(
+        service,
+        name,
         format!("that value comes from {name}{duplicate}"),
     ))
 }
 
-fn argument(word: &str, service: &Service) -> Option<(String, String)> {
-    // A program begins its errors with its own name.
+fn find_in_command(word: &str, service: &Service) -> Option<Suspect> {
+    // Skip the program's name, because a program begins its errors with it.
     let line = service.command.iter().chain(&service.args).enumerate();
-    let mut arguments = line.filter(|(at, argument)| *at > 0 || argument.starts_with('-'));
-    arguments.find(|(_, argument)| has_part(argument, word))?;
-    Some((
-        "the command".to_owned(),
+    let mut arguments = line.filter(|(index, argument)| *index > 0 || argument.starts_with('-'));
+    if !arguments.any(|(_, argument)| has_part(argument, word)) {
+        return None;
+    }
+    Some(Suspect::new(
+        service,
+        "the command",
         "that value comes from the command".to_owned(),
     ))
 }
 
-/// The mount that has a path, or that misses it by a letter.
-fn mount(path: &str, service: &Service) -> Option<(String, String)> {
+/// Finds the mount that contains a path, or would contain it but for a typo.
+fn find_in_mounts(path: &str, service: &Service) -> Option<Suspect> {
     if let Some(mount) = service
         .mounts
         .iter()
         .find(|mount| is_below(path, &mount.target))
     {
         let access = if mount.read_only { "read-only " } else { "" };
-        return Some((
-            mount.target.clone(),
+        return Some(Suspect::new(
+            service,
+            &mount.target,
             format!("{} is a {access}mount of {}", mount.target, mount.source),
         ));
     }
+
     let is_near = |target: &str| {
         Path::new(path)
             .ancestors()
@@ -145,8 +178,9 @@ fn mount(path: &str, service: &Service) -> Option<(String, String)> {
         .mounts
         .iter()
         .find(|mount| mount.target.len() >= MIN_DISTINCT && is_near(&mount.target))?;
-    Some((
-        mount.target.clone(),
+    Some(Suspect::new(
+        service,
+        &mount.target,
         format!("{} is mounted at {}", mount.source, mount.target),
     ))
 }
@@ -158,28 +192,29 @@ pub(super) fn was_edited(
     service: &Service,
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let is_named = |name: &String| {
-        name.len() > 3 && error.contains(name)
-            || suspect.is_some_and(|suspect| suspect.name == *name)
-    };
-    let mut lines =
+    let is_setting_named = service.changed.iter().any(|changed| match changed {
+        Changed::Variable(name) | Changed::File(name) => {
+            let is_in_error = name.len() > 3 && error.contains(name);
+            is_in_error || suspect.is_some_and(|suspect| suspect.name == *name)
+        }
+        _ => false,
+    });
+
+    let mut edited_lines =
         changed_files(service, ctx).flat_map(|file| file.removed.iter().chain(&file.added));
-    service
-        .changed
-        .iter()
-        .any(|changed| matches!(changed, Changed::Variable(name) | Changed::File(name) if is_named(name)))
-        || quoted(error).first().is_some_and(|word| lines.any(|line| line.contains(word)))
+    is_setting_named
+        || quoted(error)
+            .first()
+            .is_some_and(|word| edited_lines.any(|line| line.contains(word)))
 }
 
-fn source(
-    FileLine {
+fn describe_file_line(file_line: &FileLine, error: &str) -> String {
+    let FileLine {
         path,
         line,
         written,
         ..
-    }: &FileLine,
-    error: &str,
-) -> String {
+    } = file_line;
     if quoted(error)
         .iter()
         .any(|word| strsim::osa_distance(word, written) == 1)

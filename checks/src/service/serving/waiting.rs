@@ -1,4 +1,4 @@
-//! What a slow service waits for, by its open connections.
+//! Uses the open connections of a slow service to show what it waits for.
 
 use super::{chain, usage_of};
 use swarm_facts::connection::Error;
@@ -7,34 +7,35 @@ use swarm_model::CheckContext;
 use swarm_model::paths::{ClientService, Server};
 
 /// The server to which a slow service has the most connections open.
-fn busiest<'a>(
+fn busiest_server<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'a Connections)> {
     let open = usage_of(client_service.name, ctx)
         .flat_map(|(_, usage)| &usage.connections)
         .filter(|open| !open.is_inbound);
-    let most = open.max_by_key(|open| open.count)?;
+    let connections = open.max_by_key(|open| open.count)?;
     Some((
-        Server::behind(&most.peer.to_string(), client_service, ctx)?.name,
-        most,
+        Server::behind(&connections.peer.to_string(), client_service, ctx)?.name,
+        connections,
     ))
 }
 
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.
-pub(super) fn timing_out<'a>(
+pub(super) fn describe_timeouts<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
-    let (server, open) = busiest(client_service, ctx)?;
+    let (server, open) = busiest_server(client_service, ctx)?;
     let failure = client_service
         .dependencies
         .iter()
-        .filter(|known| known.port == Some(open.port))
-        .find_map(|known| known.failure.as_ref())?;
-    let is_present =
+        .filter(|dependency| dependency.port == Some(open.port))
+        .find_map(|dependency| dependency.failure.as_ref())?;
+
+    let is_timing_out =
         failure.error == Error::Unanswered && ctx.age_of(failure.at) <= chain::MAX_FAILURE_AGE;
-    is_present.then(|| {
+    is_timing_out.then(|| {
         format!(
             "; its calls to {server}:{} keep timing out, although {server} accepts them",
             open.port
@@ -42,23 +43,24 @@ pub(super) fn timing_out<'a>(
     })
 }
 
-/// The connections that it has open, and the locks that they wait for.
-pub(super) fn waiting<'a>(
+/// Also counts the server's sessions that wait for a lock.
+pub(super) fn describe_open_connections<'a>(
     client_service: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<String> {
-    let (server, most) = busiest(client_service, ctx)?;
+    let (server, connections) = busiest_server(client_service, ctx)?;
     let sessions = usage_of(server, ctx).flat_map(|(_, usage)| &usage.processes);
-    let locked = match sessions
+    let waiting_sessions: usize = sessions
         .filter(|session| session.line.ends_with(" waiting"))
         .map(|session| session.count)
-        .sum()
-    {
-        0usize => String::new(),
+        .sum();
+
+    let locked = match waiting_sessions {
+        0 => String::new(),
         count => format!(", where sessions wait for a lock ({count})"),
     };
     Some(format!(
         "; it has connections open to {server}:{} ({}){locked}",
-        most.port, most.count
+        connections.port, connections.count
     ))
 }

@@ -1,5 +1,6 @@
-//! Which requirement of a service no node meets, and the commands that change that.
+//! Finds the requirement of a service that no node meets, and the steps that resolve it.
 
+mod constraints;
 mod reservations;
 
 use swarm_catalogue::{Kind, first_sign};
@@ -7,12 +8,22 @@ use swarm_facts::service::{PublishedPort, Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Availability, NodeName};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
+use swarm_model::placement::{closed_because, fits_platform, is_open, satisfies};
 use swarm_model::port_option::{free_port, published};
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::remedies::remove_service::save_and_remove;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{Remedy, Repair, Risk, ServiceChange, Step, Target};
+
+/// The scheduler's filters that a pending task can name in its error.
+const FILTERS: [Kind; 6] = [
+    Kind::NoResources,
+    Kind::MaxPerNode,
+    Kind::HostPortInUse,
+    Kind::OtherPlatform,
+    Kind::NoPlugin,
+    Kind::NoClusterVolume,
+];
 
 /// Why the scheduler finds no node, and what to do about it.
 pub(super) struct Diagnosis {
@@ -38,6 +49,7 @@ impl Diagnosis {
             service = service.name
         )
         .then(self.steps);
+
         let effect = match remedy.risk() {
             Risk::Safe | Risk::Manual => "Running tasks are not affected.",
             Risk::Disruptive => "Running tasks may restart.",
@@ -52,7 +64,7 @@ impl Diagnosis {
     }
 }
 
-/// What the scheduler works with.
+/// The scheduler's view of one service.
 pub(super) struct Scheduling<'a> {
     pub(super) service: &'a Service,
     pub(super) nodes: &'a [Node],
@@ -65,40 +77,38 @@ pub(super) struct Scheduling<'a> {
 }
 
 impl Scheduling<'_> {
-    pub(super) fn diagnosis(&self, task: &Task) -> Diagnosis {
+    pub(super) fn diagnose(&self, task: &Task) -> Diagnosis {
         let constraints = &self.service.placement.constraints;
-        let fit: Vec<&Node> = self
+        let matching: Vec<&Node> = self
             .nodes
             .iter()
             .filter(|node| satisfies(constraints, node))
             .collect();
-        let open: Vec<&Node> = fit.iter().copied().filter(|node| is_open(node)).collect();
-        use Kind::{
-            HostPortInUse, MaxPerNode, NoClusterVolume, NoPlugin, NoResources, OtherPlatform,
-        };
-        let filters = [
-            NoResources,
-            MaxPerNode,
-            HostPortInUse,
-            OtherPlatform,
-            NoPlugin,
-            NoClusterVolume,
-        ];
-        match first_sign(&filters, &task.error).map(|(kind, _)| kind) {
-            _ if fit.is_empty() => self.constraints(),
-            _ if open.is_empty() => self.closed(&fit),
-            Some(NoResources) => self.resources(&open),
-            Some(MaxPerNode) => self.too_many(&fit, open.len()),
-            Some(HostPortInUse) => self.host_port(open.len()),
-            Some(OtherPlatform) => self.platform(&open),
-            Some(NoPlugin) => self.plugin(),
-            Some(NoClusterVolume) => self.cluster_volume(),
-            _ => self.overlooked(&open),
+        let open: Vec<&Node> = matching
+            .iter()
+            .copied()
+            .filter(|node| is_open(node))
+            .collect();
+        if matching.is_empty() {
+            return self.explain_constraints();
+        }
+        if open.is_empty() {
+            return self.explain_unavailable_nodes(&matching);
+        }
+
+        match first_sign(&FILTERS, &task.error).map(|(kind, _)| kind) {
+            Some(Kind::NoResources) => self.explain_reservations(&open),
+            Some(Kind::MaxPerNode) => self.explain_max_replicas(&matching, open.len()),
+            Some(Kind::HostPortInUse) => self.explain_host_port(open.len()),
+            Some(Kind::OtherPlatform) => self.explain_platform(&open),
+            Some(Kind::NoPlugin) => self.explain_missing_plugin(),
+            Some(Kind::NoClusterVolume) => self.explain_cluster_volume(),
+            _ => self.explain_forgotten_task(&open),
         }
     }
 
-    /// No filter of the scheduler excludes these nodes any more. It forgets a pending task whose service is updated (moby#53722).
-    fn overlooked(&self, open: &[&Node]) -> Diagnosis {
+    /// No filter excludes these nodes any more, but the scheduler forgets a pending task whose service is updated (moby#53722).
+    fn explain_forgotten_task(&self, open: &[&Node]) -> Diagnosis {
         let names: Vec<&NodeName> = open.iter().map(|node| &node.name).collect();
         let reason = format!(
             "the scheduler has not tried again, although it could use {} now",
@@ -112,312 +122,137 @@ impl Scheduling<'_> {
         Diagnosis::new(reason, Vec::new(), [step])
     }
 
-    pub(super) fn constraints(&self) -> Diagnosis {
-        let all = &self.service.placement.constraints;
-        let holds_nowhere = |text: &&String| {
-            Constraint::parse(text)
-                .is_none_or(|constraint| !self.nodes.iter().any(|node| constraint.holds(node)))
-        };
-        let count = self.nodes.len();
-        let nodes = if count == 1 {
-            "the only node".to_owned()
-        } else {
-            format!("none of {count} nodes")
-        };
-        let name = &self.service.name;
-        let nowhere = all.iter().find(holds_nowhere);
-        // Where each holds somewhere, one node may lack only a label.
-        let lacks_label = |text: &&String| {
-            Constraint::parse(text).is_some_and(|it| it.equal && it.node_label().is_some())
-                && self.candidate(text).is_some()
-        };
-        let together = format!("no node satisfies all of {}", all.join(", "));
-        let Some(text) = nowhere.or_else(|| all.iter().find(lacks_label)) else {
-            let step = step!("scheduling/complete-node", Target::AnyManager, name);
-            return Diagnosis::new(together, self.compared(all), [step]);
-        };
-        let constraint = Constraint::parse(text);
-        let known = constraint.as_ref().is_some_and(Constraint::is_known);
-        let reason = match (known, count) {
-            _ if nowhere.is_none() => together,
-            (false, _) => format!("the constraint {text} has an unknown key"),
-            (true, 1) => format!("{nodes} does not match the constraint {text}"),
-            (true, _) => format!("{nodes} matches the constraint {text}"),
-        };
-        let is_bare_label = |constraint: &Constraint<'_>| {
-            !known
-                && self
-                    .nodes
-                    .iter()
-                    .any(|node| node.labels.contains_key(constraint.key))
-        };
-        let wanted = constraint
-            .as_ref()
-            .filter(|it| it.equal)
-            .and_then(|it| Some((it.node_label()?, it.value)));
-        let remove = step!(
-            "scheduling/remove-constraint",
-            Target::AnyManager,
-            name,
-            text
-        );
-        let steps = match wanted.zip(self.candidate(text)) {
-            Some(((label, value), node)) => {
-                vec![
-                    step!(
-                        "scheduling/label-node",
-                        Target::AnyManager,
-                        label,
-                        value,
-                        holder = node.name
-                    ),
-                    remove.instead(),
-                ]
-            }
-            None if constraint.as_ref().is_some_and(is_bare_label) => {
-                let new = ServiceChange::Constraint(format!("node.labels.{}", text.trim()));
-                let changes = [ServiceChange::ConstraintGone(text.clone()), new];
-                vec![Step::update(
-                    name,
-                    "write node.labels. before the name of the label",
-                    changes,
-                )]
-            }
-            None => vec![self.pin_again(text).unwrap_or(remove)],
-        };
-        Diagnosis::new(
-            reason,
-            self.compared(nowhere.map_or(all, std::slice::from_ref)),
-            steps,
-        )
-    }
-
-    /// A service that is pinned to a node for its data has to stay pinned: anywhere else it would start without that data.
-    fn pin_again(&self, old: &str) -> Option<Step> {
-        let constraint = Constraint::parse(old)
-            .filter(|pin| pin.equal && ["node.id", "node.hostname"].contains(&pin.key))?;
-        let mounts = &self.service.mounts;
-        let folder = mounts.iter().find(|mount| {
-            mount.kind == "bind" && !mount.read_only && !mount.source.ends_with(".sock")
-        });
-        let data = &mounts
-            .iter()
-            .find(|mount| mount.is_local_volume())
-            .or(folder)?
-            .source;
-        let name = &self.service.name;
-        let Some(node) = self.data_node else {
-            return Some(step!(
-                "scheduling/pin-to-unknown-node",
-                Target::AnyManager,
-                name,
-                old,
-                data
-            ));
-        };
-        let new = format!("{}=={}", constraint.key, constraint.found_on(node)?);
-        Some(step!(
-            "scheduling/pin-to-data",
-            Target::AnyManager,
-            name,
-            old,
-            new,
-            data,
-            holder = node.name
-        ))
-    }
-
-    /// The node that lacks only this constraint. One on which the service ran before may have its data.
-    fn candidate(&self, lacking: &str) -> Option<&Node> {
-        let others: Vec<String> = self
-            .service
-            .placement
-            .constraints
-            .iter()
-            .filter(|it| *it != lacking)
-            .cloned()
-            .collect();
-        let ran = |node: &&Node| {
-            self.tasks
-                .iter()
-                .any(|task| task.service == self.service.id && task.node.as_ref() == Some(&node.id))
-        };
-        let fitting = self
-            .nodes
-            .iter()
-            .filter(|node| is_open(node) && satisfies(&others, node));
-        fitting.min_by_key(|node| {
-            (
-                self.data_node.is_none_or(|holder| holder.id != node.id),
-                !ran(node),
-                &node.name,
-            )
-        })
-    }
-
-    /// What the nodes have in place of what is required.
-    fn compared(&self, constraints: &[String]) -> Vec<String> {
-        let mut shown = Vec::new();
-        for constraint in constraints
-            .iter()
-            .filter_map(|text| Constraint::parse(text))
-        {
-            for node in self.nodes.iter().take(8) {
-                let found = match constraint.found_on(node) {
-                    Some("") => "not set",
-                    Some(found) => found,
-                    None => continue,
-                };
-                shown.push(format!("{}: {}: {found}", node.name, constraint.key));
-            }
-        }
-        shown
-    }
-
-    pub(super) fn closed(&self, fit: &[&Node]) -> Diagnosis {
-        let standing: Vec<String> = fit
-            .iter()
-            .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)))
-            .collect();
+    pub(super) fn explain_unavailable_nodes(&self, matching: &[&Node]) -> Diagnosis {
+        let unavailable = describe_unavailable(matching);
         let constrained = !self.service.placement.constraints.is_empty();
         let reason = if constrained {
             format!(
                 "the nodes that satisfy its constraints accept no tasks ({})",
-                join_names(&standing)
+                join_names(&unavailable)
             )
         } else {
-            join_names(&standing)
+            join_names(&unavailable)
         };
-        let closed = fit
+
+        let closed = matching
             .iter()
             .filter(|node| node.availability != Availability::Active);
-        let open = |node: &&Node| Step::ActivateNode {
+        let activate = |node: &&Node| Step::ActivateNode {
             node: self.manager.clone(),
             name: node.name.clone(),
             id: node.id.to_string(),
         };
-        let mut steps: Vec<Step> = closed.map(open).collect();
+        let mut steps: Vec<Step> = closed.map(activate).collect();
         if steps.is_empty() {
             steps.push(step!("scheduling/bring-node-back", Target::AnyManager));
         }
-        Diagnosis::new(reason, standing, steps)
+        Diagnosis::new(reason, unavailable, steps)
     }
 
-    fn too_many(&self, fit: &[&Node], open: usize) -> Diagnosis {
+    fn explain_max_replicas(&self, matching: &[&Node], open: usize) -> Diagnosis {
         let most = self.service.placement.max_replicas;
         let wanted = self.service.replicas.unwrap_or(0);
         let name = &self.service.name;
         let room = most.saturating_mul(open as u64);
-        let standing = fit
-            .iter()
-            .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)));
-        let standing: Vec<String> = standing.collect();
-        let closed = if standing.is_empty() {
+        let unavailable = describe_unavailable(matching);
+        let closed = if unavailable.is_empty() {
             String::new()
         } else {
-            format!("; {}", join_names(&standing))
+            format!("; {}", join_names(&unavailable))
         };
-        let (reason, count, other) = if wanted <= room && self.service.update_config.start_first {
-            (
-                format!(
-                    "an update starts the new task first, and all {open} available nodes already run their maximum of {most}{closed}"
-                ),
-                most.saturating_add(1),
-                step!("scheduling/stop-old-task-first", Target::AnyManager, name),
-            )
-        } else {
-            (
-                format!(
-                    "it needs {wanted} tasks, but {open} nodes may run only {most} each{closed}"
-                ),
-                wanted.div_ceil(open.max(1) as u64),
-                step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room).offering([
-                    Repair::Update {
-                        service: name.clone(),
-                        changes: vec![ServiceChange::Replicas(room)],
-                    },
-                ]),
+        let allow = |count: u64| {
+            step!(
+                "scheduling/allow-more-tasks",
+                Target::AnyManager,
+                name,
+                count
             )
         };
-        let allow = step!(
-            "scheduling/allow-more-tasks",
-            Target::AnyManager,
-            name,
-            count
-        );
-        Diagnosis::new(reason, standing, [allow, other.instead()])
+
+        if wanted <= room && self.service.update_config.start_first {
+            let reason = format!(
+                "an update starts the new task first, and all {open} available nodes already run their maximum of {most}{closed}"
+            );
+            let stop_first = step!("scheduling/stop-old-task-first", Target::AnyManager, name);
+            return Diagnosis::new(
+                reason,
+                unavailable,
+                [allow(most.saturating_add(1)), stop_first.instead()],
+            );
+        }
+
+        let reason =
+            format!("it needs {wanted} tasks, but {open} nodes may run only {most} each{closed}");
+        let needed_per_node = wanted.div_ceil(open.max(1) as u64);
+        let repair = Repair::Update {
+            service: name.clone(),
+            changes: vec![ServiceChange::Replicas(room)],
+        };
+        let scale_down =
+            step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room).offering([repair]);
+        Diagnosis::new(
+            reason,
+            unavailable,
+            [allow(needed_per_node), scale_down.instead()],
+        )
     }
 
-    fn host_port(&self, open: usize) -> Diagnosis {
-        let own: Vec<u16> = self
-            .service
-            .ports
-            .iter()
-            .filter(|port| !port.ingress)
+    fn explain_host_port(&self, open: usize) -> Diagnosis {
+        let name = &self.service.name;
+        let wanted: Vec<u16> = host_ports(self.service)
             .map(|port| port.published)
             .collect();
+        let ports = join_names(&wanted);
+
         let holder = self.others.iter().find(|other| {
             other.id != self.service.id
-                && other
-                    .ports
-                    .iter()
-                    .any(|port| !port.ingress && own.contains(&port.published))
+                && host_ports(other).any(|port| wanted.contains(&port.published))
         });
-        let ports = join_names(&own);
-        let fewer = self
-            .service
-            .replicas
-            .filter(|wanted| *wanted > open as u64)
-            .map(|_| format!("--replicas {open} "));
-        let fewer = fewer.unwrap_or_default();
-        let reason = match holder {
-            Some(other) => format!(
+        if let Some(holder) = holder {
+            let reason = format!(
                 "service {} holds host port {ports} on the nodes",
-                other.name
-            ),
-            None if self.service.update_config.start_first && fewer.is_empty() => {
-                format!(
-                    "its update order is start-first, and the old task still holds host port {ports}"
-                )
-            }
-            None => format!("other tasks of this service hold host port {ports} on the nodes"),
-        };
-        let name = &self.service.name;
-        let moved = |port: &PublishedPort| {
-            publish_in_host_mode(
-                name,
-                port,
-                free_port(port.published, published(self.others)),
-                port.target,
-                &[],
+                holder.name
+            );
+            return Diagnosis::new(reason, Vec::new(), [self.move_host_ports()]);
+        }
+
+        let has_too_many_replicas = self.service.replicas > Some(open as u64);
+        let reason = if self.service.update_config.start_first && !has_too_many_replicas {
+            format!(
+                "its update order is start-first, and the old task still holds host port {ports}"
             )
+        } else {
+            format!("other tasks of this service hold host port {ports} on the nodes")
         };
+
         let text = "let updates stop the old task before they start the new one";
-        let step = match holder {
-            Some(_) => step!("scheduling/other-host-port", Target::AnyManager).running(
-                self.service
-                    .ports
-                    .iter()
-                    .filter(|port| !port.ingress)
-                    .flat_map(moved),
-            ),
-            None if fewer.is_empty() => Step::update(name, text, [ServiceChange::StopFirst]),
-            None => Step::update_by_hand(
+        let step = if has_too_many_replicas {
+            Step::update_by_hand(
                 name,
                 format!("run no more tasks than nodes, and {text}"),
-                format!("--update-order stop-first {}", fewer.trim_end()),
-            ),
+                format!("--update-order stop-first --replicas {open}"),
+            )
+        } else {
+            Step::update(name, text, [ServiceChange::StopFirst])
         };
         Diagnosis::new(reason, Vec::new(), [step])
     }
 
-    fn platform(&self, open: &[&Node]) -> Diagnosis {
+    fn move_host_ports(&self) -> Step {
+        let commands = host_ports(self.service).flat_map(|port| {
+            let free = free_port(port.published, published(self.others));
+            publish_in_host_mode(&self.service.name, port, free, port.target, &[])
+        });
+        step!("scheduling/other-host-port", Target::AnyManager).running(commands)
+    }
+
+    fn explain_platform(&self, open: &[&Node]) -> Diagnosis {
         let built: Vec<String> = self
             .service
             .placement
             .platforms
             .iter()
-            .map(|p| format!("{}/{}", p.os, p.architecture))
+            .map(|platform| format!("{}/{}", platform.os, platform.architecture))
             .collect();
         let unfit = open
             .iter()
@@ -430,6 +265,7 @@ impl Scheduling<'_> {
                 )
             })
             .collect();
+
         // Images call all 32-bit ARM processors `arm`, and the scheduler compares that with `uname -m` (swarmkit#2294).
         let for_arm = self
             .service
@@ -439,41 +275,17 @@ impl Scheduling<'_> {
             .any(|platform| platform.architecture == "arm");
         let mut names = open.iter().map(|node| node.platform.architecture.as_str());
         if let Some(name) = names.find(|name| for_arm && name.starts_with("armv")) {
-            let step = match self.service.stack() {
-                // A deployment replaces the whole specification, and only the registry's answer adds platforms to it.
-                Some(stack) => {
-                    step!("scheduling/deploy-unresolved", Target::AnyManager, stack)
-                }
-                // `docker service update` has no option for the platforms.
-                None => {
-                    let Service { name, image, .. } = self.service;
-                    let shell_remove = save_and_remove(name);
-                    step!(
-                        "scheduling/create-unresolved",
-                        Target::AnyManager,
-                        shell_remove,
-                        name,
-                        image
-                    )
-                }
-            };
             let reason = format!(
                 "the image is built for arm, and the scheduler does not match that name with {name}"
             );
-            return Diagnosis::new(reason, nodes, [step]);
+            return Diagnosis::new(reason, nodes, [self.deploy_without_platforms()]);
         }
-        let platform = |node: &&Node| {
-            let architecture = node
-                .platform
-                .architecture
-                .replace("x86_64", "amd64")
-                .replace("aarch64", "arm64");
-            format!("{}/{architecture}", node.platform.os)
-        };
-        let (wanted, name) = (
-            open.first().map(platform).unwrap_or_default(),
-            &self.service.name,
-        );
+
+        let name = &self.service.name;
+        let wanted = open
+            .first()
+            .map(|node| image_platform_of(node))
+            .unwrap_or_default();
         let image = self.service.image.split('@').next().unwrap_or_default();
         let step = step!(
             "scheduling/build-for-platform",
@@ -489,8 +301,26 @@ impl Scheduling<'_> {
         )
     }
 
+    fn deploy_without_platforms(&self) -> Step {
+        // A deployment replaces the whole specification, and only the registry's answer adds platforms to it.
+        if let Some(stack) = self.service.stack() {
+            return step!("scheduling/deploy-unresolved", Target::AnyManager, stack);
+        }
+
+        // `docker service update` has no option for the platforms, so the service has to be created again.
+        let Service { name, image, .. } = self.service;
+        let shell_remove = save_and_remove(name);
+        step!(
+            "scheduling/create-unresolved",
+            Target::AnyManager,
+            shell_remove,
+            name,
+            image
+        )
+    }
+
     /// A cluster volume, which the managers create through its CSI plugin and give to a node.
-    fn cluster_volume(&self) -> Diagnosis {
+    fn explain_cluster_volume(&self) -> Diagnosis {
         let mounts = self
             .service
             .mounts
@@ -514,66 +344,78 @@ impl Scheduling<'_> {
         )
     }
 
-    fn plugin(&self) -> Diagnosis {
+    fn explain_missing_plugin(&self) -> Diagnosis {
         let drivers = self
             .service
             .mounts
             .iter()
             .map(|mount| mount.driver.as_str())
             .filter(|driver| !driver.is_empty());
-        let missing = |driver: &&str| {
-            !self.nodes.iter().any(|node| {
-                let bare = |name: &str| name.trim_end_matches(":latest").to_owned();
-                node.plugins
-                    .iter()
-                    .any(|(_, name)| bare(name) == bare(driver))
-            })
-        };
-        let lacking: Vec<&str> = drivers.filter(missing).collect();
-        let log = self
-            .service
-            .log_driver
-            .as_deref()
-            .filter(|driver| !matches!(*driver, "" | "none"));
-        let log = log.filter(missing);
-        // Fixed in 17.09.1 by moby/swarmkit@9608c637.
-        let faulty = self
+        let lacking: Vec<&str> = drivers
+            .filter(|driver| !self.any_node_has_plugin(driver))
+            .collect();
+        if let Some(plugin) = lacking.first() {
+            let reason = format!("no node has the volume plugin {}", join_names(&lacking));
+            let step = step!("scheduling/load-volume-plugin", Target::EachNode, plugin);
+            return Diagnosis::new(reason, Vec::new(), [step]);
+        }
+
+        let name = &self.service.name;
+        if let Some(driver) = self.service.log_driver.as_deref()
+            && !matches!(driver, "" | "none")
+            && !self.any_node_has_plugin(driver)
+        {
+            let reason = format!("no node has the log driver {driver}");
+            let steps = [
+                step!("scheduling/set-log-driver", Target::AnyManager, name),
+                step!("scheduling/install-plugin", Target::EachNode, driver).instead(),
+            ];
+            return Diagnosis::new(reason, Vec::new(), steps);
+        }
+
+        // This bug was fixed in 17.09.1 by moby/swarmkit@9608c637.
+        if let Some(manager) = self
             .nodes
             .iter()
-            .find(|node| node.wants_manager && node.engine.starts_with("17.09.0"));
-        let name = &self.service.name;
-        let (reason, steps) = match (lacking.first(), log, faulty) {
-            (Some(plugin), ..) => (
-                format!("no node has the volume plugin {}", join_names(&lacking)),
-                vec![step!(
-                    "scheduling/load-volume-plugin",
-                    Target::EachNode,
-                    plugin
-                )],
-            ),
-            (None, Some(driver), _) => (
-                format!("no node has the log driver {driver}"),
-                vec![
-                    step!("scheduling/set-log-driver", Target::AnyManager, name),
-                    step!("scheduling/install-plugin", Target::EachNode, driver).instead(),
-                ],
-            ),
-            (None, None, Some(manager)) => (
-                format!(
-                    "engine 17.09.0 on {} looks for a log plugin when the service's log driver is unset or none",
-                    manager.name
-                ),
-                vec![step!(
-                    "scheduling/name-log-driver",
-                    Target::AnyManager,
-                    name
-                )],
-            ),
-            (None, None, None) => (
-                "no node has all the volume, network and log plugins that it requires".to_owned(),
-                vec![step!("scheduling/list-plugins", Target::EachNode)],
-            ),
-        };
-        Diagnosis::new(reason, Vec::new(), steps)
+            .find(|node| node.wants_manager && node.engine.starts_with("17.09.0"))
+        {
+            let reason = format!(
+                "engine 17.09.0 on {} looks for a log plugin when the service's log driver is unset or none",
+                manager.name
+            );
+            let step = step!("scheduling/name-log-driver", Target::AnyManager, name);
+            return Diagnosis::new(reason, Vec::new(), [step]);
+        }
+
+        let reason = "no node has all the volume, network and log plugins that it requires";
+        let step = step!("scheduling/list-plugins", Target::EachNode);
+        Diagnosis::new(reason.to_owned(), Vec::new(), [step])
     }
+
+    fn any_node_has_plugin(&self, driver: &str) -> bool {
+        let wanted = driver.trim_end_matches(":latest");
+        let mut plugins = self.nodes.iter().flat_map(|node| &node.plugins);
+        plugins.any(|(_, name)| name.trim_end_matches(":latest") == wanted)
+    }
+}
+
+fn describe_unavailable(nodes: &[&Node]) -> Vec<String> {
+    nodes
+        .iter()
+        .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)))
+        .collect()
+}
+
+fn host_ports(service: &Service) -> impl Iterator<Item = &PublishedPort> {
+    service.ports.iter().filter(|port| !port.ingress)
+}
+
+/// The node's platform, as images spell it.
+fn image_platform_of(node: &Node) -> String {
+    let architecture = node
+        .platform
+        .architecture
+        .replace("x86_64", "amd64")
+        .replace("aarch64", "arm64");
+    format!("{}/{architecture}", node.platform.os)
 }

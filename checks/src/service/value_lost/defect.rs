@@ -9,7 +9,7 @@ use swarm_model::remedies::spec_value;
 use swarm_model::remedy::shell_quote;
 use swarm_model::workloads::variables::Mistake;
 
-/// What stands in the place of a secret.
+/// The placeholder for a secret.
 const REDACTED: &str = "***";
 /// The last words of variables whose value is never a path.
 const NEVER_A_PATH: [&str; 10] = [
@@ -29,7 +29,7 @@ pub(super) enum Defect<'a> {
     Flaw(ValueFlaw),
     /// The entry is written wrongly.
     Entry(Mistake),
-    /// The path of a secret stands where few programs take a path.
+    /// The value is the path of a secret, although few programs accept a path in this variable.
     SuspectPath,
     Empty,
     /// A host in a Traefik rule lacks the part that a variable was to fill.
@@ -63,12 +63,14 @@ fn defect_of_entry(service: &Service, variable: &str, value: &str) -> Option<Def
     if let Some(mistake) = Mistake::in_entry(variable, value, &service.image) {
         return Some(Defect::Entry(mistake));
     }
+
     let last_word = variable.rsplit('_').next().unwrap_or_default();
     if value.starts_with("/run/secrets/")
         && (is_password(variable) || NEVER_A_PATH.contains(&last_word))
     {
         return Some(Defect::SuspectPath);
     }
+
     if value.is_empty()
         && service.stack().is_some()
         && !service.env.contains_key(&format!("{variable}_FILE"))
@@ -221,7 +223,7 @@ impl WrongValue<'_> {
             Defect::Flaw(ValueFlaw::DoubledDollars)
                 if self.value().is_none_or(|value| value.contains(REDACTED)) =>
             {
-                Some(self.edit_unseen("s/[$][$]/$/g"))
+                Some(self.edit_without_printing("s/[$][$]/$/g"))
             }
             Defect::Entry(Mistake::Colon) => {
                 let (name, value) = self.variable.split_once(':')?;
@@ -250,25 +252,21 @@ impl WrongValue<'_> {
     /// Sets the trimmed value. For a secret, the sed script does the same without printing it.
     fn trim(&self, script: &str, trim: fn(&str) -> &str) -> String {
         let variable = self.variable;
+        let withheld = &self.service.hidden.withheld;
         if let Some(value) = self.value()
             && !value.contains(REDACTED)
-            && self
-                .service
-                .hidden
-                .withheld
-                .places(&format!("{variable}={value}"))
-                .is_empty()
+            && withheld.places(&format!("{variable}={value}")).is_empty()
         {
             return format!(
                 "--env-add {}",
                 shell_quote(&format!("{variable}={}", trim(value)))
             );
         }
-        self.edit_unseen(script)
+        self.edit_without_printing(script)
     }
 
     /// Makes the shell read the value from the service and pass it through a sed script.
-    fn edit_unseen(&self, script: &str) -> String {
+    fn edit_without_printing(&self, script: &str) -> String {
         let is_label = self.value().is_none();
         let option = if is_label { "--label-add" } else { "--env-add" };
         let script = format!(

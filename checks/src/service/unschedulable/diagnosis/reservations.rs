@@ -2,131 +2,136 @@
 
 use super::{Diagnosis, Scheduling};
 use swarm_facts::TaskState;
-use swarm_facts::service::Resources;
+use swarm_facts::service::{Resources, Task};
 use swarm_facts::swarm::Node;
 use swarm_model::phrase::join_names;
 use swarm_model::remedy::shell_quote;
 use swarm_model::{ServiceChange, Step};
 
 impl Scheduling<'_> {
-    pub(super) fn resources(&self, open: &[&Node]) -> Diagnosis {
-        let asked = self.service.reserved;
-        let mut reason = Vec::new();
-        let lacks = |(kind, count): &(&String, &u64)| {
-            !open
-                .iter()
-                .any(|node| node.kinds.get(*kind).is_some_and(|has| has >= count))
-        };
-        let lacking: Vec<_> = self.service.reserved_kinds.iter().filter(lacks).collect();
+    pub(super) fn explain_reservations(&self, open: &[&Node]) -> Diagnosis {
+        let lacking: Vec<_> = self
+            .service
+            .reserved_kinds
+            .iter()
+            .filter(|(kind, count)| !open.iter().any(|node| node.kinds.get(*kind) >= Some(count)))
+            .collect();
         if !lacking.is_empty() {
-            return self.kinds(&lacking, open);
+            return self.explain_generic_resources(&lacking, open);
         }
-        let most = |of: fn(&Node) -> i64| open.iter().map(|node| of(node)).max().unwrap_or(0);
-        let (memory, cpus) = (
-            most(|node| node.resources.memory_bytes),
-            most(|node| node.resources.nano_cpus),
-        );
+
+        let nodes = open.iter().take(8).map(|node| self.describe_reserved(node));
+        let text = "reserve less, also in the stack file, unless you can add a node";
+        let step =
+            Step::update(&self.service.name, text, self.reservations_that_fit(open)).by_hand();
+        Diagnosis::new(self.describe_shortage(open), nodes.collect(), [step])
+    }
+
+    fn describe_shortage(&self, open: &[&Node]) -> String {
+        let asked = self.service.reserved;
+        let memory = largest(open, |node| node.resources.memory_bytes);
+        let cpus = largest(open, |node| node.resources.nano_cpus);
+
+        let mut reason = Vec::new();
         if asked.memory_bytes > memory {
             reason.push(format!(
                 "{} of memory, and no node has more than {}",
-                bytes(asked.memory_bytes),
-                bytes(memory)
+                format_bytes(asked.memory_bytes),
+                format_bytes(memory)
             ));
         }
         if asked.nano_cpus > cpus {
             reason.push(format!(
                 "{} CPUs, and no node has more than {}",
-                cores(asked.nano_cpus),
-                cores(cpus)
+                format_cpus(asked.nano_cpus),
+                format_cpus(cpus)
             ));
         }
-        let reason = if reason.is_empty() {
+
+        if reason.is_empty() {
             let asked = format!(
                 "{} and {} CPUs",
-                bytes(asked.memory_bytes),
-                cores(asked.nano_cpus)
+                format_bytes(asked.memory_bytes),
+                format_cpus(asked.nano_cpus)
             );
             format!(
                 "each task reserves {asked}, and the reservations of other tasks leave no node that much"
             )
         } else {
             format!("each task reserves {}", reason.join(", and "))
-        };
-        let nodes = open.iter().take(8).map(|node| {
-            let reserved = self.reserved_on(node);
-            let (memory, cpus) = (node.resources.memory_bytes, node.resources.nano_cpus);
-            format!(
-                "{}: {} of {} memory and {} of {} CPUs reserved",
-                node.name,
-                bytes(reserved.memory_bytes),
-                bytes(memory),
-                cores(reserved.nano_cpus),
-                cores(cpus)
-            )
-        });
-        let step = Step::update(
-            &self.service.name,
-            "reserve less, also in the stack file, unless you can add a node",
-            self.what_fits(open),
+        }
+    }
+
+    fn describe_reserved(&self, node: &Node) -> String {
+        let reserved = self.reserved_on(node);
+        format!(
+            "{}: {} of {} memory and {} of {} CPUs reserved",
+            node.name,
+            format_bytes(reserved.memory_bytes),
+            format_bytes(node.resources.memory_bytes),
+            format_cpus(reserved.nano_cpus),
+            format_cpus(node.resources.nano_cpus)
         )
-        .by_hand();
-        Diagnosis::new(reason, nodes.collect(), [step])
     }
 
     /// The reservations that leave room for all tasks on the node with the most free memory.
-    fn what_fits(&self, open: &[&Node]) -> Vec<ServiceChange> {
-        let free = |node: &&Node| {
-            let reserved = self.reserved_on(node);
-            (
-                node.resources
-                    .memory_bytes
-                    .saturating_sub(reserved.memory_bytes),
-                node.resources.nano_cpus.saturating_sub(reserved.nano_cpus),
-            )
-        };
-        let (memory, cpus) = open.iter().map(free).max().unwrap_or_default();
+    fn reservations_that_fit(&self, open: &[&Node]) -> Vec<ServiceChange> {
+        let free = open
+            .iter()
+            .map(|node| self.free_on(node))
+            .max_by_key(|free| (free.memory_bytes, free.nano_cpus))
+            .unwrap_or_default();
         let tasks = i64::try_from(self.service.replicas.unwrap_or(1))
             .unwrap_or(i64::MAX)
             .max(1);
-        let (asked, memory, cpus) = (
-            self.service.reserved,
-            memory.max(0) / tasks,
-            cpus.max(0) / tasks,
-        );
-        // Half stays for other services and for updates. The engine takes no reservation below 4 MiB; 0 is none.
-        let mib = Some((memory / 2) >> 20)
-            .filter(|mib| *mib >= 4)
-            .unwrap_or(0);
+        let memory_per_task = free.memory_bytes.max(0) / tasks;
+        let cpus_per_task = free.nano_cpus.max(0) / tasks;
+        let mut changes = Vec::new();
+
         // The engine refuses a limit above the CPUs of the node.
-        let most = open
-            .iter()
-            .map(|node| node.resources.nano_cpus)
-            .max()
-            .unwrap_or(0);
-        let all_cpus = u8::try_from(most / 1_000_000_000).unwrap_or(u8::MAX);
-        let changes = [
-            (self.service.limits.nano_cpus > most).then_some(ServiceChange::CpuLimit(all_cpus)),
-            (asked.memory_bytes > memory).then_some(ServiceChange::MemoryReservation(mib)),
-            (asked.nano_cpus > cpus).then_some(ServiceChange::CpuReservation(cpus / 100_000_000)),
-        ];
-        changes.into_iter().flatten().collect()
+        let node_cpus = largest(open, |node| node.resources.nano_cpus);
+        if self.service.limits.nano_cpus > node_cpus {
+            let whole_cpus = u8::try_from(node_cpus / 1_000_000_000).unwrap_or(u8::MAX);
+            changes.push(ServiceChange::CpuLimit(whole_cpus));
+        }
+
+        if self.service.reserved.memory_bytes > memory_per_task {
+            // Leave half for other services and for updates. The engine accepts nothing below 4 MiB, and 0 removes the reservation.
+            let mib = (memory_per_task / 2) >> 20;
+            changes.push(ServiceChange::MemoryReservation(if mib >= 4 {
+                mib
+            } else {
+                0
+            }));
+        }
+        if self.service.reserved.nano_cpus > cpus_per_task {
+            changes.push(ServiceChange::CpuReservation(cpus_per_task / 100_000_000));
+        }
+        changes
     }
 
-    /// Generic resources, which a node only has where its configuration names them.
-    fn kinds(&self, lacking: &[(&String, &u64)], open: &[&Node]) -> Diagnosis {
+    fn free_on(&self, node: &Node) -> Resources {
+        let reserved = self.reserved_on(node);
+        Resources {
+            memory_bytes: node
+                .resources
+                .memory_bytes
+                .saturating_sub(reserved.memory_bytes),
+            nano_cpus: node.resources.nano_cpus.saturating_sub(reserved.nano_cpus),
+        }
+    }
+
+    /// A node has a generic resource only if its daemon.json lists it.
+    fn explain_generic_resources(&self, lacking: &[(&String, &u64)], open: &[&Node]) -> Diagnosis {
         let asked: Vec<String> = lacking
             .iter()
             .map(|(kind, count)| format!("{count} {kind}"))
             .collect();
-        let has = |node: &&Node| {
-            let kinds = lacking.iter().map(|(kind, _)| {
-                format!(
-                    "{} {kind}",
-                    node.kinds.get(*kind).copied().unwrap_or_default()
-                )
-            });
-            format!("{}: {}", node.name, kinds.collect::<Vec<_>>().join(", "))
-        };
+        let nodes = open
+            .iter()
+            .take(8)
+            .map(|node| describe_generic_resources(node, lacking));
+
         let remove = lacking
             .iter()
             .map(|(kind, _)| format!("--generic-resource-rm {}", shell_quote(kind)));
@@ -140,32 +145,43 @@ impl Scheduling<'_> {
             "each task reserves {}, and no node has that much",
             join_names(&asked)
         );
-        Diagnosis::new(reason, open.iter().take(8).map(has).collect(), [step])
+        Diagnosis::new(reason, nodes.collect(), [step])
     }
 
-    /// What the tasks of a node reserve, those of running jobs included.
     fn reserved_on(&self, node: &Node) -> Resources {
-        let here = self.tasks.iter().filter(|task| {
-            task.node.as_ref() == Some(&node.id)
-                && matches!(
-                    task.desired,
-                    TaskState::Running | TaskState::Ready | TaskState::Complete
-                )
-                && !matches!(
-                    task.state,
-                    TaskState::Failed
-                        | TaskState::Rejected
-                        | TaskState::Complete
-                        | TaskState::Shutdown
-                        | TaskState::Pending
-                )
-        });
-        here.map(|task| task.reserved)
+        self.tasks
+            .iter()
+            .filter(|task| task.node.as_ref() == Some(&node.id) && holds_reservation(task))
+            .map(|task| task.reserved)
             .fold(Resources::default(), Resources::saturating_add)
     }
 }
 
-fn bytes(bytes: i64) -> String {
+fn holds_reservation(task: &Task) -> bool {
+    use TaskState::{Complete, Failed, Pending, Ready, Rejected, Running, Shutdown};
+
+    // The desired state of a running job is `Complete`.
+    matches!(task.desired, Running | Ready | Complete)
+        && !matches!(
+            task.state,
+            Failed | Rejected | Complete | Shutdown | Pending
+        )
+}
+
+fn largest(nodes: &[&Node], amount: fn(&Node) -> i64) -> i64 {
+    nodes.iter().map(|node| amount(node)).max().unwrap_or(0)
+}
+
+fn describe_generic_resources(node: &Node, wanted: &[(&String, &u64)]) -> String {
+    let mut amounts = Vec::new();
+    for (kind, _) in wanted {
+        let count = node.kinds.get(*kind).copied().unwrap_or_default();
+        amounts.push(format!("{count} {kind}"));
+    }
+    format!("{}: {}", node.name, amounts.join(", "))
+}
+
+fn format_bytes(bytes: i64) -> String {
     let mib = bytes / (1 << 20);
     match mib {
         10_240.. => format!("{} GiB", mib / 1024),
@@ -173,7 +189,7 @@ fn bytes(bytes: i64) -> String {
     }
 }
 
-fn cores(nano: i64) -> String {
+fn format_cpus(nano: i64) -> String {
     let text = format!(
         "{}.{:03}",
         nano / 1_000_000_000,

@@ -1,4 +1,4 @@
-//! A bind mount whose source a node does not have.
+//! Advice for a bind mount whose source is missing on a node.
 
 use super::start_error::mount_of;
 use std::path::Path;
@@ -12,26 +12,27 @@ use swarm_model::{
     shell_quote,
 };
 
-/// How often a node has to have rejected a task, and how recently, once swarm has placed that task elsewhere.
+/// A node that swarm now avoids is reported only after this many rejections within [`MAX_REJECTION_AGE`].
 const MIN_REJECTIONS: usize = 3;
 const MAX_REJECTION_AGE: SignedDuration = SignedDuration::from_hours(1);
 
 /// Warns of a node that swarm has given up on. All replicas run, but none could move there.
-pub(super) fn report_avoided_node(
+pub(in crate::service) fn report_avoided_node(
     service: &Service,
     tasks: &Sourced<Vec<Task>>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let in_state = |state| {
+    let tasks_in_state = |state| {
         ctx.tasks_of(service)
             .filter(move |task| task.state == state && task.template == service.template)
     };
-    let Some(oldest) = in_state(TaskState::Running).min_by_key(|task| task.since) else {
+    let Some(oldest) = tasks_in_state(TaskState::Running).min_by_key(|task| task.since) else {
         return;
     };
-    // Before any task ran, the folder may have been missing everywhere, and may have been made everywhere since.
-    let rejected: Vec<&Task> = in_state(TaskState::Rejected)
+
+    // Ignore rejections from before the first task ran, because the folder may have been created on all nodes since.
+    let rejected: Vec<&Task> = tasks_in_state(TaskState::Rejected)
         .filter(|task| task.since > oldest.since && ctx.age_of(task.since) < MAX_REJECTION_AGE)
         .collect();
     let Some(last) = rejected.iter().max_by_key(|task| task.since) else {
@@ -46,19 +47,23 @@ pub(super) fn report_avoided_node(
     else {
         return;
     };
-    let is_avoided = rejected
+
+    let rejections = rejected
         .iter()
         .filter(|task| task.node == last.node)
-        .count()
-        >= MIN_REJECTIONS
-        && in_state(TaskState::Running).all(|task| task.node != last.node);
-    if !is_avoided || !is_open(node) || !satisfies(&service.placement.constraints, node) {
+        .count();
+    let is_avoided = rejections >= MIN_REJECTIONS
+        && tasks_in_state(TaskState::Running).all(|task| task.node != last.node);
+    let is_eligible = is_open(node) && satisfies(&service.placement.constraints, node);
+    if !is_avoided || !is_eligible {
         return;
     }
+
     let error = ctx.errors.find(ErrorSource::TaskStart, &last.error);
     let Some(folders) = error.and_then(|error| MissingFolders::find(&error, service)) else {
         return;
     };
+
     let summary = format!(
         "{} cannot fail over to {}, which rejected its tasks because {} was missing",
         service.name, node.name, folders.paths[0]
@@ -84,17 +89,19 @@ pub(super) fn report_avoided_node(
     );
 }
 
-pub(super) struct MissingFolders<'a> {
+pub(in crate::service) struct MissingFolders<'a> {
     service: &'a Service,
+    /// The path that the error names comes first.
     paths: Vec<&'a str>,
 }
 
 impl<'a> MissingFolders<'a> {
-    /// The path of the error, and the mounted folders beside it: the engine names only the first one that it misses.
-    pub(super) fn find(error: &ErrorMatch, service: &'a Service) -> Option<Self> {
+    /// The engine names only the first missing path, so this also includes the mounted folders next to it.
+    pub(in crate::service) fn find(error: &ErrorMatch, service: &'a Service) -> Option<Self> {
         if error.row.id != "task-start/bind-source-missing" {
             return None;
         }
+
         let missing = mount_of(error, service)?.source.as_str();
         let parent = Path::new(missing)
             .parent()
@@ -104,19 +111,24 @@ impl<'a> MissingFolders<'a> {
             .iter()
             .filter(|mount| mount.kind == "bind")
             .map(|mount| mount.source.as_str());
-        let beside = sources.filter(|path| {
+        let siblings = sources.filter(|path| {
             *path != missing
-                && is_folder(path)
+                && looks_like_folder(path)
                 && parent.is_some_and(|parent| Path::new(path).starts_with(parent))
         });
+
         Some(Self {
             service,
-            paths: std::iter::once(missing).chain(beside).collect(),
+            paths: std::iter::once(missing).chain(siblings).collect(),
         })
     }
 
-    /// `holder` is a node on which the service runs. An empty folder is no copy of the one that it has there.
-    pub(super) fn steps(&self, nodes: &[NodeName], holder: Option<&NodeName>) -> Vec<Step> {
+    /// `holder` is a node on which the service runs. Its folder has data, so an empty folder elsewhere would not do.
+    pub(in crate::service) fn steps(
+        &self,
+        nodes: &[NodeName],
+        holder: Option<&NodeName>,
+    ) -> Vec<Step> {
         match holder {
             Some(holder) => self.copy_or_pin(nodes, holder),
             None if self.needs_content() => nodes
@@ -135,7 +147,7 @@ impl<'a> MissingFolders<'a> {
     }
 
     fn needs_content(&self) -> bool {
-        !is_folder(self.paths[0])
+        !looks_like_folder(self.paths[0])
             || self
                 .service
                 .mounts
@@ -156,10 +168,12 @@ impl<'a> MissingFolders<'a> {
     }
 
     fn copy_or_pin(&self, nodes: &[NodeName], holder: &NodeName) -> Vec<Step> {
-        let (name, path) = (&self.service.name, self.paths[0]);
+        let name = &self.service.name;
+        let path = self.paths[0];
         let copies = nodes
             .iter()
             .map(|node| step!("service/copy-folder", node, path, holder));
+
         match self.service.replicas {
             // Each task of a global service keeps the data of its own node.
             None if !self.needs_content() => nodes.iter().map(|node| self.create(node)).collect(),
@@ -182,10 +196,8 @@ impl<'a> MissingFolders<'a> {
     }
 }
 
-/// Whether a path does not look like that of a file.
-fn is_folder(path: &str) -> bool {
-    !path
-        .rsplit('/')
-        .next()
-        .is_some_and(|name| name.contains('.') || name.ends_with("file"))
+fn looks_like_folder(path: &str) -> bool {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let looks_like_file = name.contains('.') || name.ends_with("file");
+    !looks_like_file
 }

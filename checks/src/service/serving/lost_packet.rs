@@ -1,6 +1,6 @@
-//! Where a probe that was followed ends, and what stands in its way there.
+//! Explains where a traced probe was lost, and which rule, route or ARP entry stopped it.
 
-use super::serving::{Hypothesis, blocking_limit, overload};
+use super::{Hypothesis, blocking_limit, find_overload};
 use crate::host::firewall::rule_owner::{removal, render};
 use std::net::SocketAddr;
 use swarm_facts::Host;
@@ -16,8 +16,16 @@ use swarm_model::paths::listening::ListenerMismatch;
 use swarm_model::paths::{PathFailure, Trace};
 use swarm_model::{CheckContext, Evidence, Finding, Target, shell_quote};
 
+/// An obstacle that one command removes.
+struct Removable {
+    obstacle: String,
+    command: String,
+}
+
 /// The losses on all examined nodes.
-pub fn losses<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = (&'a Host, &'a Loss)> + use<'a> {
+pub fn all_losses<'a>(
+    ctx: &CheckContext<'a>,
+) -> impl Iterator<Item = (&'a Host, &'a Loss)> + use<'a> {
     ctx.snapshot
         .hosts
         .iter()
@@ -25,7 +33,11 @@ pub fn losses<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = (&'a Host, &'a
 }
 
 /// Adds to the finding for a failed connection where its packets end, or what keeps the server from accepting it.
-pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
+pub(in crate::service) fn add_reason(
+    finding: &mut Finding,
+    trace: &Trace<'_, '_>,
+    ctx: &CheckContext<'_>,
+) {
     if let (Some(PathFailure::Refused(_, Some(ListenerMismatch::Silent))), Some(server)) =
         (&trace.fault, &trace.server)
         && let Some(lead) = blocking_limit(server.name, ctx)
@@ -36,19 +48,22 @@ pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &Che
         );
         return lead.complete(finding);
     }
+
     if !matches!(
         trace.fault,
         Some(PathFailure::Unanswered(_) | PathFailure::Vip | PathFailure::Outside(Some(_)))
     ) {
         return;
     }
-    if let Some(lead) = at_server(trace, ctx) {
+
+    if let Some(lead) = find_reason_at_server(trace, ctx) {
         finding.summary = format!(
             "{} gets no answer from {}",
             trace.client_service.name, trace.dependency
         );
         return lead.complete(finding);
     }
+
     if let Some(PathFailure::Outside(_)) = trace.fault
         && let Some(host) = ctx
             .snapshot
@@ -59,54 +74,69 @@ pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &Che
             .connects()
             .find_map(|probe| Detour::to(probe.addr, host))
     {
-        finding.remedy(detour.remedy).summary += &format!("; {}", detour.cause);
+        finding.summary += &format!("; {}", detour.cause);
+        finding.remedy(detour.remedy);
         return;
     }
-    let is_of_other = |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.client_service.name);
-    let own = losses(ctx).filter(|(_, loss)| {
-        !is_of_other(loss)
-            && trace
-                .connects()
-                .any(|connect| connect.addr == loss.target.ip())
-    });
-    let Some((lead, host, loss)) = own
-        .map(|(host, loss)| (lead(host, loss, ctx), host, loss))
-        .max_by_key(|(lead, ..)| lead.is_reason)
-    else {
+
+    add_place_of_loss(finding, trace, ctx);
+}
+
+/// Prefers a loss whose obstacle is known.
+fn add_place_of_loss(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
+    let best = all_losses(ctx)
+        .filter(|(_, loss)| is_on_connection(loss, trace))
+        .map(|(host, loss)| (explain_loss(host, loss, ctx), host, loss))
+        .max_by_key(|(lead, ..)| lead.is_reason);
+    let Some((lead, host, loss)) = best else {
         return;
     };
-    finding.with_all(evidence(host, loss)).summary += &lead.clause;
+
+    finding.summary += &lead.clause;
+    finding.with_all(path_evidence(host, loss));
     if lead.is_reason {
         finding.remedy(lead.remedy);
     }
 }
 
+fn is_on_connection(loss: &Loss, trace: &Trace<'_, '_>) -> bool {
+    if let Namespace::Task { service, .. } = &loss.origin
+        && service != trace.client_service.name
+    {
+        return false;
+    }
+    trace
+        .connects()
+        .any(|connect| connect.addr == loss.target.ip())
+}
+
 /// A reason that lies with the server, and not with the network on the way.
-fn at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
-    let (Some(server), Some(PathFailure::Unanswered(task))) = (
-        trace.server.as_ref().map(|server| server.name),
-        &trace.fault,
-    ) else {
+fn find_reason_at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+    let server = trace.server.as_ref()?.name;
+    let Some(PathFailure::Unanswered(task)) = &trace.fault else {
         return None;
     };
-    if let Some(lead) = overload(
-        server,
-        trace
-            .client_service
-            .service
-            .map(|client| client.name.as_str()),
-        ctx,
-    ) {
+
+    let client = trace
+        .client_service
+        .service
+        .map(|client| client.name.as_str());
+    if let Some(lead) = find_overload(server, client, ctx) {
         return Some(lead);
     }
+
     // The managers list a task as running until its node has finished stopping it.
     let host = ctx
         .snapshot
         .hosts
         .iter()
         .find(|host| Some(&host.name) == task.node.as_ref())?;
-    let is_unhealthy = |own: &Container| {
-        own.service_name == server && own.health.as_ref().is_some_and(|health| health.streak > 0)
+    let is_unhealthy = |container: &Container| {
+        container.service_name == server
+            && container
+                .health
+                .as_ref()
+                .is_some_and(|health| health.streak > 0)
     };
     (task.netns.is_none() && host.containers.items().iter().any(is_unhealthy)).then(|| Hypothesis {
         clause: format!(
@@ -118,39 +148,42 @@ fn at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Hypothesis
     })
 }
 
-/// The interfaces that it passed.
-pub fn evidence(host: &Host, loss: &Loss) -> Option<Evidence> {
+/// The probe's path, as evidence.
+pub fn path_evidence(host: &Host, loss: &Loss) -> Option<Evidence> {
     Some(Evidence::value(host.losses.get().ok()?, way(host, loss)?))
 }
 
-/// The same as text.
+/// Describes the namespaces and interfaces that the probe passed.
 pub fn way(host: &Host, loss: &Loss) -> Option<String> {
     if loss.obstacle == Some(Obstacle::IgnoresArp) {
-        let (addr, origin, end) = (
-            loss.target.ip(),
-            name(&loss.origin, host),
-            name(&loss.end, host),
-        );
+        let addr = loss.target.ip();
+        let origin = describe_namespace(&loss.origin, host);
+        let end = describe_namespace(&loss.end, host);
         return Some(format!(
             "an ARP request for {addr} from {origin} arrived in {end}, and no reply left"
         ));
     }
-    let stations = loss
+    if loss.sightings.is_empty() {
+        return None;
+    }
+
+    let mut hops = Vec::new();
+    for sightings in loss
         .sightings
-        .chunk_by(|one, next| one.namespace == next.namespace)
-        .map(|same| {
-            let interfaces: Vec<&str> = same.iter().map(|seen| seen.interface.as_str()).collect();
-            format!(
-                "{} ({})",
-                name(&same[0].namespace, host),
-                interfaces.join(", ")
-            )
-        });
-    let way = stations.reduce(|way, next| format!("{way} > {next}"))?;
+        .chunk_by(|left, right| left.namespace == right.namespace)
+    {
+        let namespace = describe_namespace(&sightings[0].namespace, host);
+        let interfaces: Vec<&str> = sightings
+            .iter()
+            .map(|seen| seen.interface.as_str())
+            .collect();
+        hops.push(format!("{} ({})", namespace, interfaces.join(", ")));
+    }
+    let way = hops.join(" > ");
     Some(format!("a SYN to {} passed {way}", loss.target))
 }
 
-fn name(namespace: &Namespace, host: &Host) -> String {
+fn describe_namespace(namespace: &Namespace, host: &Host) -> String {
     match namespace {
         Namespace::Node => host.name.to_string(),
         Namespace::Task { service, .. } => format!("the task of {service}"),
@@ -163,15 +196,16 @@ fn name(namespace: &Namespace, host: &Host) -> String {
     }
 }
 
-/// The place where it ends, with the obstacle if one was found.
-pub fn lead(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
-    let place = name(&loss.end, host);
+/// Names the place where the probe was lost, and the obstacle if one was found.
+pub fn explain_loss(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
+    let place = describe_namespace(&loss.end, host);
     let enter = match &loss.end {
         Namespace::Node => String::new(),
         Namespace::Task { pid, .. } => format!("nsenter -t {pid} -n "),
         Namespace::Network { path, .. } => format!("nsenter --net={} ", shell_quote(path)),
     };
-    if let Some((obstacle, command)) = removable(loss) {
+
+    if let Some(Removable { obstacle, command }) = find_removable_obstacle(loss) {
         let remedy =
             remedy!("paths/remove-obstacle", host, place).running([format!("{enter}{command}")]);
         return Hypothesis {
@@ -180,6 +214,7 @@ pub fn lead(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
             is_reason: true,
         };
     }
+
     if let (Some(Obstacle::IgnoresArp), Namespace::Task { service, .. }) =
         (&loss.obstacle, &loss.end)
     {
@@ -189,7 +224,17 @@ pub fn lead(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
             is_reason: true,
         };
     }
-    let clause = match (&loss.obstacle, loss.sightings.last()) {
+
+    let clause = describe_last_sighting(loss, &place, ctx);
+    Hypothesis {
+        clause: format!("; {clause}"),
+        remedy: remedy!("paths/examine-namespace", host, place, shell_enter = enter),
+        is_reason: false,
+    }
+}
+
+fn describe_last_sighting(loss: &Loss, place: &str, ctx: &CheckContext<'_>) -> String {
+    match (&loss.obstacle, loss.sightings.last()) {
         (Some(Obstacle::NoRoute(to)), _) => format!("{place} has no route to {to}"),
         (Some(Obstacle::Detour(interface)), _) => {
             format!(
@@ -209,70 +254,66 @@ pub fn lead(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
             if last.is_reply { "replies" } else { "packets" },
             last.interface
         ),
-    };
-    Hypothesis {
-        clause: format!("; {clause}"),
-        remedy: remedy!("paths/examine-namespace", host, place, shell_enter = enter),
-        is_reason: false,
     }
 }
 
-/// An obstacle that one command removes.
-fn removable(loss: &Loss) -> Option<(String, String)> {
+fn find_removable_obstacle(loss: &Loss) -> Option<Removable> {
     match &loss.obstacle {
         Some(Obstacle::Rule(rule)) => {
-            let (priority, kind) = (rule.priority, rule.kind.as_str());
-            Some((
-                format!("the policy rule {priority} ({kind})"),
-                format!("ip rule del pref {priority} {kind}"),
-            ))
+            let priority = rule.priority;
+            let kind = rule.kind.as_str();
+            Some(Removable {
+                obstacle: format!("the policy rule {priority} ({kind})"),
+                command: format!("ip rule del pref {priority} {kind}"),
+            })
         }
         Some(Obstacle::Route(route)) if route.kind.leads() => {
-            let (network, interface) = (
-                format!("{}/{}", route.network, route.prefix),
-                route.interface.as_ref()?,
-            );
-            Some((
-                format!("a route that sends {network} out of the wrong interface, {interface}"),
-                format!("ip route del {network} dev {}", shell_quote(interface)),
-            ))
+            let network = format!("{}/{}", route.network, route.prefix);
+            let interface = route.interface.as_ref()?;
+            Some(Removable {
+                obstacle: format!(
+                    "a route that sends {network} out of the wrong interface, {interface}"
+                ),
+                command: format!("ip route del {network} dev {}", shell_quote(interface)),
+            })
         }
         Some(Obstacle::Route(route)) => {
             let route = format!("{} {}/{}", route.kind.as_str(), route.network, route.prefix);
-            Some((
-                format!("the route {route}"),
-                format!("ip route del {route}"),
-            ))
+            Some(Removable {
+                obstacle: format!("the route {route}"),
+                command: format!("ip route del {route}"),
+            })
         }
-        Some(Obstacle::Neighbour(entry)) => Some((
-            format!(
+        Some(Obstacle::Neighbour(entry)) => Some(Removable {
+            obstacle: format!(
                 "a static ARP entry with a wrong MAC address for {}",
                 entry.addr
             ),
-            format!(
+            command: format!(
                 "ip neigh del {} dev {}",
                 entry.addr,
                 shell_quote(&entry.interface)
             ),
-        )),
-        // The rules of bridges and load balancers are the engine's own.
-        _ if matches!(loss.end, Namespace::Task { .. }) => in_task(loss.firewall.as_ref()?, loss),
+        }),
+        // The firewall rules of bridges and load balancers belong to the engine, so only a task's rules may be removed.
+        _ if matches!(loss.end, Namespace::Task { .. }) => {
+            find_blocking_rule_in_task(loss.firewall.as_ref()?, loss)
+        }
         _ => None,
     }
 }
 
-fn in_task(rules: &Ruleset, loss: &Loss) -> Option<(String, String)> {
+fn find_blocking_rule_in_task(rules: &Ruleset, loss: &Loss) -> Option<Removable> {
     let last = loss
         .sightings
         .last()
         .filter(|last| !last.leaves && !last.is_reply)?;
-    let (link, port) = (
-        Some(Link {
-            name: last.interface.clone(),
-            index: 0,
-        }),
-        Some(loss.target.port()),
-    );
+
+    let link = Some(Link {
+        name: last.interface.clone(),
+        index: 0,
+    });
+    let port = Some(loss.target.port());
     let arriving = Packet {
         link: link.clone(),
         ..Packet::first(Direction::In, Protocol::Tcp, last.from, last.to, port)
@@ -283,6 +324,7 @@ fn in_task(rules: &Ruleset, loss: &Loss) -> Option<(String, String)> {
         source_port: port,
         ..Packet::first(Direction::Out, Protocol::Tcp, last.to, last.from, None)
     };
+
     [arriving, reply]
         .iter()
         .find_map(|packet| match evaluate(rules, packet) {
@@ -291,14 +333,17 @@ fn in_task(rules: &Ruleset, loss: &Loss) -> Option<(String, String)> {
                 how: "redirect", ..
             } => None,
             Outcome::Blocked { location, .. } | Outcome::Redirected { location, .. } => {
-                Some((render(&location), removal(&location, rules)))
+                Some(Removable {
+                    obstacle: render(&location),
+                    command: removal(&location, rules),
+                })
             }
             _ => None,
         })
 }
 
 /// A NAT rule of the node that takes connections to a published port before the engine's own rule does.
-pub fn diverted(host: &Host, published: SocketAddr) -> Option<Hypothesis> {
+pub fn find_diverting_rule(host: &Host, published: SocketAddr) -> Option<Hypothesis> {
     let rules = &host.firewall.get().ok()?.value;
     let uplink = host
         .interfaces
@@ -319,14 +364,17 @@ pub fn diverted(host: &Host, published: SocketAddr) -> Option<Hypothesis> {
             Some(published.port()),
         )
     };
+
     let Outcome::Redirected {
         location: first, ..
     } = evaluate_before_routing(rules, &packet)
     else {
         return None;
     };
-    let mut without = rules.clone();
-    let table = without
+
+    // Remove that rule from a copy, to see which rule would match next.
+    let mut other_rules = rules.clone();
+    let table = other_rules
         .tables
         .iter_mut()
         .find(|table| *table == first.table)?;
@@ -338,13 +386,14 @@ pub fn diverted(host: &Host, published: SocketAddr) -> Option<Hypothesis> {
         .remove(first.rule?.0 - 1);
     let Outcome::Redirected {
         location: second, ..
-    } = evaluate_before_routing(&without, &packet)
+    } = evaluate_before_routing(&other_rules, &packet)
     else {
         return None;
     };
-    let is_of_engine =
+
+    let hides_docker_rule =
         second.chain.name.starts_with("DOCKER") || second.table.name.starts_with("docker");
-    is_of_engine.then(|| Hypothesis {
+    hides_docker_rule.then(|| Hypothesis {
         clause: format!(
             "; on {} a NAT rule takes port {} before Docker's own: {}",
             host.name,

@@ -6,13 +6,13 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::service::{PublishedPort, Service, Task};
 use swarm_model::{CheckContext, Evidence, Finding, Remedy, Subject, Target, port_option};
 
-/// The error of the leader where a published port is in use.
+/// The leader logs this error if a published port is in use.
 const PORT_IN_USE: &str = "requested bit is already allocated";
 
 /// Why a service is not allocated.
-pub(super) enum Unallocated<'a> {
-    /// Another service has a port of the routing mesh that it wants. The managers refuse a taken port, but not that of one of
-    /// two services that are created at the same moment.
+pub(in crate::service) enum Unallocated<'a> {
+    /// Another service has the published port. The managers normally refuse a taken port, but not if both services are created
+    /// at the same moment.
     PortTaken {
         port: &'a PublishedPort,
         holder: &'a Service,
@@ -32,19 +32,19 @@ pub(super) enum Unallocated<'a> {
 }
 
 impl<'a> Unallocated<'a> {
-    /// The reason, where the list of services or the log of the leader shows it.
-    pub(super) fn find(
+    /// Looks for the reason in the list of services and in the leader's log.
+    pub(in crate::service) fn find(
         service: &'a Service,
         task: &Task,
         services: &'a Sourced<Vec<Service>>,
         ctx: &'a CheckContext<'_>,
     ) -> Option<Self> {
-        Self::port_taken(service, services)
-            .or_else(|| Self::logged(service, ctx))
-            .or_else(|| Self::address_in_use(task, ctx))
+        Self::find_taken_port(service, services)
+            .or_else(|| Self::find_in_log(service, ctx))
+            .or_else(|| Self::find_address_conflict(task, ctx))
     }
 
-    fn address_in_use(task: &Task, ctx: &'a CheckContext<'_>) -> Option<Self> {
+    fn find_address_conflict(task: &Task, ctx: &'a CheckContext<'_>) -> Option<Self> {
         let of_task = format!("for task {} ", task.id);
         let is_conflict = |line: &&Line| {
             line.error().ends_with("IPAM: Address already in use")
@@ -57,22 +57,15 @@ impl<'a> Unallocated<'a> {
         })
     }
 
-    fn port_taken(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
-        let is_same = |one: &PublishedPort, other: &PublishedPort| {
-            one.ingress
-                && other.ingress
-                && (one.published, one.protocol) == (other.published, other.protocol)
-        };
-        let has =
-            |one: &Service, port: &PublishedPort| one.ports.iter().any(|own| is_same(own, port));
+    fn find_taken_port(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
         let lacking = service
             .wanted_ports
             .iter()
-            .filter(|port| port.published != 0 && !has(service, port));
+            .filter(|port| port.published != 0 && !publishes_in_mesh(service, port));
         for port in lacking {
             if let Some(holder) = services
                 .iter()
-                .find(|other| other.id != service.id && has(other, port))
+                .find(|other| other.id != service.id && publishes_in_mesh(other, port))
             {
                 return Some(Self::PortTaken {
                     port,
@@ -84,15 +77,15 @@ impl<'a> Unallocated<'a> {
         None
     }
 
-    /// The leader logs the error once, at level error, and each further attempt with `debug` only.
-    fn logged(service: &Service, ctx: &'a CheckContext<'_>) -> Option<Self> {
+    /// The leader logs the first failure as an error, and further attempts only at the debug level.
+    fn find_in_log(service: &Service, ctx: &'a CheckContext<'_>) -> Option<Self> {
         let message = format!("Failed allocation for service {}", service.id);
-        let logs = ctx
+        let mut logs = ctx
             .snapshot
             .hosts
             .iter()
             .filter_map(|host| host.log.get().ok());
-        logs.into_iter().find_map(|log| {
+        logs.find_map(|log| {
             let line = log
                 .lines
                 .iter()
@@ -110,8 +103,8 @@ impl<'a> Unallocated<'a> {
         matches!(self, Self::Logged { error, .. } if shows(Kind::NoAddress, error))
     }
 
-    /// The reason, as it follows "because".
-    pub(super) fn describe(&self) -> String {
+    /// The text that follows "because".
+    pub(in crate::service) fn describe(&self) -> String {
         match self {
             Self::PortTaken { port, holder, .. } => {
                 format!("{} already publishes port {}", holder.name, port.published)
@@ -129,8 +122,7 @@ impl<'a> Unallocated<'a> {
         }
     }
 
-    /// Adds what shows the reason.
-    pub(super) fn show(&self, finding: &mut Finding) {
+    pub(in crate::service) fn add_evidence(&self, finding: &mut Finding) {
         match self {
             Self::PortTaken {
                 port,
@@ -148,7 +140,7 @@ impl<'a> Unallocated<'a> {
         }
     }
 
-    pub(super) fn remedy(&self, service: &Service) -> Remedy {
+    pub(in crate::service) fn remedy(&self, service: &Service) -> Remedy {
         let name = &service.name;
         match self {
             Self::PortTaken {
@@ -190,4 +182,11 @@ impl<'a> Unallocated<'a> {
             Self::Logged { .. } => remedy!("service/correct-networks", Target::AnyManager, name),
         }
     }
+}
+
+fn publishes_in_mesh(service: &Service, port: &PublishedPort) -> bool {
+    port.ingress
+        && service.ports.iter().any(|other| {
+            other.ingress && other.published == port.published && other.protocol == port.protocol
+        })
 }

@@ -1,10 +1,11 @@
 //! Problems of Traefik's routes that only running tasks show.
 
-use super::traefik_remedy::set_labels;
+use super::remedy::set_labels;
 use std::collections::BTreeSet;
-use swarm_facts::TaskState;
+use swarm_facts::container::{Container, Netns};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::Service;
+use swarm_facts::{Gap, Sourced, TaskState};
 use swarm_model::paths::listening::ListenerMismatch;
 use swarm_model::paths::startup::time_to_open;
 use swarm_model::phrase::join_names;
@@ -14,7 +15,7 @@ use swarm_model::{
 };
 
 /// Reports a Traefik that reads services from the socket of a worker.
-pub(super) fn on_worker(
+pub(in crate::service) fn check_runs_on_manager(
     proxy: &Service,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -26,7 +27,9 @@ pub(super) fn on_worker(
     {
         return Ok(());
     }
-    let (tasks, nodes) = (ctx.snapshot.tasks.get()?, ctx.snapshot.nodes.get()?);
+
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     let mut running = tasks.iter().filter(|task| {
         task.service == proxy.id
             && task.state == TaskState::Running
@@ -38,7 +41,9 @@ pub(super) fn on_worker(
             .find(|node| !node.wants_manager && task.node.as_ref() == Some(&node.id))
     });
     let Some(worker) = worker else { return Ok(()) };
-    let (name, node) = (&proxy.name, &worker.name);
+
+    let name = &proxy.name;
+    let node = &worker.name;
     let managers: Vec<_> = nodes.iter().filter(|node| node.wants_manager).collect();
     let changes = constrain(proxy, "node.role==manager".into(), &managers);
     let step = Step::update(
@@ -46,6 +51,7 @@ pub(super) fn on_worker(
         "add the constraint and remove any that excludes managers",
         changes,
     );
+
     let summary = format!(
         "{name} runs Traefik on worker {node}, which cannot list services: that task has no routes from labels"
     );
@@ -59,15 +65,19 @@ pub(super) fn on_worker(
     Ok(())
 }
 
-/// Reports a service of which no examined task listens on the port in its label, while one listens on another port.
-pub(super) fn closed_port(
+/// A task, and the TCP ports on which others can reach it.
+struct OpenPorts<'a> {
+    container: &'a Container,
+    netns: &'a Sourced<Netns>,
+    open: Vec<String>,
+}
+
+/// Returns `None` if any examined task listens on `port`, or if none listens at all.
+fn find_other_ports<'a>(
     service: &Service,
-    ctx: &CheckContext<'_>,
-    out: &mut Findings<'_>,
-) -> CheckResult {
-    let Some((label, port)) = service.traefik_port() else {
-        return Ok(());
-    };
+    port: u16,
+    ctx: &CheckContext<'a>,
+) -> Result<Option<OpenPorts<'a>>, Gap> {
     let mut found = None;
     for host in &ctx.snapshot.hosts {
         for container in host
@@ -78,8 +88,9 @@ pub(super) fn closed_port(
         {
             let netns = container.netns.get()?;
             if netns.listeners.iter().any(|listener| listener.port == port) {
-                return Ok(());
+                return Ok(None);
             }
+
             let reachable = netns.listeners.iter().filter(|listener| {
                 listener.protocol == Protocol::Tcp && !listener.addr.is_loopback()
             });
@@ -87,28 +98,55 @@ pub(super) fn closed_port(
                 .map(|listener| listener.port.to_string())
                 .collect();
             if !open.is_empty() {
-                found = Some((container, netns, Vec::from_iter(open)));
+                found = Some(OpenPorts {
+                    container,
+                    netns,
+                    open: Vec::from_iter(open),
+                });
             }
         }
     }
-    let Some((container, netns, open)) = found else {
+    Ok(found)
+}
+
+/// Reports a service whose tasks listen on another port than the one in its label.
+pub(in crate::service) fn check_labelled_port(
+    service: &Service,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let Some((label, port)) = service.traefik_port() else {
         return Ok(());
     };
+    let Some(OpenPorts {
+        container,
+        netns,
+        open,
+    }) = find_other_ports(service, port, ctx)?
+    else {
+        return Ok(());
+    };
+
     let task = ctx
         .snapshot
         .tasks
         .get()?
         .iter()
         .find(|task| task.id == container.task);
-    let time = time_to_open(
+    let startup_time = time_to_open(
         &service.image,
         port,
         Some(&ListenerMismatch::OtherPorts(Vec::new())),
     );
-    if task.is_none_or(|task| task.state != TaskState::Running || ctx.age_of(task.since) < time) {
+    let has_finished_starting = task.is_some_and(|task| {
+        task.state == TaskState::Running && ctx.age_of(task.since) >= startup_time
+    });
+    if !has_finished_starting {
         return Ok(());
     }
-    let (name, list) = (&service.name, join_names(&open));
+
+    let name = &service.name;
+    let list = join_names(&open);
     let summary = format!(
         "Traefik connects to port {port} of {name}, and its task listens on {list} instead"
     );
@@ -120,8 +158,9 @@ pub(super) fn closed_port(
         ctx.snapshot.services.get()?,
         format!("{name}: {label}={port}"),
     );
+
     let finding = out.report(Subject::Service(name.clone()), summary, labelled);
-    super::serving::name_port_setting(
+    crate::service::serving::name_port_setting(
         finding,
         service,
         &Vec::from_iter(open.iter().filter_map(|port| port.parse().ok())),

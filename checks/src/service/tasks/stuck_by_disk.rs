@@ -1,4 +1,4 @@
-//! A task that a node accepted while its disk was full. It stays in that state when there is room again.
+//! A task that a node accepted while its disk was full stays stuck, even when there is room again.
 
 use crate::host::disk_full::free_space;
 use swarm_facts::service::{Service, Task};
@@ -10,7 +10,7 @@ use swarm_model::{CheckContext, Condition, Evidence, Finding, Target};
 const ACCEPT_TIMEOUT: SignedDuration = SignedDuration::from_secs(15);
 
 /// Adds the stuck task to a finding about a full disk. If the disk has room again, that task is all that is left of the problem.
-pub(super) fn add_stuck_task(
+pub(in crate::service) fn add_stuck_task(
     finding: &mut Finding,
     service: &Service,
     refused: &[&Task],
@@ -27,24 +27,16 @@ pub(super) fn add_stuck_task(
             .steps
             .insert(1, step!("service/see-full-disk", Target::AnyManager));
     }
-    let is_stuck = |task: &&Task| {
-        matches!(task.state, TaskState::Assigned | TaskState::Accepted)
-            && ctx.age_of(task.since) > ACCEPT_TIMEOUT
-            && refused.iter().any(|other| other.node == task.node)
-    };
-    let Some(stuck) = slots(service, ctx)
-        .iter()
-        .filter_map(|slot| slot.current())
-        .find(is_stuck)
-    else {
+
+    let Some(stuck) = find_stuck_task(service, refused, ctx) else {
         return;
     };
-    let (name, seconds) = (&service.name, ctx.age_of(stuck.since).as_secs());
+    let name = &service.name;
+    let seconds = ctx.age_of(stuck.since).as_secs();
     finding.with(Evidence::value(
         tasks,
         format!("the next task has stayed {} for {seconds} s", stuck.state),
     ));
-    let replace = step!("service/replace-stuck-task", Target::AnyManager, name);
 
     let is_on_one_node = refused.iter().all(|task| task.node == stuck.node);
     let mut hosts = ctx.snapshot.hosts.iter();
@@ -66,12 +58,27 @@ pub(super) fn add_stuck_task(
             service = name
         ));
     }
+
     if let Some(remedy) = &mut finding.remedy {
         let before_alternatives = remedy
             .steps
             .iter()
             .take_while(|step| !step.is_alternative())
             .count();
+        let replace = step!("service/replace-stuck-task", Target::AnyManager, name);
         remedy.steps.insert(before_alternatives, replace);
     }
+}
+
+fn find_stuck_task<'a>(
+    service: &'a Service,
+    refused: &[&Task],
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Task> {
+    slots(service, ctx)
+        .iter()
+        .filter_map(|slot| slot.current())
+        .filter(|task| matches!(task.state, TaskState::Assigned | TaskState::Accepted))
+        .filter(|task| ctx.age_of(task.since) > ACCEPT_TIMEOUT)
+        .find(|task| refused.iter().any(|other| other.node == task.node))
 }
