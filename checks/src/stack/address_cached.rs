@@ -1,4 +1,4 @@
-use super::{compose, subject};
+use super::{image_of, parsed_compose, subject_of};
 use swarm_catalogue::programs::{CachingProxy, PROGRAMS, has};
 use swarm_facts::stack::{Compose, StackService};
 use swarm_model::apps::stack_app::mounted;
@@ -27,44 +27,51 @@ check! {
     for each Cluster: run
 }
 
+/// A line of a proxy's configuration with a host that resolves to the addresses of tasks.
+struct CachedHost<'a> {
+    number: u32,
+    host: &'a str,
+    backend: &'a StackService,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
+
     for service in &compose.services {
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| base_name(&image.value));
+        let image = base_name(image_of(service));
         let Some(proxy) = PROGRAMS
             .caching_proxies
             .iter()
-            .find(|it| has(&it.images, image))
+            .find(|proxy| has(&proxy.images, image))
         else {
             continue;
         };
-        let found = mounted(stack, service).find_map(|file| {
-            let mut lines = (1..).zip(file.text.0.lines());
-            let (number, host, tasks) = lines.find_map(|(number, line)| {
-                let (host, tasks) = kept(line, proxy, compose)?;
-                Some((number, host, tasks))
-            })?;
-            (!proxy.for_whole_file || !file.text.0.contains(&proxy.again))
-                .then_some((file, number, host, tasks))
-        });
-        let Some((file, number, host, tasks)) = found else {
+        let found = mounted(stack, service)
+            .find_map(|file| Some((file, find_cached_host(&file.text.0, proxy, compose)?)));
+        let Some((
+            file,
+            CachedHost {
+                number,
+                host,
+                backend,
+            },
+        )) = found
+        else {
             continue;
         };
+
         let name = &service.name.value;
         let summary = format!(
             "{name} resolves {host} only at startup, but the task addresses change with each update of {}",
-            tasks.name.value
+            backend.name.value
         );
         let shown = Evidence::line(
             file,
             number,
             file.text.line(number).unwrap_or_default().trim(),
         );
-        out.report(subject(service), summary, shown)
+        out.report(subject_of(service), summary, shown)
             .confidence(Confidence::Medium)
             .remedy(edit!(
                 "stack/resolve-again",
@@ -77,25 +84,50 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The host in a line that stands for the addresses of tasks, with their service.
-fn kept<'a>(
-    line: &'a str,
+fn find_cached_host<'a>(
+    config: &'a str,
     proxy: &CachingProxy,
     compose: &'a Compose,
-) -> Option<(&'a str, &'a StackService)> {
-    let (directive, rest) = line.trim().split_once(char::is_whitespace)?;
-    if !has(&proxy.directives, directive) || rest.contains('$') || rest.contains(&proxy.again) {
+) -> Option<CachedHost<'a>> {
+    if proxy.for_whole_file && config.contains(&proxy.again) {
         return None;
     }
-    let words = rest
-        .split([' ', ';', '/'])
-        .map(|word| word.split(':').next().unwrap_or_default());
-    words.into_iter().find_map(|host| {
-        let of_tasks = host.strip_prefix("tasks.");
-        let tasks = compose.services.iter().find(|service| match of_tasks {
+
+    for (number, line) in (1..).zip(config.lines()) {
+        for host in hosts_resolved_once(line, proxy) {
+            if let Some(backend) = service_with_task_addresses(host, compose) {
+                return Some(CachedHost {
+                    number,
+                    host,
+                    backend,
+                });
+            }
+        }
+    }
+    None
+}
+
+fn hosts_resolved_once<'a>(line: &'a str, proxy: &CachingProxy) -> Vec<&'a str> {
+    let Some((directive, rest)) = line.trim().split_once(char::is_whitespace) else {
+        return Vec::new();
+    };
+    let is_resolved_again = rest.contains('$') || rest.contains(&proxy.again);
+    if !has(&proxy.directives, directive) || is_resolved_again {
+        return Vec::new();
+    }
+
+    rest.split([' ', ';', '/'])
+        .map(|word| word.split(':').next().unwrap_or_default())
+        .collect()
+}
+
+/// `tasks.NAME`, and the name of a service without a VIP, resolve to the addresses of its tasks.
+fn service_with_task_addresses<'a>(host: &str, compose: &'a Compose) -> Option<&'a StackService> {
+    compose
+        .services
+        .iter()
+        .find(|service| match host.strip_prefix("tasks.") {
             Some(name) => service.is_called(name),
             None => service.dnsrr && service.is_called(host),
-        });
-        Some((host, tasks?))
-    })
+        })
 }

@@ -1,25 +1,27 @@
-use super::requirement::{proposed_hostname, unmet};
-use super::{compose, file_and_line, line, members, subject};
+mod requirement;
+
+use super::{file_and_line, known_members, line, parsed_compose, subject_of};
+use requirement::{check_requirement, proposed_hostname};
 use swarm_facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use swarm_facts::stack::Compose;
 use swarm_model::apps::stack_app::Member;
 use swarm_model::remedies::app_naming::{replace_host, with_host, with_wildcard};
-use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Remedy, Severity};
 
 check! {
     /// A clustered program is configured with an address at which its peers do not reach it.
     ///
     /// ## Why it matters
     /// NiFi, ZooKeeper, Kafka and similar programs bind a name and advertise it to their peers. In a stack the name of
-    /// a service resolves to its VIP, which no task holds: binding it fails, and of several tasks any answers there. A
+    /// a service resolves to its VIP, which no task holds. Binding it fails, and a connection to it reaches a random task. A
     /// wildcard or `localhost` leads each peer to itself. Members with the same identity replace one another. A
     /// `hostname` that is the name of its service resolves to the VIP and to the task, alternately. A program that picks
     /// its address itself may pick that of the ingress network, and one whose peers take the address of its connection
     /// must not connect through a VIP.
     ///
     /// ## How to fix it
-    /// One service for each member, or a template such as `{{.Task.Slot}}`, with a unique `hostname` that is not the name
-    /// of the service, and that name in every setting that binds or advertises.
+    /// Use one service for each member, or a template such as `{{.Task.Slot}}`. Give each member a unique `hostname` that is not the
+    /// name of the service, and use that name in every setting that binds or advertises.
     ///
     /// ## When it is wrong
     /// With `endpoint_mode: dnsrr` the name of a service resolves to its tasks, and nothing is reported for one task.
@@ -33,27 +35,38 @@ check! {
     for each Cluster: run
 }
 
+/// What is wrong with a host that a member binds or advertises.
+#[derive(Clone, Copy)]
+enum Mistake {
+    BindsVip,
+    AdvertisesLocalAddress,
+    FixedAddress,
+    AdvertisesSharedName,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    let members = members(stack, compose, out);
-    for (at, member) in members.iter().enumerate() {
-        hostname(member, out);
+    let compose = parsed_compose(stack)?;
+    let members = known_members(stack, compose, out);
+
+    for (index, member) in members.iter().enumerate() {
+        check_hostname(member, out);
         for wrong in &member.config.malformed {
-            malformed(member, wrong, out);
+            report_malformed_value(member, wrong, out);
         }
-        addresses(member, compose, out);
+        check_addresses(member, compose, out);
         for requirement in &member.config.requirements {
-            unmet(requirement, member, &members, compose, out);
+            check_requirement(requirement, member, &members, compose, out);
         }
+
         if let Some(setting) = &member.config.identity {
-            repeated(member, setting, out);
+            check_identity_of_replicas(member, setting, out);
             let twin = members
                 .iter()
-                .take(at)
+                .take(index)
                 .find(|other| are_twins(member, other, setting));
             if let Some(twin) = twin {
-                shared(member, twin, setting, out);
+                report_shared_identity(member, twin, setting, out);
             }
         }
     }
@@ -61,14 +74,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// An invalid value, such as one with a second `=` before it.
-fn malformed(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
+fn report_malformed_value(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
     let Malformed {
         setting,
         why,
         meant,
         advice,
     } = wrong;
-    let (name, value) = (&setting.name, &setting.value);
+    let name = &setting.name;
+    let value = &setting.value;
     let summary = match meant {
         Some(_) => {
             format!(
@@ -78,61 +92,29 @@ fn malformed(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
         }
         None => format!("{} {why} ({setting})", member.name()),
     };
-    out.report(subject(member.service), summary, member.evidence(setting))
-        .remedy(edit!(
-            "stack/correct-setting",
-            &member.file_of(setting),
-            name,
-            edit = advice
-        ));
+    out.report(
+        subject_of(member.service),
+        summary,
+        member.evidence(setting),
+    )
+    .remedy(edit!(
+        "stack/correct-setting",
+        &member.file_of(setting),
+        name,
+        edit = advice
+    ));
 }
 
-/// An address to bind that is a VIP, or one to advertise that leads elsewhere.
-fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
-    let hostname = service
-        .hostname
-        .as_ref()
-        .map(|hostname| hostname.value.as_str());
-    let stands_for_service = |host: &HostSetting| {
-        service.is_called(host.host.strip_prefix("tasks.").unwrap_or(&host.host))
-    };
-    let is_vip = |host: &&HostSetting| {
-        !service.dnsrr && service.is_called(&host.host) && hostname != Some(host.host.as_str())
-    };
-    let leads_nowhere = |host: &&HostSetting| {
-        matches!(
-            host.host.as_str(),
-            "localhost" | "127.0.0.1" | "0.0.0.0" | "::" | "::1"
-        )
-    };
-    let is_fixed = |host: &&HostSetting| {
-        service
-            .fixed_addresses
-            .iter()
-            .any(|address| address.value == host.host)
-    };
-    let is_of_all = |host: &&HostSetting| member.several && stands_for_service(host);
-    let bound = member
-        .config
-        .endpoints
-        .iter()
-        .filter_map(|endpoint| endpoint.bind.as_ref());
-    let for_peers = if member.config.clustered || member.several {
-        &member.config.endpoints[..]
-    } else {
-        &[]
-    };
-    let advertised = for_peers
-        .iter()
-        .filter_map(|endpoint| endpoint.advertise.as_ref());
-    if let Some((host, client)) = shut_out(member, compose) {
+fn check_addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
+    if let Some((host, client)) = find_shut_out_client(member, compose) {
         let summary = format!(
             "{client} connects to {name}, which listens only on {} inside its container ({})",
             host.host, host.setting
         );
 
-        out.report(subject(service), summary, member.evidence(&host.setting))
+        out.report(subject_of(service), summary, member.evidence(&host.setting))
             .remedy(edit!(
                 "stack/listen-by-setting",
                 &member.file_of(&host.setting),
@@ -142,8 +124,9 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
             ));
         return;
     }
+
     let alone = !member.several && member.config.peers.len() < 2;
-    if let Some((host, client)) = misled_client(member, compose, leads_nowhere)
+    if let Some((host, client)) = find_misled_client(member, compose)
         && alone
     {
         let summary = format!(
@@ -151,7 +134,7 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
             host.host, host.setting
         );
 
-        out.report(subject(service), summary, member.evidence(&host.setting))
+        out.report(subject_of(service), summary, member.evidence(&host.setting))
             .remedy(edit!(
                 "stack/advertise-service-name",
                 &member.file_of(&host.setting),
@@ -161,178 +144,229 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
             ));
         return;
     }
-    let of_all = if member.program.name == "zookeeper" {
-        None
-    } else {
-        advertised.clone().find(is_of_all)
-    };
-    let (host, what, why) = if let Some(host) = bound.clone().find(is_vip) {
-        (
-            host,
-            format!("{name} is configured to listen on"),
-            "but that name resolves to the VIP, which the task cannot bind",
-        )
-    } else if let Some(host) = advertised.clone().find(leads_nowhere) {
-        (
-            host,
-            format!("{name} is configured to advertise"),
-            "so its peers connect to themselves instead",
-        )
-    } else if let Some(host) = bound.clone().chain(advertised.clone()).find(is_fixed) {
-        (
-            host,
-            format!("{name} is configured with"),
-            "but swarm ignores fixed addresses and assigns another one",
-        )
-    } else if let Some(host) = of_all {
-        (
-            host,
-            format!("all tasks of {name} are configured to advertise"),
-            "but that name reaches a random task",
-        )
-    } else {
-        return;
-    };
-    let summary = format!("{what} {} ({}), {why}", host.host, host.setting);
-    let finding = out.report(subject(service), summary, member.evidence(&host.setting));
-    finding.with(line(member.stack, service.name.line));
-    let file = member.file_of(&host.setting);
-    if member.program.name == "zookeeper" {
-        let (entry, wild) = (
-            &host.setting.value,
-            replace_host(&host.setting.value, &host.host, "0.0.0.0"),
-        );
 
-        finding.remedy(edit!(
-            "stack/listen-for-peers",
-            &file,
-            name,
-            setting = host.setting.name,
-            entry,
-            wild
-        ));
-        return;
+    if let Some((host, mistake)) = find_mistake(member) {
+        out.report(
+            subject_of(service),
+            summarize(mistake, host, name),
+            member.evidence(&host.setting),
+        )
+        .with(line(member.stack, service.name.line))
+        .remedy(correct_host(member, host));
     }
-    if member.config.addressing == Addressing::AdvertisedNames
-        && bound.clone().any(|it| it.setting == host.setting)
+}
+
+fn bound_hosts<'m>(member: &'m Member<'_>) -> impl Iterator<Item = &'m HostSetting> {
+    member
+        .config
+        .endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.bind.as_ref())
+}
+
+fn hosts_advertised_to_peers<'m>(member: &'m Member<'_>) -> impl Iterator<Item = &'m HostSetting> {
+    let has_peers = member.config.clustered || member.several;
+    let endpoints = if has_peers {
+        &member.config.endpoints[..]
+    } else {
+        &[]
+    };
+    endpoints
+        .iter()
+        .filter_map(|endpoint| endpoint.advertise.as_ref())
+}
+
+fn is_loopback(host: &HostSetting) -> bool {
+    matches!(host.host.as_str(), "localhost" | "127.0.0.1" | "::1")
+}
+
+fn is_loopback_or_wildcard(host: &HostSetting) -> bool {
+    is_loopback(host) || matches!(host.host.as_str(), "0.0.0.0" | "::")
+}
+
+fn resolves_to_own_vip(host: &str, member: &Member<'_>) -> bool {
+    let service = member.service;
+    let is_hostname = service
+        .hostname
+        .as_ref()
+        .is_some_and(|hostname| hostname.value == host);
+    !service.dnsrr && service.is_called(host) && !is_hostname
+}
+
+fn find_mistake<'m>(member: &'m Member<'_>) -> Option<(&'m HostSetting, Mistake)> {
+    let service = member.service;
+    if let Some(host) = bound_hosts(member).find(|host| resolves_to_own_vip(&host.host, member)) {
+        return Some((host, Mistake::BindsVip));
+    }
+    if let Some(host) = hosts_advertised_to_peers(member).find(|host| is_loopback_or_wildcard(host))
     {
-        finding.remedy(edit!(
-            "stack/listen-urls",
-            &file,
-            name,
-            setting = host.setting.name,
-            value = with_wildcard(host),
-            program = member.program.title
-        ));
-        return;
+        return Some((host, Mistake::AdvertisesLocalAddress));
     }
-    if let Some(option) = member.config.addressing.option() {
-        finding.remedy(edit!("stack/find-own-address", &file, name, option));
-        return;
-    }
-    let hostname = proposed_hostname(member);
-    // Other settings with the same host have to change as well.
-    let mut set: Vec<String> = Vec::new();
-    for other in bound
-        .chain(advertised)
-        .filter(|other| other.host == host.host)
-    {
-        let change = format!("{}={}", other.setting.name, with_host(other, &hostname));
-        if !set.contains(&change) {
-            set.push(change);
+
+    for host in bound_hosts(member).chain(hosts_advertised_to_peers(member)) {
+        if service
+            .fixed_addresses
+            .iter()
+            .any(|address| address.value == host.host)
+        {
+            return Some((host, Mistake::FixedAddress));
         }
     }
 
-    finding.remedy(edit!(
+    if !member.several || member.program.name == "zookeeper" {
+        return None;
+    }
+    let host = hosts_advertised_to_peers(member)
+        .find(|host| service.is_called(host.host.strip_prefix("tasks.").unwrap_or(&host.host)))?;
+    Some((host, Mistake::AdvertisesSharedName))
+}
+
+fn summarize(mistake: Mistake, host: &HostSetting, name: &str) -> String {
+    let (what, why) = match mistake {
+        Mistake::BindsVip => (
+            format!("{name} is configured to listen on"),
+            "but that name resolves to the VIP, which the task cannot bind",
+        ),
+        Mistake::AdvertisesLocalAddress => (
+            format!("{name} is configured to advertise"),
+            "so its peers connect to themselves instead",
+        ),
+        Mistake::FixedAddress => (
+            format!("{name} is configured with"),
+            "but swarm ignores fixed addresses and assigns another one",
+        ),
+        Mistake::AdvertisesSharedName => (
+            format!("all tasks of {name} are configured to advertise"),
+            "but that name reaches a random task",
+        ),
+    };
+    format!("{what} {} ({}), {why}", host.host, host.setting)
+}
+
+fn correct_host(member: &Member<'_>, host: &HostSetting) -> Remedy {
+    let name = member.name();
+    let file = member.file_of(&host.setting);
+    let setting = &host.setting.name;
+
+    if member.program.name == "zookeeper" {
+        let entry = &host.setting.value;
+        let wild = replace_host(entry, &host.host, "0.0.0.0");
+        return edit!("stack/listen-for-peers", &file, name, setting, entry, wild);
+    }
+
+    let is_bound = bound_hosts(member).any(|bound| bound.setting == host.setting);
+    if member.config.addressing == Addressing::AdvertisedNames && is_bound {
+        return edit!(
+            "stack/listen-urls",
+            &file,
+            name,
+            setting,
+            value = with_wildcard(host),
+            program = member.program.title
+        );
+    }
+    if let Some(option) = member.config.addressing.option() {
+        return edit!("stack/find-own-address", &file, name, option);
+    }
+
+    // All settings with the same host have to change.
+    let hostname = proposed_hostname(member);
+    let mut changes: Vec<String> = Vec::new();
+    for other in bound_hosts(member)
+        .chain(hosts_advertised_to_peers(member))
+        .filter(|other| other.host == host.host)
+    {
+        let change = format!("{}={}", other.setting.name, with_host(other, &hostname));
+        if !changes.contains(&change) {
+            changes.push(change);
+        }
+    }
+    edit!(
         "stack/unique-hostname-in-settings",
         &file,
         name,
-        settings = set.join(" and "),
+        settings = changes.join(" and "),
         hostname
-    ));
+    )
 }
 
-/// Another service of the stack that names this one with a port.
-fn client<'m>(member: &Member<'_>, compose: &'m Compose, port: u16) -> Option<&'m str> {
+/// Finds another service of the stack that is configured with `MEMBER:PORT`.
+fn find_client<'m>(member: &Member<'_>, compose: &'m Compose, port: u16) -> Option<&'m str> {
     let name = member.name();
-    let server = format!("{name}:{port}");
-    let names_it = |text: &str| {
-        text.match_indices(&server).any(|(at, _)| {
-            let before = text[..at].chars().next_back();
-            let after = text[at + server.len()..].chars().next();
-            !before.is_some_and(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
-                && !after.is_some_and(|char| char.is_ascii_digit())
-        })
-    };
-    let others = compose
+    let address = format!("{name}:{port}");
+    for other in compose
         .services
         .iter()
-        .filter(|other| other.name.value != name);
-    let client = others.into_iter().find(|other| {
-        other.env.values().any(|value| names_it(&value.value))
-            || other.command.iter().any(|word| names_it(word))
-    });
-    client.map(|client| client.name.value.as_str())
+        .filter(|other| other.name.value != name)
+    {
+        let values = other.env.values().map(|value| &value.value);
+        if values
+            .chain(&other.command)
+            .any(|text| contains_address(text, &address))
+        {
+            return Some(&other.name.value);
+        }
+    }
+    None
 }
 
-/// An address that leads nowhere and is advertised for a port that another service of the stack names, with that service.
-fn misled_client<'m>(
+/// `db:80` is neither in `mydb:80` nor in `db:8080`.
+fn contains_address(text: &str, address: &str) -> bool {
+    text.match_indices(address).any(|(start, _)| {
+        let has_longer_name = text[..start]
+            .ends_with(|char: char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+        let has_longer_port =
+            text[start + address.len()..].starts_with(|char: char| char.is_ascii_digit());
+        !has_longer_name && !has_longer_port
+    })
+}
+
+/// Finds a client of a port for which the member advertises a loopback or wildcard address.
+fn find_misled_client<'m>(
     member: &'m Member<'_>,
     compose: &'m Compose,
-    leads_nowhere: impl Fn(&&HostSetting) -> bool,
 ) -> Option<(&'m HostSetting, &'m str)> {
     member.config.endpoints.iter().find_map(|endpoint| {
         let host = endpoint
             .advertise
             .as_ref()
-            .filter(|host| leads_nowhere(host))?;
-        Some((host, client(member, compose, endpoint.port?)?))
+            .filter(|host| is_loopback_or_wildcard(host))?;
+        Some((host, find_client(member, compose, endpoint.port?)?))
     })
 }
 
-/// The loopback address where alone it listens at a port that another service of the stack names, with that service.
-fn shut_out<'m>(
+/// Finds a client of a port on which the member listens only at a loopback address.
+fn find_shut_out_client<'m>(
     member: &'m Member<'_>,
     compose: &'m Compose,
 ) -> Option<(&'m HostSetting, &'m str)> {
-    let is_loopback =
-        |host: &&HostSetting| matches!(host.host.as_str(), "localhost" | "127.0.0.1" | "::1");
     member.config.endpoints.iter().find_map(|endpoint| {
-        let host = endpoint.bind.as_ref().filter(is_loopback)?;
+        let host = endpoint.bind.as_ref().filter(|host| is_loopback(host))?;
         let same = member
             .config
             .endpoints
             .iter()
             .filter(|other| other.port == endpoint.port);
-        let alone = same
+        let is_only_on_loopback = same
             .filter_map(|other| other.bind.as_ref())
-            .all(|host| is_loopback(&host));
-        if !alone {
+            .all(is_loopback);
+        if !is_only_on_loopback {
             return None;
         }
-        Some((host, client(member, compose, endpoint.port?)?))
+        Some((host, find_client(member, compose, endpoint.port?)?))
     })
 }
 
-/// Whether it is configured to listen at this host.
-fn binds(member: &Member<'_>, host: &str) -> bool {
-    let bound = member
-        .config
-        .endpoints
-        .iter()
-        .filter_map(|endpoint| endpoint.bind.as_ref());
-    bound.into_iter().any(|it| it.host == host)
-}
-
-/// One identity for several tasks.
-fn repeated(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+fn check_identity_of_replicas(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
     let clustered = member.config.clustered && member.several;
     if !clustered || setting.value.contains("{{") {
         return;
     }
-    let number = setting.value.parse::<u32>().is_ok();
-    let text = match (service.global, number) {
+
+    let is_number = setting.value.parse::<u32>().is_ok();
+    let text = match (service.global, is_number) {
         (true, _) => "define one service for each member, with a unique value".to_owned(),
         (false, true) => format!("set {}: \"{{{{.Task.Slot}}}}\"", setting.name),
         (false, false) => format!(
@@ -344,16 +378,17 @@ fn repeated(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
         .settings
         .entries
         .iter()
-        .find(|entry| entry.name.to_uppercase().contains("QUORUM") && number);
+        .find(|entry| entry.name.to_uppercase().contains("QUORUM") && is_number);
     let text = match voters {
         Some(voters) => format!("{text}, and list each of them in {}", voters.name),
         None => text,
     };
+
     let summary = format!(
         "all tasks of {name} are configured with {}={}",
         setting.name, setting.value
     );
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .remedy(edit!(
             "stack/identity-for-each-task",
             &member.file_of(setting),
@@ -362,29 +397,34 @@ fn repeated(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
         ));
 }
 
-/// Whether two members of one program replace each other.
-fn are_twins(one: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool {
-    let together = one.config.peers.is_empty()
+/// Whether two members of one cluster have the same identity, and so replace each other.
+fn are_twins(member: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool {
+    let in_same_cluster = member.config.peers.is_empty()
         || other.config.peers.is_empty()
-        || one
+        || member
             .config
             .peers
             .iter()
             .any(|peer| other.config.peers.contains(peer));
-    let same = other
-        .config
-        .identity
-        .as_ref()
-        .is_some_and(|it| it.name == setting.name && it.value == setting.value);
-    let clustered = one.config.clustered && other.config.clustered;
-    one.program.name == other.program.name
+    let same =
+        other.config.identity.as_ref().is_some_and(|identity| {
+            identity.name == setting.name && identity.value == setting.value
+        });
+    let clustered = member.config.clustered && other.config.clustered;
+
+    member.program.name == other.program.name
         && clustered
         && same
-        && together
+        && in_same_cluster
         && !setting.value.contains("{{")
 }
 
-fn shared(member: &Member<'_>, twin: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
+fn report_shared_identity(
+    member: &Member<'_>,
+    twin: &Member<'_>,
+    setting: &Setting,
+    out: &mut Findings<'_>,
+) {
     let summary = format!(
         "{} and {} are both configured with {}={}",
         twin.name(),
@@ -393,18 +433,21 @@ fn shared(member: &Member<'_>, twin: &Member<'_>, setting: &Setting, out: &mut F
         setting.value
     );
     let theirs = twin.config.identity.as_ref().unwrap_or(setting);
-    out.report(subject(member.service), summary, member.evidence(setting))
-        .with(twin.evidence(theirs))
-        .remedy(edit!(
-            "stack/unique-identity",
-            &member.file_of(setting),
-            name = member.name(),
-            setting = setting.name
-        ));
+    out.report(
+        subject_of(member.service),
+        summary,
+        member.evidence(setting),
+    )
+    .with(twin.evidence(theirs))
+    .remedy(edit!(
+        "stack/unique-identity",
+        &member.file_of(setting),
+        name = member.name(),
+        setting = setting.name
+    ));
 }
 
-/// The severity of a hostname that is the name of its service with one task. Both answers lead to that task, as long as its
-/// VIP works.
+/// With a single task, both DNS answers lead to that task as long as its VIP works. So this is at most a warning.
 fn severity_of_service_name(member: &Member<'_>) -> Option<Severity> {
     if member.program.name != "zookeeper" {
         return Some(Severity::Info);
@@ -414,31 +457,32 @@ fn severity_of_service_name(member: &Member<'_>) -> Option<Severity> {
     (version < (3, 5)).then_some(Severity::Warning)
 }
 
-/// A hostname that is the name of the service, or one for several tasks.
-fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
-    let (stack, service, name) = (member.stack, member.service, member.name());
+/// Reports a hostname that several tasks share, or that is also the name of the service.
+fn check_hostname(member: &Member<'_>, out: &mut Findings<'_>) {
+    let stack = member.stack;
+    let service = member.service;
+    let name = member.name();
     let Some(hostname) = &service.hostname else {
         return;
     };
-    let shared = member.several && !hostname.value.contains("{{");
-    let severity = if shared {
-        None
-    } else {
-        severity_of_service_name(member)
-    };
-    let summary = if shared {
-        format!("all tasks of {name} have the hostname {}", hostname.value)
-    } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some()
-    {
+    let is_shared = member.several && !hostname.value.contains("{{");
+    let binds_service_name = hostname.value == *name
+        && !service.dnsrr
+        && bound_hosts(member).any(|host| host.host == name);
+    let evidence = line(stack, hostname.line);
+
+    let finding = if is_shared {
+        let summary = format!("all tasks of {name} have the hostname {}", hostname.value);
+        out.report(subject_of(service), summary, evidence)
+    } else if binds_service_name && let Some(severity) = severity_of_service_name(member) {
         let answer = "peers resolve it to the VIP or to the task at random";
-        format!("the hostname of {name} is also its service name, so {answer}")
+        let summary = format!("the hostname of {name} is also its service name, so {answer}");
+        out.report(subject_of(service), summary, evidence)
+            .severity(severity)
+            .confidence(Confidence::Medium)
     } else {
         return;
     };
-    let finding = out.report(subject(service), summary, line(stack, hostname.line));
-    if let Some(severity) = severity {
-        finding.severity(severity).confidence(Confidence::Medium);
-    }
 
     finding.remedy(edit!(
         "stack/unique-hostname",

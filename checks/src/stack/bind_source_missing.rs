@@ -1,5 +1,7 @@
-use super::{compose, file_and_line, line, subject, surroundings};
-use swarm_facts::Host;
+use super::{constraints_of, file_and_line, line, parsed_compose, subject_of, surroundings};
+use swarm_facts::stack::{Stack, StackMount, StackService, WithLine};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Host, Sourced};
 use swarm_model::placement::{is_open, satisfies};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
@@ -27,17 +29,14 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    let known = surroundings(stack)?;
+    let compose = parsed_compose(stack)?;
+    surroundings(stack)?;
     let nodes = ctx.snapshot.nodes.get()?;
     let here = ctx.node_of(host)?;
+
     for service in &compose.services {
-        let constraints: Vec<String> = service
-            .constraints
-            .iter()
-            .map(|c| c.value.clone())
-            .collect();
-        let may = |node: &swarm_facts::swarm::Node| is_open(node) && satisfies(&constraints, node);
+        let constraints = constraints_of(service);
+        let may_run_on = |node: &Node| is_open(node) && satisfies(&constraints, node);
         let binds: Vec<_> = service
             .mounts
             .iter()
@@ -46,41 +45,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if binds.is_empty() {
             continue;
         }
-        if here.is_some_and(may) {
+
+        if here.is_some_and(may_run_on) {
             for mount in &binds {
-                let path = stack.path(&mount.value.source);
-                let Some(exists) = known.paths.get(&path) else {
-                    let reason = format!("the mounted paths were not checked on {}", host.name);
-                    out.inconclusive(subject(service), stack.not_asked(reason));
-                    continue;
-                };
-                if *exists {
-                    continue;
-                }
-                let name = &service.name.value;
-                let summary = format!(
-                    "{name} mounts {path}, which does not exist on {}",
-                    host.name
-                );
-                let what = format!("no {path} on {}", host.name);
-                let finding = out.report(subject(service), summary, line(stack, mount.line));
-                finding.with(Evidence::absent(stack.surroundings.get()?, what));
-                finding.on_nodes([host.name.clone()]);
-                // Only the program that listens at a socket creates it.
-                if path.ends_with(".sock") {
-                    finding.remedy(edit!(
-                        "stack/mount-socket",
-                        &file_and_line(stack, mount.line),
-                        here = host.name
-                    ));
-                    continue;
-                }
-                finding.remedy(remedy!("stack/create-bind-source", host, path, name));
+                check_mount(mount, service, stack, host, out)?;
             }
         }
+
         let elsewhere: Vec<&str> = nodes
             .iter()
-            .filter(|node| may(node) && here.is_none_or(|h| h.id != node.id))
+            .filter(|node| may_run_on(node) && here.is_none_or(|here| here.id != node.id))
             .map(|node| node.name.as_str())
             .collect();
         if !elsewhere.is_empty() {
@@ -88,8 +62,52 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 "the mounted paths were not checked on {}",
                 elsewhere.join(", ")
             );
-            out.inconclusive(subject(service), stack.not_asked(reason));
+            out.inconclusive(subject_of(service), stack.not_asked(reason));
         }
     }
+    Ok(())
+}
+
+fn check_mount(
+    mount: &WithLine<StackMount>,
+    service: &StackService,
+    stack: &Sourced<Stack>,
+    host: &Host,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    let known = stack.surroundings.get()?;
+    let path = stack.path(&mount.value.source);
+    let Some(&exists) = known.paths.get(&path) else {
+        let reason = format!("the mounted paths were not checked on {}", host.name);
+        out.inconclusive(subject_of(service), stack.not_asked(reason));
+        return Ok(());
+    };
+    if exists {
+        return Ok(());
+    }
+
+    let name = &service.name.value;
+    // Only the program that listens on a socket can create it.
+    let remedy = if path.ends_with(".sock") {
+        edit!(
+            "stack/mount-socket",
+            &file_and_line(stack, mount.line),
+            here = host.name
+        )
+    } else {
+        remedy!("stack/create-bind-source", host, path, name)
+    };
+
+    let summary = format!(
+        "{name} mounts {path}, which does not exist on {}",
+        host.name
+    );
+    out.report(subject_of(service), summary, line(stack, mount.line))
+        .with(Evidence::absent(
+            known,
+            format!("no {path} on {}", host.name),
+        ))
+        .on_nodes([host.name.clone()])
+        .remedy(remedy);
     Ok(())
 }

@@ -5,7 +5,7 @@ check! {
     /// A service asks Caddy for a route, and shares no network with it.
     ///
     /// ## Why it matters
-    /// `caddy-docker-proxy` writes a service behind `reverse_proxy` only where it has an address on a network of Caddy. Without one
+    /// `caddy-docker-proxy` adds a service to `reverse_proxy` only if it has an address on one of Caddy's networks. Otherwise
     /// the line stays empty, and every request ends with `no upstreams available` (502 or 503).
     ///
     /// ## How to fix it

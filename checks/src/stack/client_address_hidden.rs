@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, image_of, line, parsed_compose, subject_of};
 use swarm_model::apps::stack_app::mounted;
 use swarm_model::apps::workload::base_name;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
@@ -25,43 +25,25 @@ check! {
 }
 
 /// Settings with which nginx takes the address of the client from elsewhere.
-const PASSED_ON: &[&str] = &["set_real_ip_from", "real_ip_header", "proxy_protocol"];
+const REAL_IP_SETTINGS: &[&str] = &["set_real_ip_from", "real_ip_header", "proxy_protocol"];
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| base_name(&image.value));
-        let first = if service.ports.iter().all(|port| port.value.ingress) {
-            service.ports.first()
-        } else {
-            None
-        };
-        if !image.starts_with("nginx") {
+    for service in &parsed_compose(stack)?.services {
+        let image = base_name(image_of(service));
+        let is_only_in_mesh = service.ports.iter().all(|port| port.value.ingress);
+        if !image.starts_with("nginx") || !is_only_in_mesh {
             continue;
         }
-        let Some(port) = first else { continue };
-        let found = mounted(stack, service).find_map(|file| {
-            let text = &file.text.0;
-            let is_closed = text.lines().any(|line| line.trim() == "deny all;");
-            let is_passed_on = PASSED_ON.iter().any(|setting| text.contains(setting));
-            let allowed = (1..).zip(text.lines()).find_map(|(number, line)| {
-                let range = line
-                    .trim()
-                    .strip_prefix("allow ")?
-                    .strip_suffix(';')?
-                    .trim();
-                let is_inside =
-                    range == "all" || range.starts_with("10.") || range.starts_with("127.");
-                (!is_inside).then_some((number, range))
-            })?;
-            (is_closed && !is_passed_on).then_some((file, allowed))
-        });
+        let Some(port) = service.ports.first() else {
+            continue;
+        };
+        let found = mounted(stack, service)
+            .find_map(|file| Some((file, find_outside_allow_rule(&file.text.0)?)));
         let Some((file, (number, range))) = found else {
             continue;
         };
+
         let name = &service.name.value;
         let published = port.value.published.unwrap_or(port.value.target);
         let summary = format!(
@@ -72,7 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             number,
             file.text.line(number).unwrap_or_default().trim(),
         );
-        let finding = out.report(subject(service), summary, shown);
+        let finding = out.report(subject_of(service), summary, shown);
         finding
             .with(line(stack, port.line))
             .confidence(Confidence::Medium)
@@ -85,4 +67,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ));
     }
     Ok(())
+}
+
+/// Returns the line number and the range of an `allow` rule that no address of the routing mesh matches.
+fn find_outside_allow_rule(config: &str) -> Option<(u32, &str)> {
+    let denies_others = config.lines().any(|line| line.trim() == "deny all;");
+    let gets_real_address = REAL_IP_SETTINGS
+        .iter()
+        .any(|setting| config.contains(setting));
+    if !denies_others || gets_real_address {
+        return None;
+    }
+
+    (1..)
+        .zip(config.lines())
+        .filter_map(|(number, line)| Some((number, parse_allowed_range(line)?)))
+        .find(|(_, range)| {
+            *range != "all" && !range.starts_with("10.") && !range.starts_with("127.")
+        })
+}
+
+fn parse_allowed_range(line: &str) -> Option<&str> {
+    let range = line.trim().strip_prefix("allow ")?.strip_suffix(';')?;
+    Some(range.trim())
 }

@@ -1,4 +1,4 @@
-use super::{compose, files, line, subject};
+use super::{files, line, parsed_compose, subject_of};
 use swarm_catalogue::programs::{PROGRAMS, RemovedOption};
 use swarm_facts::app::version;
 use swarm_facts::stack::StackService;
@@ -33,16 +33,16 @@ const SHORT_LIVED: [&str; 11] = [
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in compose(stack)?
+    for service in parsed_compose(stack)?
         .services
         .iter()
         .filter(|service| service.replicas.value > 0)
     {
         let name = &service.name.value;
-        let (summary, remedy) = if let Some(RemovedOption {
-            option, instead, ..
-        }) = removed_option(service)
-        {
+        let (summary, remedy) = if let Some(removed) = find_removed_option(service) {
+            let RemovedOption {
+                option, instead, ..
+            } = removed;
             let summary =
                 format!("{name} will not start because its version no longer has {option}");
             (
@@ -56,14 +56,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         } else {
             continue;
         };
-        out.report(subject(service), summary, line(stack, service.name.line))
+
+        out.report(subject_of(service), summary, line(stack, service.name.line))
             .confidence(Confidence::Medium)
             .remedy(remedy);
     }
     Ok(())
 }
 
-fn removed_option(service: &StackService) -> Option<&'static RemovedOption> {
+fn find_removed_option(service: &StackService) -> Option<&'static RemovedOption> {
     let image = &service.image.as_ref()?.value;
     PROGRAMS.removed_options.iter().find(|removed| {
         base_name(image) == removed.image
@@ -81,9 +82,10 @@ fn ends_at_once(command: &[String]) -> bool {
         [program, ..] => program,
         [] => return false,
     };
-    let mut programs = script
+
+    let programs: Vec<&str> = script
         .split([';', '&', '|', '\n', '(', '`'])
         .filter_map(|part| part.split_whitespace().next())
-        .peekable();
-    programs.peek().is_some() && programs.all(|program| SHORT_LIVED.contains(&program))
+        .collect();
+    !programs.is_empty() && programs.iter().all(|program| SHORT_LIVED.contains(program))
 }

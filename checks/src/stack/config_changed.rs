@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, surroundings};
+use super::{file_and_line, line, parsed_compose, surroundings};
 use swarm_facts::stack::Kind;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
@@ -25,8 +25,9 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let known = surroundings(stack)?;
+
     let configs = compose
         .resources
         .iter()
@@ -41,6 +42,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if !known.changed_configs.contains(&name) {
             continue;
         }
+
         let summary = format!(
             "{} differs from the deployed config {name}, and a config cannot be changed",
             file.value

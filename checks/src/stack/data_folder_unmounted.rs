@@ -5,7 +5,7 @@ check! {
     /// The volume of a database is not mounted where its image stores the data.
     ///
     /// ## Why it matters
-    /// The official images declare their data folder as a volume. Where no volume of the stack is mounted at exactly that folder,
+    /// The official images declare their data folder as a volume. If no volume of the stack is mounted at exactly that folder,
     /// each task gets a new, empty one: after an update or a restart the data is gone, although a volume is mounted one folder
     /// above. From PostgreSQL 18 on the folder is `/var/lib/postgresql`, and the image refuses to start with a volume at
     /// `/var/lib/postgresql/data`.

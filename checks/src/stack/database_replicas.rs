@@ -1,4 +1,5 @@
-use super::{compose, files, line, subject};
+use super::{as_pairs, files, image_of, line, parsed_compose, subject_of};
+use swarm_facts::stack::StackService;
 use swarm_model::apps::single_server::is_single_server;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -6,8 +7,8 @@ check! {
     /// A database has several tasks that share nothing.
     ///
     /// ## Why it matters
-    /// `replicas: 3` starts three servers that know nothing of each other. Each has its own data, and the VIP leads each connection to
-    /// another one: rows seem to appear and vanish. Where the tasks share one folder, the servers damage each other's files.
+    /// `replicas: 3` starts three servers that know nothing of each other. Each has its own data, and the VIP sends each connection to
+    /// a different one, so rows seem to appear and vanish. If the tasks share one folder, the servers damage each other's files.
     ///
     /// ## How to fix it
     /// Run one task. For more than one use the replication of the database, with one service or slot for each member.
@@ -26,43 +27,40 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in compose(stack)?
+    for service in parsed_compose(stack)?
         .services
         .iter()
         .filter(|service| !service.global && service.replicas.value > 1)
     {
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| image.value.as_str());
-        let env = service
-            .env
-            .iter()
-            .flat_map(|(name, value)| [name.as_str(), value.value.as_str()]);
-        let mounts = service
-            .mounts
-            .iter()
-            .flat_map(|mount| [mount.value.source.as_str(), mount.value.target.as_str()]);
-        let words = service
-            .command
-            .iter()
-            .chain(service.hostname.iter().map(|it| &it.value));
-        if service.mounts.is_empty()
-            || !is_single_server(image, env.chain(mounts).chain(words.map(String::as_str)))
-        {
+        if service.mounts.is_empty() || !is_unreplicated_database(service) {
             continue;
         }
-        let (name, replicas) = (&service.name.value, service.replicas.value);
+
+        let image = image_of(service);
+        let name = &service.name.value;
+        let replicas = service.replicas.value;
         let summary = format!(
             "{name} runs {replicas} independent servers ({image}), so each connection may reach a different database"
         );
-        let at = if service.replicas.line == 0 {
+        let number = if service.replicas.line == 0 {
             service.name.line
         } else {
             service.replicas.line
         };
-        out.report(subject(service), summary, line(stack, at))
+        out.report(subject_of(service), summary, line(stack, number))
             .remedy(edit!("stack/one-task", &files(stack), name));
     }
     Ok(())
+}
+
+fn is_unreplicated_database(service: &StackService) -> bool {
+    let env = as_pairs(&service.env).flat_map(|(name, value)| [name, value]);
+    let mounts = service
+        .mounts
+        .iter()
+        .flat_map(|mount| [mount.value.source.as_str(), mount.value.target.as_str()]);
+    let hostname = service.hostname.as_ref().map(|hostname| &hostname.value);
+    let words = service.command.iter().chain(hostname).map(String::as_str);
+
+    is_single_server(image_of(service), env.chain(mounts).chain(words))
 }

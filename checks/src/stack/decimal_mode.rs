@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -23,16 +23,17 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
+    for service in &parsed_compose(stack)?.services {
         let Some(mode) = service.decimal_modes.first() else {
             continue;
         };
+
         let name = &service.name.value;
         let summary = format!(
             "{name} mounts a secret or config with mode: {0}, which is decimal and means 0{0:o}",
             mode.value
         );
-        out.report(subject(service), summary, line(stack, mode.line))
+        out.report(subject_of(service), summary, line(stack, mode.line))
             .remedy(edit!(
                 "stack/octal-mode",
                 &file_and_line(stack, mode.line),

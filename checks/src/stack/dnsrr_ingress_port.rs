@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -24,19 +24,21 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        let port = service.ports.iter().find(|port| port.value.ingress);
+    for service in &parsed_compose(stack)?.services {
         if !service.dnsrr {
             continue;
         }
-        let Some(port) = port else { continue };
+        let Some(port) = service.ports.iter().find(|port| port.value.ingress) else {
+            continue;
+        };
+
         let name = &service.name.value;
         let target = port.value.target;
         let summary = format!(
             "{name} has endpoint_mode dnsrr and publishes port {target} through the routing mesh, which the managers refuse"
         );
 
-        out.report(subject(service), summary, line(stack, port.line))
+        out.report(subject_of(service), summary, line(stack, port.line))
             .remedy(edit!(
                 "stack/host-mode",
                 &file_and_line(stack, port.line),

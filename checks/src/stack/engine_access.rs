@@ -1,6 +1,6 @@
-use super::{compose, files, line, subject};
+use super::{constraints_of, files, line, parsed_compose, subject_of};
 use swarm_facts::Sourced;
-use swarm_facts::stack::Stack;
+use swarm_facts::stack::{Stack, StackService};
 use swarm_facts::swarm::Node;
 use swarm_model::placement::{is_open, satisfies};
 use swarm_model::workloads::Workload;
@@ -32,72 +32,88 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     super::report_flaws(flaws, ctx, out)?;
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let nodes = ctx.snapshot.nodes.get();
+
     for service in &compose.services {
-        let name = &service.name.value;
-        let Some(access) = access(&Workload::planned(service)) else {
-            continue;
-        };
-        let constraints: Vec<String> = service
-            .constraints
-            .iter()
-            .map(|text| text.value.clone())
-            .collect();
-        // The name or the label of a node may be that of a manager.
-        let may_keep = |text: &String| {
-            let text = text.replace(' ', "");
-            match text.strip_prefix("node.role") {
-                Some(role) => matches!(role, "==manager" | "!=worker"),
-                None => text.contains("==") && !text.starts_with("node.platform"),
-            }
-        };
-        let Ok(nodes) = &nodes else {
-            // Without the node list it is unknown whether the swarm has workers.
-            if access.manager && !constraints.iter().any(may_keep) {
-                let summary = format!(
-                    "{name} runs {}, but no constraint keeps it on managers",
-                    access.title
-                );
-                out.report(subject(service), summary, line(stack, service.name.line))
-                    .severity(Severity::Warning)
-                    .confidence(Confidence::Medium)
-                    .remedy(constrain(stack, name));
-            } else if access.manager
-                && constraints
-                    .iter()
-                    .all(|text| text.starts_with("node.labels."))
-            {
-                let summary = format!(
-                    "{name} runs {}, which works only if every node with its label is a manager",
-                    access.title
-                );
-                out.report(subject(service), summary, line(stack, service.name.line))
-                    .severity(Severity::Info)
-                    .remedy(constrain(stack, name));
-            }
-            continue;
-        };
-        let worker =
-            |node: &&Node| !node.wants_manager && is_open(node) && satisfies(&constraints, node);
-        if let Some(worker) = nodes.iter().find(worker)
+        if let Some(access) = access(&Workload::planned(service))
             && access.manager
         {
-            let summary = format!(
-                "{name} runs {}, but may be scheduled on worker {}",
-                access.title, worker.name
-            );
-            out.report(subject(service), summary, line(stack, service.name.line))
-                .with(Evidence::value(
-                    nodes,
-                    format!("{}: role worker", worker.name),
-                ))
-                .remedy(constrain(stack, name));
+            match nodes {
+                Ok(nodes) => check_against_nodes(service, access.title, nodes, stack, out),
+                Err(_) => check_constraints_alone(service, access.title, stack, out),
+            }
         }
     }
-    nodes.map(drop)
+    nodes?;
+    Ok(())
 }
 
-fn constrain(stack: &Sourced<Stack>, name: &str) -> Remedy {
+fn check_against_nodes(
+    service: &StackService,
+    program: &str,
+    nodes: &Sourced<Vec<Node>>,
+    stack: &Sourced<Stack>,
+    out: &mut Findings<'_>,
+) {
+    let constraints = constraints_of(service);
+    let worker = nodes
+        .iter()
+        .find(|node| !node.wants_manager && is_open(node) && satisfies(&constraints, node));
+    let Some(worker) = worker else { return };
+
+    let name = &service.name.value;
+    let summary = format!(
+        "{name} runs {program}, but may be scheduled on worker {}",
+        worker.name
+    );
+    out.report(subject_of(service), summary, line(stack, service.name.line))
+        .with(Evidence::value(
+            nodes,
+            format!("{}: role worker", worker.name),
+        ))
+        .remedy(constrain_to_managers(stack, name));
+}
+
+/// Without the node list it is unknown whether the swarm has workers, so these findings are not errors.
+fn check_constraints_alone(
+    service: &StackService,
+    program: &str,
+    stack: &Sourced<Stack>,
+    out: &mut Findings<'_>,
+) {
+    let name = &service.name.value;
+    let constraints = constraints_of(service);
+    let evidence = line(stack, service.name.line);
+
+    if !constraints.iter().any(|text| may_select_managers(text)) {
+        let summary = format!("{name} runs {program}, but no constraint keeps it on managers");
+        out.report(subject_of(service), summary, evidence)
+            .severity(Severity::Warning)
+            .confidence(Confidence::Medium)
+            .remedy(constrain_to_managers(stack, name));
+    } else if constraints
+        .iter()
+        .all(|text| text.starts_with("node.labels."))
+    {
+        let summary = format!(
+            "{name} runs {program}, which works only if every node with its label is a manager"
+        );
+        out.report(subject_of(service), summary, evidence)
+            .severity(Severity::Info)
+            .remedy(constrain_to_managers(stack, name));
+    }
+}
+
+fn may_select_managers(constraint: &str) -> bool {
+    let constraint = constraint.replace(' ', "");
+    match constraint.strip_prefix("node.role") {
+        Some(role) => matches!(role, "==manager" | "!=worker"),
+        // A node's name or label may be that of a manager.
+        None => constraint.contains("==") && !constraint.starts_with("node.platform"),
+    }
+}
+
+fn constrain_to_managers(stack: &Sourced<Stack>, name: &str) -> Remedy {
     edit!("stack/constrain-to-managers", &files(stack), name)
 }

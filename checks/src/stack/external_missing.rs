@@ -1,6 +1,7 @@
-use super::{compose, files, line, surroundings};
-use swarm_facts::stack::{Compose, Kind, StackResource};
-use swarm_facts::{Gap, GapReason, Host, Source};
+use super::{files, line, parsed_compose, surroundings};
+use std::collections::BTreeSet;
+use swarm_facts::stack::{Compose, Kind, Stack, StackResource};
+use swarm_facts::{Gap, GapReason, Host, Source, Sourced};
 use swarm_model::remedy::shell_quote;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
@@ -8,7 +9,7 @@ check! {
     /// The swarm does not have a network, secret or config that the stack expects.
     ///
     /// ## Why it matters
-    /// A resource that the file calls `external` must exist before. Otherwise the deployment stops with part of the stack
+    /// A resource that the file calls `external` must already exist. Otherwise the deployment stops with part of the stack
     /// created. The same holds for a resource that a service names and the file does not define.
     ///
     /// ## How to fix it
@@ -25,11 +26,52 @@ check! {
     for each Host: run
 }
 
+/// Why an external resource cannot be used, and the command that creates it.
+struct Missing {
+    problem: String,
+    evidence: Evidence,
+    command: String,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    let known = surroundings(stack)?;
-    for (kind, name, number) in undefined(compose) {
+    let compose = parsed_compose(stack)?;
+    surroundings(stack)?;
+    report_undefined(stack, compose, out);
+
+    for resource in compose
+        .resources
+        .iter()
+        .filter(|resource| resource.external)
+    {
+        host.networks.get()?;
+        let name = resource.name.as_ref().unwrap_or(&resource.key.value);
+        let missing = match resource.kind {
+            // A node creates a missing volume, empty.
+            Kind::Volume => None,
+            Kind::Network => check_network(name, host)?,
+            Kind::Secret | Kind::Config => check_secret_or_config(resource, name, stack, out)?,
+        };
+
+        if let Some(Missing {
+            problem,
+            evidence,
+            command,
+        }) = missing
+        {
+            let kind = resource.kind.as_str();
+            let summary = format!("the external {kind} {name} {problem}");
+            let remedy = remedy!("stack/create-external", Target::AnyManager, kind, name);
+            out.report(Subject::Cluster, summary, line(stack, resource.key.line))
+                .with(evidence)
+                .remedy(remedy.running([command]));
+        }
+    }
+    Ok(())
+}
+
+fn report_undefined(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+    for (kind, name, number) in undefined_resources(compose) {
         let summary = format!(
             "a service uses {} {name}, which the file does not define",
             kind.as_str()
@@ -58,132 +100,101 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
                 edit = text
             ));
     }
-    for resource in compose
-        .resources
-        .iter()
-        .filter(|resource| resource.external)
-    {
-        let name = resource.name.as_ref().unwrap_or(&resource.key.value);
-        let networks = host.networks.get()?;
-        let (evidence, problem, commands) = match resource.kind {
-            // A missing volume is created on the node, empty.
-            Kind::Volume => continue,
-            Kind::Network => {
-                let found: Vec<_> = networks
-                    .iter()
-                    .filter(|network| network.name == *name)
-                    .collect();
-                if found.iter().any(|network| network.scope == "swarm")
-                    || matches!(name.as_str(), "host" | "bridge" | "none")
-                {
-                    continue;
-                }
-                let make = vec![format!(
-                    "docker network create --driver overlay {}",
-                    shell_quote(name)
-                )];
-                match found.first() {
-                    Some(network) => {
-                        let shown = format!(
-                            "{}: driver {}, scope {}",
-                            network.name, network.driver, network.scope
-                        );
-                        let problem =
-                            format!("has scope local (driver {}) and not swarm", network.driver);
-                        (Evidence::value(networks, shown), problem, make)
-                    }
-                    None => (
-                        Evidence::absent(networks, format!("no network {name}")),
-                        "does not exist".into(),
-                        make,
-                    ),
-                }
-            }
-            Kind::Secret | Kind::Config => {
-                let (list, path) = match resource.kind {
-                    Kind::Secret => (&known.secrets, "GET /secrets"),
-                    _ => (&known.configs, "GET /configs"),
-                };
-                let source = Source {
-                    origin: path.into(),
-                    ..stack.surroundings.get()?.source.clone()
-                };
-                let Some(list) = list else {
-                    let what = format!(
-                        "only a manager lists the {}s, where {} must exist",
-                        resource.kind.as_str(),
-                        resource.key.value
-                    );
-                    out.inconclusive(
-                        Subject::Cluster,
-                        Gap {
-                            source,
-                            why: GapReason::NotApplicable { reason: what },
-                        },
-                    );
-                    continue;
-                };
-                if list.contains(name) {
-                    continue;
-                }
-                let make = format!(
-                    "docker {} create {} FILE",
-                    resource.kind.as_str(),
-                    shell_quote(name)
-                );
-                let what = format!("no {} {name}", resource.kind.as_str());
-                (
-                    Evidence::Absent { source, what },
-                    "does not exist".to_owned(),
-                    vec![make],
-                )
-            }
-        };
-        report(
-            resource,
-            name,
-            problem,
-            commands,
-            line(stack, resource.key.line),
-            evidence,
-            out,
-        );
-    }
-    Ok(())
 }
 
-fn report(
+fn check_network(name: &str, host: &Host) -> Result<Option<Missing>, Gap> {
+    let networks = host.networks.get()?;
+    let found: Vec<_> = networks
+        .iter()
+        .filter(|network| network.name == name)
+        .collect();
+    let is_predefined = matches!(name, "host" | "bridge" | "none");
+    if is_predefined || found.iter().any(|network| network.scope == "swarm") {
+        return Ok(None);
+    }
+
+    let command = format!(
+        "docker network create --driver overlay {}",
+        shell_quote(name)
+    );
+    let Some(network) = found.first() else {
+        return Ok(Some(Missing {
+            problem: "does not exist".into(),
+            evidence: Evidence::absent(networks, format!("no network {name}")),
+            command,
+        }));
+    };
+
+    let shown = format!(
+        "{}: driver {}, scope {}",
+        network.name, network.driver, network.scope
+    );
+    Ok(Some(Missing {
+        problem: format!("has scope local (driver {}) and not swarm", network.driver),
+        evidence: Evidence::value(networks, shown),
+        command,
+    }))
+}
+
+fn check_secret_or_config(
     resource: &StackResource,
     name: &str,
-    problem: String,
-    commands: Vec<String>,
-    at: Evidence,
-    evidence: Evidence,
+    stack: &Stack,
     out: &mut Findings<'_>,
-) {
+) -> Result<Option<Missing>, Gap> {
+    let known = stack.surroundings.get()?;
     let kind = resource.kind.as_str();
-    let summary = format!("the external {kind} {name} {problem}");
-    out.report(Subject::Cluster, summary, at)
-        .with(evidence)
-        .remedy(remedy!("stack/create-external", Target::AnyManager, kind, name).running(commands));
+    let (list, request) = match resource.kind {
+        Kind::Secret => (&known.secrets, "GET /secrets"),
+        _ => (&known.configs, "GET /configs"),
+    };
+    let source = Source {
+        origin: request.into(),
+        ..known.source.clone()
+    };
+
+    let Some(list) = list else {
+        let reason = format!(
+            "only a manager lists the {kind}s, where {} must exist",
+            resource.key.value
+        );
+        let why = GapReason::NotApplicable { reason };
+        out.inconclusive(Subject::Cluster, Gap { source, why });
+        return Ok(None);
+    };
+    if list.iter().any(|existing| existing == name) {
+        return Ok(None);
+    }
+
+    Ok(Some(Missing {
+        problem: "does not exist".to_owned(),
+        evidence: Evidence::Absent {
+            source,
+            what: format!("no {kind} {name}"),
+        },
+        command: format!("docker {kind} create {} FILE", shell_quote(name)),
+    }))
 }
 
-/// What services name and the file does not define.
-fn undefined(compose: &Compose) -> Vec<(Kind, &str, u32)> {
-    let defined = |kind: Kind, name: &str| {
-        // `stack/malformed` reports a variable in a key, which docker accepts only for networks.
-        let is_meant = |key: &str| {
-            kind != Kind::Network
-                && key
-                    .split_once('$')
-                    .is_some_and(|(start, _)| name.starts_with(start))
-        };
-        (kind == Kind::Network && name == "default")
-            || compose.resources.iter().any(|resource| {
-                resource.kind == kind
-                    && (resource.key.value == name || is_meant(&resource.key.value))
-            })
-    };
+fn is_defined(kind: Kind, name: &str, compose: &Compose) -> bool {
+    let mut keys = compose
+        .resources
+        .iter()
+        .filter(|resource| resource.kind == kind)
+        .map(|resource| &resource.key.value);
+    if kind == Kind::Network {
+        return name == "default" || keys.any(|key| key == name);
+    }
+
+    // Docker accepts a variable only in the key of a network. `stack/malformed` reports any other, so it counts as a match here.
+    keys.any(|key| match key.split_once('$') {
+        Some((prefix, _)) => name.starts_with(prefix),
+        None => key == name,
+    })
+}
+
+/// The kind, name and line of each resource that a service uses and the file does not define.
+fn undefined_resources(compose: &Compose) -> Vec<(Kind, &str, u32)> {
     let uses = compose.services.iter().flat_map(|service| &service.uses);
     let named = uses.map(|(kind, name)| (*kind, name.value.as_str(), name.line));
     let volumes = compose
@@ -192,9 +203,12 @@ fn undefined(compose: &Compose) -> Vec<(Kind, &str, u32)> {
         .flat_map(|service| &service.mounts)
         .filter(|mount| !mount.value.bind && !mount.value.source.is_empty());
     let volumes = volumes.map(|mount| (Kind::Volume, mount.value.source.as_str(), mount.line));
-    let mut reported = std::collections::BTreeSet::new();
+
+    let mut reported = BTreeSet::new();
     named
         .chain(volumes)
-        .filter(|(kind, name, _)| !defined(*kind, name) && reported.insert((*kind, *name)))
+        .filter(|(kind, name, _)| {
+            !is_defined(*kind, name, compose) && reported.insert((*kind, *name))
+        })
         .collect()
 }

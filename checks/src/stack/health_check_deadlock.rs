@@ -1,4 +1,5 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
+use swarm_facts::stack::StackService;
 use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -26,29 +27,22 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
+    for service in &parsed_compose(stack)?.services {
         let Some(test) = &service.health_test else {
             continue;
         };
         let name = &service.name.value;
-        // The hosts file of a task has its hostname and `extra_hosts`.
-        let in_hosts_file = |host: &String| {
-            service.hosts.contains(host)
-                || service
-                    .hostname
-                    .as_ref()
-                    .is_some_and(|own| own.value == *host)
-        };
         let mut names = std::iter::once(name)
             .chain(&service.aliases)
-            .filter(|host| !in_hosts_file(host));
+            .filter(|host| !is_in_hosts_file(host, service));
         let Some(host) = names.find(|host| connects_to(&test.value, host)) else {
             continue;
         };
+
         let summary = format!(
             "{name} never becomes healthy: its health check connects to {host}, a name that exists only while a task is healthy"
         );
-        out.report(subject(service), summary, line(stack, test.line))
+        out.report(subject_of(service), summary, line(stack, test.line))
             .remedy(edit!(
                 "stack/health-check-at-loopback",
                 &file_and_line(stack, test.line),
@@ -59,31 +53,39 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// Whether a command connects to a host. A bare word may be the name of a program, so a host stands in a URL, before a port
-/// or behind an option for it.
+/// The hosts file of a task has its hostname and `extra_hosts`, so these names resolve without DNS.
+fn is_in_hosts_file(host: &String, service: &StackService) -> bool {
+    service.hosts.contains(host)
+        || service
+            .hostname
+            .as_ref()
+            .is_some_and(|hostname| hostname.value == *host)
+}
+
 fn connects_to(command: &str, host: &str) -> bool {
-    let words: Vec<&str> = command.split_whitespace().collect();
-    let has_port = |word: &str| {
-        word.split(':')
-            .skip(1)
-            .any(|rest| rest.starts_with(|char: char| char.is_ascii_digit()))
-    };
-    words.iter().enumerate().any(|(at, word)| {
-        let before = at
-            .checked_sub(1)
-            .and_then(|at| words.get(at))
-            .copied()
-            .unwrap_or_default();
-        let is_host = word.contains("://")
-            || has_port(word)
-            || word.starts_with("--host=")
-            || matches!(
-                before,
-                "-h" | "--host" | "-host" | "nc" | "-z" | "ping" | "nslookup"
-            );
-        let word = word.split('?').next().unwrap_or_default();
-        contains_host(word, &format!("tasks.{host}")) || (is_host && contains_host(word, host))
-    })
+    let mut previous = "";
+    for word in command.split_whitespace() {
+        let without_query = word.split('?').next().unwrap_or_default();
+        let names_tasks = contains_host(without_query, &format!("tasks.{host}"));
+        if names_tasks || (is_address(word, previous) && contains_host(without_query, host)) {
+            return true;
+        }
+        previous = word;
+    }
+    false
+}
+
+/// A bare word may be the name of a program. So a host counts only in a URL, before a port, or after a word that takes a host.
+fn is_address(word: &str, previous: &str) -> bool {
+    let has_port = word
+        .split(':')
+        .skip(1)
+        .any(|rest| rest.starts_with(|char: char| char.is_ascii_digit()));
+    let is_host_argument = matches!(
+        previous,
+        "-h" | "--host" | "-host" | "nc" | "-z" | "ping" | "nslookup"
+    );
+    word.contains("://") || has_port || word.starts_with("--host=") || is_host_argument
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::app::version;
 use swarm_facts::stack::StackService;
@@ -27,17 +27,18 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        let Some((program, works)) = missing(service) else {
+    for service in &parsed_compose(stack)?.services {
+        let Some((program, works)) = find_missing_program(service) else {
             continue;
         };
         let Some(test) = &service.health_test else {
             continue;
         };
+
         let name = &service.name.value;
         let summary =
             format!("the health check of {name} calls {program}, which is not in its image");
-        let finding = out.report(subject(service), summary, line(stack, test.line));
+        let finding = out.report(subject_of(service), summary, line(stack, test.line));
         finding.confidence(Confidence::Medium).remedy(edit!(
             "stack/correct-health-check",
             &file_and_line(stack, test.line),
@@ -49,7 +50,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// The program that the health check calls and the image lacks, and a health check that works.
-fn missing(service: &StackService) -> Option<(&'static str, &'static str)> {
+fn find_missing_program(service: &StackService) -> Option<(&'static str, &'static str)> {
     let image = &service.image.as_ref()?.value;
     let path = image.split([':', '@']).next().unwrap_or_default();
     let path = path
@@ -60,13 +61,14 @@ fn missing(service: &StackService) -> Option<(&'static str, &'static str)> {
     let known = PROGRAMS
         .lacking
         .iter()
-        .find(|it| it.image == path && major >= it.since)?;
+        .find(|known| known.image == path && major >= known.since)?;
+
     let test = &service.health_test.as_ref()?.value;
-    let words =
-        || test.split(|char: char| !(char.is_ascii_alphanumeric() || "-_./".contains(char)));
+    let words = test.split(|char: char| !(char.is_ascii_alphanumeric() || "-_./".contains(char)));
+    let called: Vec<&str> = words.filter_map(|word| word.rsplit('/').next()).collect();
     let program = known
         .programs
         .iter()
-        .find(|program| words().any(|word| word.rsplit('/').next() == Some(program.as_str())))?;
+        .find(|program| called.contains(&program.as_str()))?;
     Some((program, &known.works))
 }

@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{as_pairs, file_and_line, line, parsed_compose, subject_of};
 use swarm_model::apps::workload::java_heap;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -24,16 +24,15 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        let env = service
-            .env
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.value.as_str()));
-        let limit = service.limits.value.memory_bytes;
-        let Some((variable, heap)) = java_heap(env).filter(|(_, heap)| limit > 0 && *heap >= limit)
-        else {
+    for service in &parsed_compose(stack)?.services {
+        let Some((variable, heap)) = java_heap(as_pairs(&service.env)) else {
             continue;
         };
+        let limit = service.limits.value.memory_bytes;
+        if limit <= 0 || heap < limit {
+            continue;
+        }
+
         let name = &service.name.value;
         let mib = |bytes: i64| bytes >> 20;
         let summary = format!(
@@ -45,7 +44,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .env
             .get(variable)
             .map_or(service.name.line, |value| value.line);
-        out.report(subject(service), summary, line(stack, number))
+        out.report(subject_of(service), summary, line(stack, number))
             .with(line(stack, service.limits.line))
             .remedy(edit!(
                 "stack/raise-memory-limit",

@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, is_on_host, line, subject};
+use super::{file_and_line, is_on_host_network, line, parsed_compose, subject_of};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
@@ -24,39 +24,37 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     for service in compose
         .services
         .iter()
-        .filter(|service| is_on_host(service, compose))
+        .filter(|service| is_on_host_network(service, compose))
     {
         let name = &service.name.value;
-        let Some(port) = service.ports.iter().find(|port| port.value.ingress) else {
-            if service.networks().count() > 1 {
-                let summary = format!(
-                    "{name} cannot start because it is on both the host network and another network"
-                );
-                let remedy = edit!(
-                    "stack/leave-host-network",
-                    &file_and_line(stack, service.name.line),
-                    name
-                );
-                out.report(subject(service), summary, line(stack, service.name.line))
-                    .remedy(remedy);
-            }
-            continue;
-        };
-        let target = port.value.target;
-        let summary = format!(
-            "{name} is on the host network and publishes port {target} through the routing mesh: every node rejects its tasks"
-        );
-        out.report(subject(service), summary, line(stack, port.line))
-            .remedy(edit!(
-                "stack/remove-published-port",
-                &file_and_line(stack, port.line),
-                name,
-                target
-            ));
+        if let Some(port) = service.ports.iter().find(|port| port.value.ingress) {
+            let target = port.value.target;
+            let summary = format!(
+                "{name} is on the host network and publishes port {target} through the routing mesh: every node rejects its tasks"
+            );
+            out.report(subject_of(service), summary, line(stack, port.line))
+                .remedy(edit!(
+                    "stack/remove-published-port",
+                    &file_and_line(stack, port.line),
+                    name,
+                    target
+                ));
+        } else if service.networks().count() > 1 {
+            let summary = format!(
+                "{name} cannot start because it is on both the host network and another network"
+            );
+            let remedy = edit!(
+                "stack/leave-host-network",
+                &file_and_line(stack, service.name.line),
+                name
+            );
+            out.report(subject_of(service), summary, line(stack, service.name.line))
+                .remedy(remedy);
+        }
     }
     Ok(())
 }

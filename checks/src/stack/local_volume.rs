@@ -1,4 +1,4 @@
-use super::{compose, files, line, subject};
+use super::{constraints_of, files, image_of, line, parsed_compose, subject_of};
 use std::collections::BTreeMap;
 use swarm_facts::Sourced;
 use swarm_facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
@@ -34,72 +34,76 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    never_shared(stack, compose, out);
+    let compose = parsed_compose(stack)?;
+    check_shared_volumes(stack, compose, out);
+
     let nodes = ctx.snapshot.nodes.get()?;
     for service in &compose.services {
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| image.value.as_str());
-        let constraints: Vec<String> = service
-            .constraints
-            .iter()
-            .map(|text| text.value.clone())
-            .collect();
-        let fit: Vec<&Node> = nodes
-            .iter()
-            .filter(|node| is_open(node) && satisfies(&constraints, node))
-            .collect();
-        if fit.len() < 2 {
-            continue;
-        }
-        let name = &service.name.value;
-        let names = joined(fit.iter().take(8).map(|node| &node.name));
-        let candidates = || {
-            Evidence::value(
-                nodes,
-                format!("nodes that satisfy its constraints: {names}"),
-            )
-        };
-        let external = service
-            .mounts
-            .iter()
-            .find_map(|mount| Some((mount.line, external_name(&mount.value, compose)?)));
-        if let Some((number, volume)) = external {
-            let summary = format!(
-                "{name} may run on {} nodes, and a node without the external volume {volume} creates an empty local one",
-                fit.len()
-            );
-            out.report(subject(service), summary, line(stack, number))
-                .with(candidates())
-                .confidence(Confidence::Medium)
-                .remedy(edit!("stack/provide-volume", &files(stack), volume, name));
-        }
-        if service.global || !is_stateful(image) {
-            continue;
-        }
-        let Some(mount) = service
-            .mounts
-            .iter()
-            .find(|mount| is_local(&mount.value, compose))
-        else {
-            continue;
-        };
-        let volume = &mount.value.source;
-        let summary = format!(
-            "{name} keeps its data in the local volume {volume}, but may be scheduled on {} nodes",
-            fit.len()
-        );
-        out.report(subject(service), summary, line(stack, mount.line))
-            .with(candidates())
-            .remedy(edit!("stack/constrain-to-data", &files(stack), name));
+        check_movable_service(service, nodes, stack, compose, out);
     }
     Ok(())
 }
 
+fn check_movable_service(
+    service: &StackService,
+    nodes: &Sourced<Vec<Node>>,
+    stack: &Sourced<Stack>,
+    compose: &Compose,
+    out: &mut Findings<'_>,
+) {
+    let constraints = constraints_of(service);
+    let eligible: Vec<&Node> = nodes
+        .iter()
+        .filter(|node| is_open(node) && satisfies(&constraints, node))
+        .collect();
+    if eligible.len() < 2 {
+        return;
+    }
+
+    let name = &service.name.value;
+    let names = joined(eligible.iter().take(8).map(|node| &node.name));
+    let candidates = Evidence::value(
+        nodes,
+        format!("nodes that satisfy its constraints: {names}"),
+    );
+
+    let external = service
+        .mounts
+        .iter()
+        .find_map(|mount| Some((mount.line, external_name(&mount.value, compose)?)));
+    if let Some((number, volume)) = external {
+        let summary = format!(
+            "{name} may run on {} nodes, and a node without the external volume {volume} creates an empty local one",
+            eligible.len()
+        );
+        out.report(subject_of(service), summary, line(stack, number))
+            .with(candidates.clone())
+            .confidence(Confidence::Medium)
+            .remedy(edit!("stack/provide-volume", &files(stack), volume, name));
+    }
+
+    if service.global || !is_stateful(image_of(service)) {
+        return;
+    }
+    let Some(mount) = service
+        .mounts
+        .iter()
+        .find(|mount| is_local(&mount.value, compose))
+    else {
+        return;
+    };
+    let volume = &mount.value.source;
+    let summary = format!(
+        "{name} keeps its data in the local volume {volume}, but may be scheduled on {} nodes",
+        eligible.len()
+    );
+    out.report(subject_of(service), summary, line(stack, mount.line))
+        .with(candidates)
+        .remedy(edit!("stack/constrain-to-data", &files(stack), name));
+}
+
 /// Reports two programs that mount the same local volume and can never run on the same node.
-fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+fn check_shared_volumes(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
     let mut first_users: BTreeMap<&str, &StackService> = BTreeMap::new();
     for service in &compose.services {
         for mount in service
@@ -110,17 +114,15 @@ fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_
             let volume = &mount.value.source;
             let first = *first_users.entry(volume).or_insert(service);
             // The members of a cluster often have one volume each, under the same name.
-            let is_same_program = first
-                .image
-                .iter()
-                .map(|image| &image.value)
-                .eq(service.image.iter().map(|image| &image.value));
+            let is_same_program = first.image.as_ref().map(|image| &image.value)
+                == service.image.as_ref().map(|image| &image.value);
             if !is_same_program && are_apart(first, service) {
-                let (name, other) = (&service.name.value, &first.name.value);
+                let name = &service.name.value;
+                let other = &first.name.value;
                 let summary = format!(
                     "{name} and {other} cannot share the local volume {volume} because they run on different nodes"
                 );
-                out.report(subject(service), summary, line(stack, mount.line))
+                out.report(subject_of(service), summary, line(stack, mount.line))
                     .severity(Severity::Warning)
                     .remedy(edit!(
                         "stack/share-volume",
@@ -135,18 +137,26 @@ fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_
 }
 
 /// Whether no node satisfies the constraints of both.
-fn are_apart(one: &StackService, other: &StackService) -> bool {
-    let all = one.constraints.iter().chain(&other.constraints);
-    let all: Vec<String> = all
+fn are_apart(left: &StackService, right: &StackService) -> bool {
+    let constraints: Vec<String> = left
+        .constraints
+        .iter()
+        .chain(&right.constraints)
         .map(|text| text.value.replace(' ', "").to_lowercase())
         .collect();
-    let equal = || all.iter().filter_map(|text| text.split_once("=="));
-    let required: BTreeMap<&str, &str> = equal().collect();
-    equal().any(|(key, value)| required.get(key) != Some(&value))
-        || all
-            .iter()
-            .filter_map(|text| text.split_once("!="))
-            .any(|(key, value)| required.get(key) == Some(&value))
+
+    let mut required = BTreeMap::new();
+    for (key, value) in constraints.iter().filter_map(|text| text.split_once("==")) {
+        if required
+            .insert(key, value)
+            .is_some_and(|earlier| earlier != value)
+        {
+            return true;
+        }
+    }
+
+    let mut excluded = constraints.iter().filter_map(|text| text.split_once("!="));
+    excluded.any(|(key, value)| required.get(key) == Some(&value))
 }
 
 /// The definition of the named volume of a mount.

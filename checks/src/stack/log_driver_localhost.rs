@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
 use swarm_facts::stack::Compose;
 use swarm_facts::{Gap, Host};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
@@ -26,7 +26,8 @@ check! {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
+
     for service in &compose.services {
         let Some(server) = &service.log_server else {
             continue;
@@ -37,6 +38,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         let Some(port) = server.value.port else {
             continue;
         };
+
         let hosts = host.hosts_file.get()?;
         let Some(entry) = hosts
             .lines_for("localhost")
@@ -47,12 +49,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if !is_ingress_port(port, compose, ctx)? {
             continue;
         }
+
         let name = &service.name.value;
         let summary = format!(
             "the log driver of {name} sends to localhost:{port}, which is {} on {}, but the routing mesh forwards only IPv4",
             entry.addr, host.name
         );
-        out.report(subject(service), summary, line(stack, server.line))
+        out.report(subject_of(service), summary, line(stack, server.line))
             .with(Evidence::line(hosts, entry.number, entry.text.as_str()))
             .confidence(Confidence::Medium)
             .remedy(edit!(
@@ -70,6 +73,7 @@ fn is_ingress_port(number: u16, compose: &Compose, ctx: &CheckContext<'_>) -> Re
     if let Some(port) = planned.find(|port| port.value.published == Some(number)) {
         return Ok(port.value.ingress);
     }
+
     let services = ctx.snapshot.services.get()?;
     Ok(services
         .iter()

@@ -1,4 +1,5 @@
-use super::{compose, files, line, subject};
+use super::{files, line, parsed_compose, subject_of};
+use swarm_facts::stack::StackService;
 use swarm_model::apps::loopback_servers::loopback_server;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
@@ -6,7 +7,7 @@ check! {
     /// A service is to be reachable from outside, and its program listens only on the loopback address of its container.
     ///
     /// ## Why it matters
-    /// Development servers such as uvicorn, `flask run`, `manage.py runserver` and vite listen on 127.0.0.1 where no option says
+    /// Development servers such as uvicorn, `flask run`, `manage.py runserver` and vite listen on 127.0.0.1 unless an option says
     /// otherwise. Each container has a loopback address of its own: the published port, other services and a proxy get
     /// `connection refused`, while the program and a health check on localhost work.
     ///
@@ -26,26 +27,15 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        // A label such as `traefik.http.services.web.loadbalancer.server.port` asks for a route to it.
-        let routed = service
-            .labels
-            .iter()
-            .find(|(name, _)| name.ends_with(".port"));
-        let wanted = service
-            .ports
-            .first()
-            .map(|port| (port.line, format!("publishes port {}", port.value.target)));
-        let wanted = wanted.or_else(|| {
-            routed.map(|(_, port)| (port.line, format!("has a route to port {}", port.value)))
-        });
-        let Some((number, wanted)) = wanted else {
+    for service in &parsed_compose(stack)?.services {
+        let Some((number, wanted)) = find_exposure(service) else {
             continue;
         };
         let variables = service.env.keys().map(String::as_str);
         let Some(server) = loopback_server(&service.command, variables) else {
             continue;
         };
+
         let name = &service.name.value;
         let why = match &server.option {
             Some(option) => format!("{} is configured to listen on {option}", server.program),
@@ -53,7 +43,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let summary =
             format!("{name} {wanted} but is unreachable from outside its container because {why}");
-        let finding = out.report(subject(service), summary, line(stack, number));
+        let finding = out.report(subject_of(service), summary, line(stack, number));
         if !server.certain {
             finding.confidence(Confidence::Medium);
         }
@@ -65,4 +55,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ));
     }
     Ok(())
+}
+
+/// Returns the line that exposes the service, and a phrase that says how.
+fn find_exposure(service: &StackService) -> Option<(u32, String)> {
+    if let Some(port) = service.ports.first() {
+        return Some((port.line, format!("publishes port {}", port.value.target)));
+    }
+
+    // A label such as `traefik.http.services.web.loadbalancer.server.port` asks a proxy for a route.
+    let (_, port) = service
+        .labels
+        .iter()
+        .find(|(name, _)| name.ends_with(".port"))?;
+    Some((port.line, format!("has a route to port {}", port.value)))
 }

@@ -1,8 +1,8 @@
-use super::{file_and_line, is_offline, line, place, surroundings, unset_variables};
+use super::{describe_line, file_and_line, is_offline, line, surroundings, unset_variables};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
-use swarm_facts::stack::{Compose, Ignored, Kind, Refused, Stack, WithLine};
+use swarm_facts::stack::{Compose, Ignored, Kind, Refused, Stack, StackResource, WithLine};
 use swarm_facts::{Host, Sourced};
 use swarm_model::phrase::and_more;
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
@@ -11,16 +11,16 @@ check! {
     /// `docker stack deploy` refuses the file.
     ///
     /// ## Why it matters
-    /// It is not YAML, or it is not a stack: a tab, a service without an image, a version that is a number, a key
-    /// that only `docker compose` knows, such as `profiles` or `mem_limit`, a truth value in the environment. Or the file is
-    /// read, and the managers refuse what is in it: a name with a dot, a restart condition `always`, a network of the driver
+    /// The file may not be YAML, or not a valid stack: it has a tab, a service without an image, a version that is a number, a key
+    /// that only `docker compose` knows, such as `profiles` or `mem_limit`, or a boolean in the environment. Or docker reads the
+    /// file, and the managers refuse something in it: a name with a dot, a restart condition `always`, a network of the driver
     /// `bridge`, two networks with overlapping subnets, a service on the network `ingress`. Then part of the stack is created.
     ///
     /// ## How to fix it
     /// Correct the line named.
     ///
     /// ## When it is wrong
-    /// The docker command that deploys is of another version than the engine. Without an engine, what only new versions refuse
+    /// The docker command that deploys has a different version from the engine. Without an engine, what only new versions refuse
     /// is a warning, and an error with `--offline`; what only old versions refuse is an info.
     ///
     /// Source: docker/cli `cli/compose/loader/loader.go`, `cli/compose/schema/`, `cli/compose/convert/`; swarmkit
@@ -32,9 +32,8 @@ check! {
     for each Host: run
 }
 
-/// The version that docker knew last: the first major version of docker that knows it, and the second number of the
-/// file's version.
-const NEWEST: [(u32, u32); 2] = [(23, 13), (0, 9)];
+/// From this major version on, docker reads file versions up to 3.13. Earlier ones read up to 3.9.
+const READS_NEWER_FILES: u32 = 23;
 /// Secrets and configs of this size and above are refused, in bytes (swarmkit `api/validation/secrets.go`,
 /// `manager/controlapi/config.go`).
 const MAX_SECRET_BYTES: u64 = 500 * 1024;
@@ -42,25 +41,27 @@ const MAX_CONFIG_BYTES: u64 = 1000 * 1024;
 /// The longest name of a service or network (swarmkit `manager/controlapi/common.go`).
 const MAX_NAME_BYTES: usize = 63;
 /// The longest name of a secret or config (swarmkit `api/validation/secrets.go`, `manager/controlapi/common.go`).
-const MAX_FILE_BYTES: usize = 64;
-/// The oldest major version that is judged where the version is not known.
+const MAX_FILE_NAME_BYTES: usize = 64;
+/// The oldest major version of docker to consider if the version is unknown.
 const OLDEST: u32 = 20;
-/// From this major version on docker refuses a key that stands twice in one mapping.
+/// From this major version on, docker refuses a key that appears twice in one mapping.
 const REFUSES_REPEATED: u32 = 28;
 
 /// A reason for which docker refuses the file.
 struct Problem {
     line: u32,
     what: String,
-    /// What to do, where that does not follow from the reason.
+    /// What to do, if that is not obvious from the reason.
     advice: Option<&'static str>,
 }
 
-fn problem(line: u32, what: String) -> Problem {
-    Problem {
-        line,
-        what,
-        advice: None,
+impl Problem {
+    fn new(line: u32, what: String) -> Self {
+        Self {
+            line,
+            what,
+            advice: None,
+        }
     }
 }
 
@@ -76,7 +77,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             };
             report(
                 stack,
-                &problem(fault.line, fault.what.clone()),
+                &Problem::new(fault.line, fault.what.clone()),
                 "docker",
                 &column,
                 out,
@@ -84,79 +85,129 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             return Ok(());
         }
     };
+
     let engine = host.version.get();
-    let (oldest, newest) = match &engine {
-        Ok(version) => (major(&version.engine), major(&version.engine)),
-        Err(_) => (OLDEST, u32::MAX),
-    };
-    // Without the version only that is certain which old and new docker refuse.
-    let unset: Vec<u32> = match surroundings(stack) {
-        Ok(known) => unset_variables(compose, known)
-            .map(|variable| variable.line)
-            .collect(),
-        Err(_) => Vec::new(),
-    };
-    let (old, new) = (by_version(compose, oldest), by_version(compose, newest));
-    let is_in = |list: &[Problem], problem: &Problem| list.iter().any(|it| it.line == problem.line);
-    for problem in new.iter().filter(|problem| is_in(&old, problem)) {
+    let docker = engine
+        .as_ref()
+        .ok()
+        .map(|version| parse_major_version(&version.engine));
+    let verdicts = Verdicts::new(compose, docker);
+    verdicts.report(stack, compose, out);
+
+    let offline = is_offline(stack);
+    let (elsewhere, missing): (Vec<_>, Vec<_>) = missing_files(stack, compose)
+        .into_iter()
+        .partition(|file| offline && file.may_be_elsewhere);
+    report_files_outside_checkout(stack, &elsewhere, out);
+
+    let mut problems: Vec<Problem> = missing.iter().map(MissingFile::to_problem).collect();
+    problems.extend(refused_sizes(stack, compose));
+    problems.extend(long_names(stack, compose));
+    problems.extend(malformed_variables(stack, compose));
+    problems.extend(parser_faults(stack, compose));
+    for problem in &problems {
         report(stack, problem, "docker", "", out);
     }
-    let offline = is_offline(stack);
-    for problem in new.iter().filter(|problem| !is_in(&old, problem)) {
+
+    // If an old docker would refuse more, the check cannot pass without knowing the version.
+    if !offline && !verdicts.only_old.is_empty() {
+        engine?;
+    }
+    Ok(())
+}
+
+/// The problems that depend on docker's version. If the version is known, all of them are certain.
+struct Verdicts {
+    certain: Vec<Problem>,
+    only_new: Vec<Problem>,
+    only_old: Vec<Problem>,
+}
+
+impl Verdicts {
+    fn new(compose: &Compose, docker: Option<u32>) -> Self {
+        let old = refused_by_version(compose, docker.unwrap_or(OLDEST));
+        let new = refused_by_version(compose, docker.unwrap_or(u32::MAX));
+        let old_lines: BTreeSet<u32> = old.iter().map(|problem| problem.line).collect();
+        let new_lines: BTreeSet<u32> = new.iter().map(|problem| problem.line).collect();
+
+        let (certain, only_new) = new
+            .into_iter()
+            .partition(|problem| old_lines.contains(&problem.line));
+        let only_old = old
+            .into_iter()
+            .filter(|problem| !new_lines.contains(&problem.line))
+            .collect();
+        Self {
+            certain,
+            only_new,
+            only_old,
+        }
+    }
+
+    fn report(&self, stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+        for problem in &self.certain {
+            report(stack, problem, "docker", "", out);
+        }
+
+        let offline = is_offline(stack);
         let severity = if offline {
             Severity::Error
         } else {
             Severity::Warning
         };
-        report(stack, problem, "current docker", "", out).severity(severity);
+        for problem in &self.only_new {
+            report(stack, problem, "current docker", "", out).severity(severity);
+        }
+
+        // Docker's documentation now recommends leaving `version` out, so such a file gets no note about older versions.
+        if offline
+            && compose.version.is_some()
+            && let Some(problem) = self.only_old.first()
+        {
+            report(stack, problem, "older docker", "", out).severity(Severity::Info);
+        }
     }
-    // A file without `version` is what docker's documentation asks for today.
-    if let Some(problem) = old
-        .iter()
-        .find(|problem| offline && compose.version.is_some() && !is_in(&new, problem))
-    {
-        report(stack, problem, "older docker", "", out).severity(Severity::Info);
-    }
-    // What is wrong because a variable is not set is reported with the variable.
-    let refused = compose
+}
+
+/// Leaves out the lines with an unset variable, which `stack/variable-unset` reports.
+fn parser_faults(stack: &Stack, compose: &Compose) -> Vec<Problem> {
+    const NAME_BASE_FILE: &str = "if this file overrides another one, name that one first with another --stack; otherwise add the image";
+
+    let unset_lines: Vec<u32> = match surroundings(stack) {
+        Ok(known) => unset_variables(compose, known)
+            .map(|variable| variable.line)
+            .collect(),
+        Err(_) => Vec::new(),
+    };
+
+    let mut problems = Vec::new();
+    for refused in compose
         .faults
         .iter()
-        .filter(|refused| !unset.contains(&refused.line));
-    let refused = refused.map(|refused| if may_need_base(refused, stack, compose) {
-Problem {
-            line: refused.line,
-            what: format!("{}; an override file needs its base file", refused.what),
-            advice: Some("if this file overrides another one, name that one first with another --stack; otherwise add the image"),
-        }} else {
-Problem { line: refused.line, what: refused.what.clone(), advice: advice(refused, compose) }});
-    let (elsewhere, missing): (Vec<_>, Vec<_>) = missing_files(stack, compose)
-        .into_iter()
-        .partition(|file| offline && file.may_be_elsewhere);
-    not_in_checkout(stack, &elsewhere, out);
-    let missing = missing.into_iter().map(|it| {
-        problem(
-            it.file.line,
-            format!("{} {} does not exist", it.what, it.file.value),
-        )
-    });
-    let files = missing.chain(refused_sizes(stack, compose));
-    let names = long_names(stack, compose)
-        .into_iter()
-        .chain(malformed_variables(stack, compose));
-    for problem in files.chain(names).chain(refused) {
-        report(stack, &problem, "docker", "", out);
+        .filter(|refused| !unset_lines.contains(&refused.line))
+    {
+        problems.push(if may_need_base(refused, stack, compose) {
+            Problem {
+                line: refused.line,
+                what: format!("{}; an override file needs its base file", refused.what),
+                advice: Some(NAME_BASE_FILE),
+            }
+        } else {
+            Problem {
+                line: refused.line,
+                what: refused.what.clone(),
+                advice: advice_for(refused, compose),
+            }
+        });
     }
-    if offline || old.iter().all(|problem| is_in(&new, problem)) {
-        return Ok(());
-    }
-    engine.map(drop)
+    problems
 }
 
 /// Why current docker would refuse this text, as far as that does not depend on variables or other files.
 pub fn refusals(text: &str) -> Vec<String> {
     match swarm_facts::parse::compose(text, &BTreeMap::new()) {
         Ok(compose) => {
-            let by_version = by_version(&compose, u32::MAX)
+            let by_version = refused_by_version(&compose, u32::MAX)
                 .into_iter()
                 .map(|problem| problem.what);
             by_version
@@ -167,82 +218,97 @@ pub fn refusals(text: &str) -> Vec<String> {
     }
 }
 
-/// What docker refuses from or before some version.
-fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
-    let repeated = if major >= REFUSES_REPEATED {
-        &compose.repeated[..]
-    } else {
-        &[]
-    };
-    let repeated = repeated
-        .iter()
-        .map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
-    let refused = compose.refused_from.iter().filter(|it| major >= it.value.0);
-    let before = compose
-        .refused_before
-        .iter()
-        .filter(|it| major < it.value.0);
-    let refused = refused
-        .chain(before)
-        .map(|chain| problem(chain.line, chain.value.1.clone()));
-    version(compose, major)
-        .into_iter()
-        .chain(repeated)
-        .chain(refused)
-        .collect()
+fn refused_by_version(compose: &Compose, major: u32) -> Vec<Problem> {
+    let mut problems = check_file_version(compose, major);
+    if major >= REFUSES_REPEATED {
+        for key in &compose.repeated {
+            problems.push(Problem::new(
+                key.line,
+                format!("the key {:?} appears twice", key.value),
+            ));
+        }
+    }
+
+    for refusal in &compose.refused_from {
+        let (first_refusing, what) = &refusal.value;
+        if major >= *first_refusing {
+            problems.push(Problem::new(refusal.line, what.clone()));
+        }
+    }
+    for refusal in &compose.refused_before {
+        let (first_accepting, what) = &refusal.value;
+        if major < *first_accepting {
+            problems.push(Problem::new(refusal.line, what.clone()));
+        }
+    }
+    problems
 }
 
 /// A file that the stack names and this host does not have.
-struct Missing<'a> {
+struct MissingFile<'a> {
     file: &'a WithLine<String>,
     what: &'static str,
     /// Whether it is usually only on the host that deploys: a secret, or a config outside the repository.
     may_be_elsewhere: bool,
 }
 
-/// The files of variables, secrets and configs that do not exist on this host, which reads them.
-fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
+impl MissingFile<'_> {
+    fn to_problem(&self) -> Problem {
+        Problem::new(
+            self.file.line,
+            format!("{} {} does not exist", self.what, self.file.value),
+        )
+    }
+}
+
+/// The env files, secret files and config files that do not exist on this host.
+fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<MissingFile<'a>> {
     let Ok(known) = surroundings(stack) else {
         return Vec::new();
     };
-    let env_files = compose
+
+    let mut files = Vec::new();
+    for file in compose
         .services
         .iter()
-        .flat_map(|service| &service.env_files);
-    let env_files = env_files.map(|file| Missing {
-        file,
-        what: "the env_file",
-        may_be_elsewhere: false,
-    });
-    let resources = compose
-        .resources
-        .iter()
-        .filter(|resource| !resource.external)
-        .filter_map(|resource| {
-            let (file, is_secret) = (resource.file.as_ref()?, resource.kind == Kind::Secret);
+        .flat_map(|service| &service.env_files)
+    {
+        files.push(MissingFile {
+            file,
+            what: "the env_file",
+            may_be_elsewhere: false,
+        });
+    }
+    for resource in &compose.resources {
+        if !resource.external
+            && let Some(file) = &resource.file
+        {
+            let is_secret = resource.kind == Kind::Secret;
             let what = if is_secret {
                 "the secret file"
             } else {
                 "the config file"
             };
-            Some(Missing {
+            files.push(MissingFile {
                 file,
                 what,
                 may_be_elsewhere: is_secret || file.value.starts_with('/'),
-            })
-        });
-    let mut named = BTreeSet::new();
-    let is_missing = |path: String| known.paths.get(&path) == Some(&false);
-    env_files
-        .chain(resources)
-        .filter(|chain| {
-            is_missing(stack.path(&chain.file.value)) && named.insert(&chain.file.value)
-        })
-        .collect()
+            });
+        }
+    }
+
+    let mut seen = BTreeSet::new();
+    files.retain(|named| known.paths.get(&stack.path(&named.file.value)) == Some(&false));
+    files.retain(|named| seen.insert(&named.file.value));
+    files
 }
 
 /// One info for the files that an offline check cannot expect to find.
-fn not_in_checkout(stack: &Sourced<Stack>, files: &[Missing<'_>], out: &mut Findings<'_>) {
+fn report_files_outside_checkout(
+    stack: &Sourced<Stack>,
+    files: &[MissingFile<'_>],
+    out: &mut Findings<'_>,
+) {
     let Some((first, others)) = files.split_first() else {
         return;
     };
@@ -252,10 +318,8 @@ fn not_in_checkout(stack: &Sourced<Stack>, files: &[Missing<'_>], out: &mut Find
         first.what, first.file.value
     );
     let finding = out.report(Subject::Cluster, summary, line(stack, first.file.line));
-    others
-        .iter()
-        .map(|it| line(stack, it.file.line))
-        .fold(finding, Finding::with)
+    finding
+        .with_all(others.iter().map(|other| line(stack, other.file.line)))
         .severity(Severity::Info);
 }
 
@@ -266,129 +330,150 @@ fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
         .iter()
         .flat_map(|service| &service.env_files);
     let named: BTreeMap<&str, u32> = named.map(|file| (file.value.as_str(), file.line)).collect();
-    let wrong = named.into_iter().filter_map(|(file, line)| {
-        let path = stack.path(file);
-        let found = stack.files.iter().find(|found| found.path == path)?;
-        // What Windows saves as "Unicode" has a zero byte in each letter.
-        if found.text.0.contains('\0') {
-            let what = format!("the env_file {file} is not UTF-8");
-            return Some(Problem {
-                line,
-                what,
-                advice: Some("save that file as UTF-8"),
-            });
-        }
-        let lines = (1..).zip(
-            found
-                .text
-                .0
-                .trim_start_matches('\u{feff}')
-                .lines()
-                .map(str::trim_start),
-        );
-        let mut lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
-        let is_wrong = |name: &str| name.is_empty() || name.contains([' ', '\t']);
-        let (number, name) = lines.find_map(|(number, line)| {
-            let name = line.split('=').next().unwrap_or_default();
-            is_wrong(name).then_some((number, name))
-        })?;
-        let advice = match name.split_once(' ') {
-            Some(("export", _)) => "remove export: docker reads the file without a shell",
-            _ => "write NAME=value without spaces around the =, and comments on separate lines",
-        };
-        let what = format!("{name:?} on line {number} of {file} is not a variable name");
-        Some(Problem {
+    named
+        .into_iter()
+        .filter_map(|(file, line)| check_env_file(file, line, stack))
+        .collect()
+}
+
+/// `line` is the line of the stack file that names the env file.
+fn check_env_file(file: &str, line: u32, stack: &Stack) -> Option<Problem> {
+    let path = stack.path(file);
+    let found = stack.files.iter().find(|found| found.path == path)?;
+    // A file that Windows saves as "Unicode" has a zero byte in each letter.
+    if found.text.0.contains('\0') {
+        let what = format!("the env_file {file} is not UTF-8");
+        return Some(Problem {
             line,
             what,
-            advice: Some(advice),
-        })
-    });
-    wrong.collect()
+            advice: Some("save that file as UTF-8"),
+        });
+    }
+
+    let (number, name) = find_invalid_name(&found.text.0)?;
+    let advice = match name.split_once(' ') {
+        Some(("export", _)) => "remove export: docker reads the file without a shell",
+        _ => "write NAME=value without spaces around the =, and comments on separate lines",
+    };
+    let what = format!("{name:?} on line {number} of {file} is not a variable name");
+    Some(Problem {
+        line,
+        what,
+        advice: Some(advice),
+    })
 }
 
-/// The services, networks, secrets and configs whose name, with that of the stack, is longer than it may be.
+fn find_invalid_name(env_file: &str) -> Option<(u32, &str)> {
+    let lines = env_file
+        .trim_start_matches('\u{feff}')
+        .lines()
+        .map(str::trim_start);
+    for (number, line) in (1..).zip(lines) {
+        let is_entry = !line.is_empty() && !line.starts_with('#');
+        let name = line.split('=').next().unwrap_or_default();
+        if is_entry && (name.is_empty() || name.contains([' ', '\t'])) {
+            return Some((number, name));
+        }
+    }
+    None
+}
+
+/// The services, networks, secrets and configs whose name is too long with the stack's prefix.
 fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
-    // Without the name of the stack it counts as one letter.
-    let full = |key: &str| format!("{}_{key}", stack.name.as_deref().unwrap_or("x"));
-    let services = compose
-        .services
-        .iter()
-        .map(|it| ("service", it.name.clone(), full(&it.name.value)));
-    let networks = compose
-        .resources
-        .iter()
-        .filter(|resource| resource.kind == Kind::Network && !resource.external);
-    let networks = networks.map(|it| {
-        (
-            "network",
-            it.key.clone(),
-            it.name.clone().unwrap_or_else(|| full(&it.key.value)),
-        )
-    });
-    let names = services
-        .chain(networks)
-        .map(|chain| (MAX_NAME_BYTES, chain));
-    let files = compose
-        .resources
-        .iter()
-        .filter(|resource| matches!(resource.kind, Kind::Secret | Kind::Config));
-    // A name of its own is judged without that of the stack.
-    let files = files.filter(|it| !it.external && it.name.is_none());
-    let files = files.map(|it| {
-        (
-            MAX_FILE_BYTES,
-            (it.kind.as_str(), it.key.clone(), full(&it.key.value)),
-        )
-    });
-    let long = names
-        .chain(files)
-        .filter(|(most, (.., name))| name.len() > *most);
-    let problem = |(most, (kind, key, name)): (usize, (&str, WithLine<String>, String))| Problem {
-        line: key.line,
-        what: format!(
-            "{kind} {} has a name of {} characters with the stack prefix; the limit is {most}",
-            key.value,
-            name.len()
-        ),
-        advice: Some("shorten the name, or deploy the stack under a shorter one"),
-    };
-    long.map(problem).collect()
-}
-
-/// The files of secrets and configs that the managers refuse because they are empty or too large.
-fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
-    let Ok(known) = surroundings(stack) else {
-        return Vec::new();
-    };
+    // An unknown stack name has at least one letter.
+    let with_prefix = |key: &str| format!("{}_{key}", stack.name.as_deref().unwrap_or("x"));
     let created = compose
         .resources
         .iter()
         .filter(|resource| !resource.external);
-    let refused = created.filter_map(|it| {
-        let file = it.file.as_ref()?;
-        let size = *known.sizes.get(&stack.path(&file.value))?;
-        let most = if it.kind == Kind::Secret {
-            MAX_SECRET_BYTES
-        } else {
-            MAX_CONFIG_BYTES
-        };
-        let why = match size {
-            0 => "is empty".to_owned(),
-            _ if size >= most => format!("has {size} bytes; the limit is below {most}"),
-            _ => return None,
-        };
-        let what = format!("the {} file {} {why}", it.kind.as_str(), file.value);
-        let advice = "write its content into the file: swarm refuses empty secrets and configs";
-        Some(Problem {
-            line: file.line,
-            what,
-            advice: (size == 0).then_some(advice),
-        })
-    });
-    refused.collect()
+    let mut problems = Vec::new();
+
+    for service in &compose.services {
+        let name = with_prefix(&service.name.value);
+        problems.extend(check_length(
+            "service",
+            &service.name,
+            &name,
+            MAX_NAME_BYTES,
+        ));
+    }
+    for network in created
+        .clone()
+        .filter(|resource| resource.kind == Kind::Network)
+    {
+        let name = network
+            .name
+            .clone()
+            .unwrap_or_else(|| with_prefix(&network.key.value));
+        problems.extend(check_length("network", &network.key, &name, MAX_NAME_BYTES));
+    }
+    for resource in created {
+        // An explicit `name` gets no prefix.
+        if matches!(resource.kind, Kind::Secret | Kind::Config) && resource.name.is_none() {
+            let name = with_prefix(&resource.key.value);
+            problems.extend(check_length(
+                resource.kind.as_str(),
+                &resource.key,
+                &name,
+                MAX_FILE_NAME_BYTES,
+            ));
+        }
+    }
+    problems
 }
 
-/// Whether the only file is refused for a service that has neither an image nor a build.
+fn check_length(kind: &str, key: &WithLine<String>, name: &str, most: usize) -> Option<Problem> {
+    if name.len() <= most {
+        return None;
+    }
+    let what = format!(
+        "{kind} {} has a name of {} characters with the stack prefix; the limit is {most}",
+        key.value,
+        name.len()
+    );
+    Some(Problem {
+        line: key.line,
+        what,
+        advice: Some("shorten the name, or deploy the stack under a shorter one"),
+    })
+}
+
+/// The files of secrets and configs that the managers refuse because they are empty or too large.
+fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
+    let created = compose
+        .resources
+        .iter()
+        .filter(|resource| !resource.external);
+    created
+        .filter_map(|resource| check_size(resource, stack))
+        .collect()
+}
+
+fn check_size(resource: &StackResource, stack: &Stack) -> Option<Problem> {
+    let known = surroundings(stack).ok()?;
+    let file = resource.file.as_ref()?;
+    let size = *known.sizes.get(&stack.path(&file.value))?;
+
+    let most = if resource.kind == Kind::Secret {
+        MAX_SECRET_BYTES
+    } else {
+        MAX_CONFIG_BYTES
+    };
+    let why = match size {
+        0 => "is empty".to_owned(),
+        _ if size >= most => format!("has {size} bytes; the limit is below {most}"),
+        _ => return None,
+    };
+    let what = format!("the {} file {} {why}", resource.kind.as_str(), file.value);
+    let advice = "write its content into the file: swarm refuses empty secrets and configs";
+    Some(Problem {
+        line: file.line,
+        what,
+        advice: (size == 0).then_some(advice),
+    })
+}
+
+/// A lone file whose service has neither an image nor a build may be an override without its base file.
 fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
     let service = compose
         .services
@@ -401,19 +486,20 @@ fn may_need_base(refused: &Refused, stack: &Stack, compose: &Compose) -> bool {
         .faults
         .iter()
         .any(|other| other.path != refused.path && other.path.get(..2) == refused.path.get(..2));
+
     stack.parts.len() == 1
         && !has_other_faults
         && service
             .is_some_and(|service| service.image.is_none() && !service.ignored.iter().any(is_build))
 }
 
-/// What to do, where that does not follow from the reason.
-fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
+fn advice_for(refused: &Refused, compose: &Compose) -> Option<&'static str> {
     if matches!(&refused.path[..], [section, key] if section != "services" && key.contains('$')) {
         return Some(
             "use a plain key here and in the services, and put the variable in `name:` below it",
         );
     }
+
     let service = compose
         .services
         .iter()
@@ -427,7 +513,7 @@ fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
         .map(|row| row.advice.as_str())
 }
 
-/// `who` refuses it; `column` follows the line, where it is known.
+/// `who` names the docker versions that refuse the file. `column` is empty, or a text such as ", column 3".
 fn report<'f>(
     stack: &Sourced<Stack>,
     problem: &Problem,
@@ -440,8 +526,11 @@ fn report<'f>(
         what,
         advice,
     } = problem;
-    let summary = format!("{who} refuses {}{column}: {what}", place(stack, *number));
-    // Text that was copied from a web page has them, and they look like spaces.
+    let summary = format!(
+        "{who} refuses {}{column}: {what}",
+        describe_line(stack, *number)
+    );
+    // Text that was copied from a web page may have non-breaking spaces, which look like plain ones.
     let is_copied = stack
         .text
         .line(*number)
@@ -460,17 +549,14 @@ fn report<'f>(
         .remedy(remedy)
 }
 
-fn major(version: &str) -> u32 {
+fn parse_major_version(version: &str) -> u32 {
     EngineVersion::parse(version).map_or(u32::MAX, |version| version.0.into())
 }
 
-/// What docker refuses because of the version at the top.
-fn version(compose: &Compose, major: u32) -> Vec<Problem> {
-    let newest = NEWEST
-        .iter()
-        .find(|(since, _)| major >= *since)
-        .map_or(9, |(_, newest)| *newest);
-    let old = newest == 9;
+fn check_file_version(compose: &Compose, major: u32) -> Vec<Problem> {
+    let is_old_docker = major < READS_NEWER_FILES;
+    let newest = if is_old_docker { 9 } else { 13 };
+
     let Some(version) = &compose.version else {
         let line = compose
             .services
@@ -478,36 +564,40 @@ fn version(compose: &Compose, major: u32) -> Vec<Problem> {
             .map_or(1, |service| service.name.line);
         let what =
             format!("the key \"version\" is missing; docker {major} reads the file as version 1");
-        return if old {
-            vec![problem(line, what)]
+        return if is_old_docker {
+            vec![Problem::new(line, what)]
         } else {
             Vec::new()
         };
     };
-    let (line, text) = (version.line, &version.value);
+
+    let line = version.line;
+    let text = &version.value;
     if compose.version_is_number {
-        return vec![problem(
+        return vec![Problem::new(
             line,
             format!("version {text} is a number and must be a string; put it in quotes"),
         )];
     }
+
     let minor = match text.split_once('.') {
         // Newer docker reads "3" as the newest version.
-        None if text == "3" => Some(if old { 0 } else { newest }),
+        None if text == "3" => Some(if is_old_docker { 0 } else { newest }),
         Some(("3", minor)) => minor.parse().ok().filter(|minor| *minor <= newest),
         _ => None,
     };
     let Some(minor) = minor else {
-        return vec![problem(
+        return vec![Problem::new(
             line,
             format!("version {text:?} is not supported; a stack has \"3\" to \"3.{newest}\""),
         )];
     };
+
     let newer = compose.since.iter().filter(|key| key.value.0 > minor);
     newer
         .map(|key| {
             let (minor, name) = &key.value;
-            problem(
+            Problem::new(
                 key.line,
                 format!("the key {name:?} needs version 3.{minor}, but the file has {text:?}"),
             )

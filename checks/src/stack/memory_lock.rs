@@ -1,4 +1,4 @@
-use super::{compose, files, line, subject};
+use super::{files, line, parsed_compose, subject_of};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
@@ -25,11 +25,11 @@ const SETTING: &str = "bootstrap.memory_lock";
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
+    for service in &parsed_compose(stack)?.services {
         let Some(lock) = service.env.get(SETTING).filter(|lock| lock.value == "true") else {
             continue;
         };
-        // A single node only logs a failed bootstrap check.
+        // A single node logs a failed bootstrap check and starts anyway.
         let is_single = service
             .env
             .get("discovery.type")
@@ -37,10 +37,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if is_single || service.ulimits.iter().any(|limit| limit == "memlock") {
             continue;
         }
+
         let name = &service.name.value;
         let summary =
             format!("{name} has {SETTING}=true but no memlock ulimit, so it exits at startup");
-        out.report(subject(service), summary, line(stack, lock.line))
+        out.report(subject_of(service), summary, line(stack, lock.line))
             .confidence(Confidence::Medium)
             .remedy(edit!(
                 "stack/lock-memory",

@@ -1,4 +1,4 @@
-//! What would fail when a stack is deployed, read from its file before the deployment.
+//! Checks that read a stack file and predict what will fail when it is deployed.
 
 mod address_cached;
 mod app_address;
@@ -29,7 +29,6 @@ mod option_ignored;
 mod port_conflict;
 mod port_mismatch;
 mod request_refused;
-mod requirement;
 mod secret_path;
 mod secret_readable;
 mod start_first_conflict;
@@ -46,10 +45,10 @@ mod volume_unmountable;
 
 pub use malformed::refusals;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::only;
 use swarm_facts::service::Service;
-use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
+use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable, WithLine};
 use swarm_facts::{Gap, GapReason, Sourced};
 use swarm_model::apps::stack_app::{self, Member, files, line};
 use swarm_model::apps::workload::base_name;
@@ -102,8 +101,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &data_folder_unmounted::CHECK,
 ];
 
-/// The parsed file.
-fn compose(stack: &Sourced<Stack>) -> Result<&Compose, Gap> {
+fn parsed_compose(stack: &Sourced<Stack>) -> Result<&Compose, Gap> {
     stack.parsed.as_ref().map_err(|fault| {
         let reason = format!("the file cannot be parsed: {}", fault.what);
         stack.not_applicable(reason)
@@ -113,73 +111,73 @@ fn compose(stack: &Sourced<Stack>) -> Result<&Compose, Gap> {
 /// Reports what a rule finds in the services of the file.
 fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let all: Vec<_> = compose(stack)?
+    let all: Vec<_> = parsed_compose(stack)?
         .services
         .iter()
         .map(Workload::planned)
         .collect();
-    for (service, flaw) in all
-        .iter()
-        .flat_map(|it| rule(it, &all).into_iter().map(move |flaw| (it, flaw)))
-    {
-        let Some(first) = flaw.settings.first() else {
-            continue;
-        };
-        let subject = Subject::Service(service.name.value.to_owned());
-        let lines = flaw
-            .settings
-            .iter()
-            .map(|setting| line(stack, setting.line));
-        let Some(finding) = out.report_all(subject, flaw.summary, lines) else {
-            continue;
-        };
-        finding.confidence(flaw.confidence).remedy(edit!(
-            "stack/correct-flaw",
-            &file_and_line(stack, first.line),
-            title = flaw.title,
-            edit = flaw.edit
-        ));
+
+    for service in &all {
+        for flaw in rule(service, &all) {
+            let Some(first) = flaw.settings.first() else {
+                continue;
+            };
+            let subject = Subject::Service(service.name.value.to_owned());
+            let lines = flaw
+                .settings
+                .iter()
+                .map(|setting| line(stack, setting.line));
+            let Some(finding) = out.report_all(subject, flaw.summary, lines) else {
+                continue;
+            };
+            finding.confidence(flaw.confidence).remedy(edit!(
+                "stack/correct-flaw",
+                &file_and_line(stack, first.line),
+                title = flaw.title,
+                edit = flaw.edit
+            ));
+        }
     }
     Ok(())
 }
 
-/// The cluster members whose settings are known. The others are inconclusive: a default says nothing about a program whose
-/// configuration file was not read.
-fn members<'a>(
+/// Returns the cluster members whose settings are known, and marks the others as inconclusive. A program's defaults prove
+/// nothing if its configuration file was not read.
+fn known_members<'a>(
     stack: &'a Sourced<Stack>,
     compose: &'a Compose,
     out: &mut Findings<'_>,
 ) -> Vec<Member<'a>> {
-    let mut members = stack_app::members(stack, compose);
-    members.retain(|member| {
-        if let Some(path) = member.oversized_config() {
-            let what = format!("{path} is larger than the 256 KiB that swarm-doctor reads");
-            out.inconclusive(subject(member.service), stack.undecidable(what));
-            return false;
+    let mut known = Vec::new();
+    for member in stack_app::members(stack, compose) {
+        match configuration_gap(&member, stack) {
+            Some(gap) => out.inconclusive(subject_of(member.service), gap),
+            None => known.push(member),
         }
+    }
+    known
+}
 
-        let Some(path) = member.unread_file() else {
-            return true;
-        };
-        let what = format!(
-            "{} is configured by {path}, which was not read on this host",
-            member.name()
-        );
-        let why = if is_offline(stack) {
-            GapReason::NotAsked { reason: what }
-        } else {
-            GapReason::Undecidable { what }
-        };
-        out.inconclusive(
-            subject(member.service),
-            Gap {
-                source: stack.source.clone(),
-                why,
-            },
-        );
-        false
-    });
-    members
+fn configuration_gap(member: &Member<'_>, stack: &Sourced<Stack>) -> Option<Gap> {
+    if let Some(path) = member.oversized_config() {
+        let what = format!("{path} is larger than the 256 KiB that swarm-doctor reads");
+        return Some(stack.undecidable(what));
+    }
+
+    let path = member.unread_file()?;
+    let what = format!(
+        "{} is configured by {path}, which was not read on this host",
+        member.name()
+    );
+    let why = if is_offline(stack) {
+        GapReason::NotAsked { reason: what }
+    } else {
+        GapReason::Undecidable { what }
+    };
+    Some(Gap {
+        source: stack.source.clone(),
+        why,
+    })
 }
 
 /// Whether the files are checked alone, away from the host that deploys them.
@@ -187,8 +185,8 @@ fn is_offline(stack: &Stack) -> bool {
     surroundings(stack).is_ok_and(|known| known.offline)
 }
 
-/// The severity of a mistake that docker deploys, and with which the program may work all the same. A gate lets it pass.
-fn if_deployable(stack: &Stack) -> Severity {
+/// For a mistake that docker deploys, and that the program may survive. Offline it is a warning, so that a CI gate passes.
+fn severity_if_deployable(stack: &Stack) -> Severity {
     if is_offline(stack) {
         Severity::Warning
     } else {
@@ -196,7 +194,7 @@ fn if_deployable(stack: &Stack) -> Severity {
     }
 }
 
-/// What was collected for the stack.
+/// What the host knows about the variables, paths and resources that the stack names.
 fn surroundings(stack: &Stack) -> Result<&Surroundings, Gap> {
     stack.surroundings.get().map(|seen| &seen.value)
 }
@@ -217,47 +215,83 @@ fn unset_variables<'a>(
 }
 
 /// The services of the file that are deployed already, each as it is in the file and in the swarm.
-///
-/// Where the name of the stack is not given, it is the one stack that has all services of the file with the same images.
-fn deployed<'a>(
+fn deployed_services<'a>(
     stack: &'a Stack,
     compose: &'a Compose,
     services: &'a [Service],
 ) -> impl Iterator<Item = (&'a StackService, &'a Service)> {
-    let find = |namespace: &str, name: &str| {
-        let full = format!("{namespace}_{name}");
-        services
-            .iter()
-            .find(|service| service.stack() == Some(namespace) && service.name == full)
-    };
-    // Many stacks have a service called web.
-    let is_same = |service: &StackService, other: &Service| {
-        service
-            .image
-            .as_ref()
-            .is_some_and(|image| base_name(&image.value) == base_name(&other.image))
-    };
-    let has_all = |namespace: &&str| {
-        compose.services.iter().all(|service| {
-            find(namespace, &service.name.value).is_some_and(|other| is_same(service, other))
-        })
-    };
-    let namespace = stack.name.as_deref().or_else(|| {
-        let candidates: BTreeSet<&str> = services
-            .iter()
-            .filter_map(Service::stack)
-            .filter(has_all)
-            .collect();
-        only(candidates)
-    });
+    let namespace = stack
+        .name
+        .as_deref()
+        .or_else(|| guess_stack_name(compose, services));
     compose
         .services
         .iter()
-        .filter_map(move |service| Some((service, find(namespace?, &service.name.value)?)))
+        .filter_map(move |service| Some((service, find_deployed(service, namespace?, services)?)))
 }
 
-/// Whether the service is on the network of the node.
-fn is_on_host(service: &StackService, compose: &Compose) -> bool {
+fn find_deployed<'a>(
+    planned: &StackService,
+    namespace: &str,
+    services: &'a [Service],
+) -> Option<&'a Service> {
+    let name = &planned.name.value;
+    let full_name = format!("{namespace}_{name}");
+    services
+        .iter()
+        .find(|service| service.stack() == Some(namespace) && service.name == full_name)
+}
+
+/// Finds the only deployed stack that has all services of the file.
+fn guess_stack_name<'a>(compose: &Compose, services: &'a [Service]) -> Option<&'a str> {
+    let mut namespaces: BTreeSet<&str> = services.iter().filter_map(Service::stack).collect();
+    namespaces.retain(|namespace| {
+        compose
+            .services
+            .iter()
+            .all(|planned| is_deployed_in(planned, namespace, services))
+    });
+    only(namespaces)
+}
+
+/// Many stacks have a service called `web`, so the image has to match too.
+fn is_deployed_in(planned: &StackService, namespace: &str, services: &[Service]) -> bool {
+    match (&planned.image, find_deployed(planned, namespace, services)) {
+        (Some(image), Some(running)) => base_name(&image.value) == base_name(&running.image),
+        _ => false,
+    }
+}
+
+/// Empty if the service has no image.
+fn image_of(service: &StackService) -> &str {
+    service.image.as_ref().map_or("", |image| &image.value)
+}
+
+fn constraints_of(service: &StackService) -> Vec<String> {
+    let constraints = service.constraints.iter();
+    constraints.map(|text| text.value.clone()).collect()
+}
+
+/// Labels or variables, without their line numbers.
+fn as_pairs(
+    entries: &BTreeMap<String, WithLine<String>>,
+) -> impl Iterator<Item = (&str, &str)> + Clone {
+    entries
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.value.as_str()))
+}
+
+/// A service that lists no network is on `default`.
+fn network_keys(service: &StackService) -> Vec<&str> {
+    let listed: Vec<&str> = service.networks().collect();
+    if listed.is_empty() {
+        vec!["default"]
+    } else {
+        listed
+    }
+}
+
+fn is_on_host_network(service: &StackService, compose: &Compose) -> bool {
     service.networks().any(|key| {
         compose.resources.iter().any(|resource| {
             let name = resource.name.as_deref().unwrap_or(&resource.key.value);
@@ -269,12 +303,12 @@ fn is_on_host(service: &StackService, compose: &Compose) -> bool {
     })
 }
 
-fn subject(service: &StackService) -> Subject {
+fn subject_of(service: &StackService) -> Subject {
     Subject::Service(service.name.value.clone())
 }
 
-/// A line in words; with its file where the stack has several.
-fn place(stack: &Stack, number: u32) -> String {
+/// Returns "line 3", or "line 3 of FILE" if the stack has several files.
+fn describe_line(stack: &Stack, number: u32) -> String {
     match stack.locate(number) {
         Some((file, number)) if stack.parts.len() > 1 => {
             format!("line {number} of {}", file.origin)
@@ -283,7 +317,7 @@ fn place(stack: &Stack, number: u32) -> String {
     }
 }
 
-/// A line of the stack as the place of an edit.
+/// Returns "FILE, line 3", for the step of a remedy.
 fn file_and_line(stack: &Sourced<Stack>, number: u32) -> String {
     let (file, number) = stack.locate(number).unwrap_or((&stack.source, number));
     format!("{}, line {number}", file.origin)

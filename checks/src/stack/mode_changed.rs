@@ -1,4 +1,4 @@
-use super::{compose, deployed, files, line, subject};
+use super::{deployed_services, files, line, parsed_compose, subject_of};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
@@ -25,21 +25,27 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let services = ctx.snapshot.services.get()?;
+
     let mode = |global: bool| if global { "global" } else { "replicated" };
-    for (service, other) in deployed(stack, compose, services) {
-        let is_global = other.replicas.is_none();
-        if other.job || is_global == service.global {
+    for (service, running) in deployed_services(stack, compose, services) {
+        let is_global = running.replicas.is_none();
+        if running.job || is_global == service.global {
             continue;
         }
-        let (now, next) = (mode(is_global), mode(service.global));
+
+        let now = mode(is_global);
+        let next = mode(service.global);
         let summary = format!(
             "{} is {now} and becomes {next} in the stack file, which the managers refuse",
-            other.name
+            running.name
         );
-        out.report(subject(service), summary, line(stack, service.name.line))
-            .with(Evidence::value(services, format!("{}: {now}", other.name)))
+        out.report(subject_of(service), summary, line(stack, service.name.line))
+            .with(Evidence::value(
+                services,
+                format!("{}: {now}", running.name),
+            ))
             .remedy(edit!(
                 "stack/keep-mode",
                 &files(stack),

@@ -1,4 +1,7 @@
-use super::{compose, file_and_line, if_deployable, line, members, subject};
+use super::{
+    file_and_line, known_members, line, network_keys, parsed_compose, severity_if_deployable,
+    subject_of,
+};
 use swarm_facts::Sourced;
 use swarm_facts::app::Setting;
 use swarm_facts::stack::{Compose, Kind, Stack, StackService};
@@ -12,8 +15,8 @@ check! {
     ///
     /// ## Why it matters
     /// The name of a service resolves only on the networks that the service is attached to. Two services of one stack that
-    /// share no network do not find each other, and `tasks.NAME` resolves only where NAME is the name of a service. A
-    /// clustered program waits without end for a member whose name nothing has. A log driver runs in the engine, outside of all
+    /// share no network do not find each other, and `tasks.NAME` resolves only if NAME is the name of a service. A
+    /// clustered program keeps waiting for a member whose name does not exist. A log driver runs in the engine, outside of all
     /// networks of the stack, and resolves no service at all.
     ///
     /// ## How to fix it
@@ -31,75 +34,100 @@ check! {
     for each Cluster: run
 }
 
+/// A host in the environment or the command of a service.
+struct ConfiguredHost<'a> {
+    /// The name of the variable, or "command".
+    place: &'a str,
+    host: &'a str,
+    number: u32,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
+
     for service in &compose.services {
-        let networks = networks(service);
-        if networks.contains(&"host") || only_stores_settings(service.command.iter()) {
-            continue;
-        }
-        let Some((place, host, number, problem)) =
-            configured(service)
-                .into_iter()
-                .find_map(|(place, host, number)| {
-                    Some((place, host, number, problem(service, host, compose)?))
-                })
-        else {
-            continue;
-        };
-        let name = &service.name.value;
-        let file = file_and_line(stack, number);
-        let (what, remedy) = match problem {
-            Problem::Apart(other) => {
-                let theirs = self::networks(other).join(", ");
-                let other = &other.name.value;
-                (
-                    format!("but they share no network: {other} is on {theirs}"),
-                    edit!("stack/share-network", &file, name, other),
-                )
-            }
-            Problem::NoService(meant) => {
-                let remedy = match meant {
-                    Some(meant) => {
-                        edit!(
-                            "stack/tasks-of-meant-service",
-                            &file,
-                            name,
-                            host,
-                            meant = meant.name.value
-                        )
-                    }
-                    None => edit!("stack/tasks-of-a-service", &file, name, host),
-                };
-                (
-                    "but no service on its networks has that name".to_owned(),
-                    remedy,
-                )
-            }
-        };
-        let summary = format!("{name} connects to {host} ({place}), {what}");
-        let finding = out.report(subject(service), summary, line(stack, number));
-        finding.remedy(remedy);
-        // On an external network, a service of another stack may have the name.
-        if !is_closed(service, compose) {
-            finding
-                .confidence(Confidence::Medium)
-                .severity(if_deployable(stack));
-        }
+        check_configured_hosts(stack, service, compose, out);
     }
-    compose
-        .services
-        .iter()
-        .for_each(|service| log_server(stack, service, compose, out));
-    members(stack, compose, out)
-        .iter()
-        .for_each(|member| absent_peer(member, compose, out));
+    for service in &compose.services {
+        check_log_server(stack, service, compose, out);
+    }
+    for member in known_members(stack, compose, out) {
+        check_peers(&member, compose, out);
+    }
     Ok(())
 }
 
-/// A log driver that sends to a service: the engine connects, and it asks the DNS servers of its node.
-fn log_server(
+/// Reports the first host that the service will not resolve.
+fn check_configured_hosts(
+    stack: &Sourced<Stack>,
+    service: &StackService,
+    compose: &Compose,
+    out: &mut Findings<'_>,
+) {
+    if network_keys(service).contains(&"host") || only_stores_settings(service.command.iter()) {
+        return;
+    }
+    let hosts = configured_hosts(service);
+    let found = hosts.iter().find_map(|configured| {
+        Some((configured, find_problem(service, configured.host, compose)?))
+    });
+    let Some((
+        &ConfiguredHost {
+            place,
+            host,
+            number,
+        },
+        problem,
+    )) = found
+    else {
+        return;
+    };
+
+    let name = &service.name.value;
+    let file = file_and_line(stack, number);
+    let (what, remedy) = match problem {
+        Problem::Apart(other) => {
+            let theirs = network_keys(other).join(", ");
+            let other = &other.name.value;
+            (
+                format!("but they share no network: {other} is on {theirs}"),
+                edit!("stack/share-network", &file, name, other),
+            )
+        }
+        Problem::NoService(meant) => {
+            let remedy = match meant {
+                Some(meant) => {
+                    edit!(
+                        "stack/tasks-of-meant-service",
+                        &file,
+                        name,
+                        host,
+                        meant = meant.name.value
+                    )
+                }
+                None => edit!("stack/tasks-of-a-service", &file, name, host),
+            };
+            (
+                "but no service on its networks has that name".to_owned(),
+                remedy,
+            )
+        }
+    };
+
+    let summary = format!("{name} connects to {host} ({place}), {what}");
+    let finding = out.report(subject_of(service), summary, line(stack, number));
+    finding.remedy(remedy);
+    // On an external network, a service of another stack may have the name.
+    if !has_only_stack_networks(service, compose) {
+        finding
+            .confidence(Confidence::Medium)
+            .severity(severity_if_deployable(stack));
+    }
+}
+
+/// A log driver runs in the engine, which asks the node's DNS servers and so cannot resolve a service.
+fn check_log_server(
     stack: &Sourced<Stack>,
     service: &StackService,
     compose: &Compose,
@@ -115,7 +143,9 @@ fn log_server(
     else {
         return;
     };
-    let (name, host) = (&service.name.value, &server.value.host);
+
+    let name = &service.name.value;
+    let host = &server.value.host;
     let port = other.ports.first().and_then(|port| port.value.published);
     let text = match port {
         Some(port) => {
@@ -129,7 +159,7 @@ fn log_server(
         "the log driver of {name} sends to {host}, but the engine cannot resolve service names: the tasks of {name} do not start, \
          or their messages are lost"
     );
-    out.report(subject(service), summary, line(stack, server.line))
+    out.report(subject_of(service), summary, line(stack, server.line))
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/log-to-published-port",
@@ -139,30 +169,32 @@ fn log_server(
         ));
 }
 
-/// A member of its cluster, or of the cluster that it needs, whose name no service of the stack has.
-fn absent_peer(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
-    if !is_closed(service, compose) || networks(service).contains(&"host") {
+/// Reports a peer of a clustered program if no service of the stack has that name.
+fn check_peers(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
+    if !has_only_stack_networks(service, compose) || network_keys(service).contains(&"host") {
         return;
     }
-    let is_absent = |host: &&String| {
-        let is_plain =
-            !host.contains(['.', ':', '$', '{', '*']) && !host.eq_ignore_ascii_case("localhost");
-        is_plain
-            && !host.is_empty()
-            && !compose.services.iter().any(|other| answers_to(other, host))
-    };
-    let Some(host) = member.config.peers.iter().find(is_absent) else {
+
+    let absent = member
+        .config
+        .peers
+        .iter()
+        .filter(|host| could_be_service_name(host))
+        .find(|host| !compose.services.iter().any(|other| answers_to(other, host)));
+    let Some(host) = absent else {
         return;
     };
     let names_it = |setting: &&Setting| setting.value.contains(host.as_str());
     let Some(setting) = member.settings.entries.iter().find(names_it) else {
         return;
     };
+
     let summary = format!(
         "{name} is configured with {host} ({setting}), but no service in the stack has that name"
     );
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/correct-name",
@@ -173,18 +205,27 @@ fn absent_peer(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         ));
 }
 
-/// Whether a service, or a task of it, has the name.
-fn answers_to(service: &StackService, name: &str) -> bool {
-    let is_hostname = |hostname: &str| match (hostname.split_once("{{"), hostname.rsplit_once("}}"))
-    {
+fn could_be_service_name(host: &str) -> bool {
+    !host.is_empty()
+        && !host.contains(['.', ':', '$', '{', '*'])
+        && !host.eq_ignore_ascii_case("localhost")
+}
+
+/// A template in the hostname matches any text.
+fn matches_hostname(name: &str, hostname: &str) -> bool {
+    match (hostname.split_once("{{"), hostname.rsplit_once("}}")) {
         (Some((before, _)), Some((_, after))) => name.starts_with(before) && name.ends_with(after),
         _ => hostname == name,
-    };
+    }
+}
+
+/// Whether a service, or a task of it, has the name.
+fn answers_to(service: &StackService, name: &str) -> bool {
     service.is_called(name)
         || service
             .hostname
             .as_ref()
-            .is_some_and(|hostname| is_hostname(&hostname.value))
+            .is_some_and(|hostname| matches_hostname(name, &hostname.value))
         || name.ends_with(&format!("_{}", service.name.value))
         || service.hosts.iter().any(|host| host == name)
 }
@@ -193,25 +234,38 @@ fn answers_to(service: &StackService, name: &str) -> bool {
 enum Problem<'a> {
     /// The service with this name is on other networks.
     Apart(&'a StackService),
-    /// No service has the name behind `tasks.`; the service that is probably meant.
+    /// No service has the name after `tasks.`. The value is the service that was probably meant.
     NoService(Option<&'a StackService>),
 }
 
-/// The hosts in the environment and the command, with their place and line.
-fn configured(service: &StackService) -> Vec<(&str, &str, u32)> {
-    let env = service.env.iter().flat_map(|(variable, value)| {
-        hosts_in(variable, &value.value)
-            .into_iter()
-            .map(move |host| (variable.as_str(), host, value.line))
-    });
-    let command = service.command.iter().filter(|word| word.contains("://"));
-    let command = command
-        .flat_map(|word| hosts_in("", word))
-        .map(|host| ("command", host, service.name.line));
-    env.chain(command).collect()
+fn configured_hosts(service: &StackService) -> Vec<ConfiguredHost<'_>> {
+    let mut hosts = Vec::new();
+    for (variable, value) in &service.env {
+        for host in hosts_in(variable, &value.value) {
+            hosts.push(ConfiguredHost {
+                place: variable,
+                host,
+                number: value.line,
+            });
+        }
+    }
+    for url in service.command.iter().filter(|word| word.contains("://")) {
+        for host in hosts_in("", url) {
+            hosts.push(ConfiguredHost {
+                place: "command",
+                host,
+                number: service.name.line,
+            });
+        }
+    }
+    hosts
 }
 
-fn problem<'a>(service: &StackService, host: &str, compose: &'a Compose) -> Option<Problem<'a>> {
+fn find_problem<'a>(
+    service: &StackService,
+    host: &str,
+    compose: &'a Compose,
+) -> Option<Problem<'a>> {
     let tasks = host.strip_prefix("tasks.");
     let name = tasks.unwrap_or(host);
     let answers = |other: &&StackService| {
@@ -221,44 +275,60 @@ fn problem<'a>(service: &StackService, host: &str, compose: &'a Compose) -> Opti
                 .as_ref()
                 .is_some_and(|hostname| hostname.value == name)
     };
-    let mut found = compose.services.iter().filter(answers).peekable();
-    if let Some(first) = found.peek().copied() {
-        let found: Vec<_> = found.collect();
-        let reaches = |client: &StackService| {
-            let own = networks(client);
-            found
-                .iter()
-                .any(|other| networks(other).iter().any(|network| own.contains(network)))
+    let servers: Vec<_> = compose.services.iter().filter(answers).collect();
+    if let Some(first) = servers.first() {
+        let is_fine = shares_network(service, &servers)
+            || writes_config_for_client(service, &servers, compose);
+        return if is_fine {
+            None
+        } else {
+            Some(Problem::Apart(first))
         };
-        // A service without a network may only write the configuration of another one.
-        let mut readers = compose
-            .services
-            .iter()
-            .filter(|other| shares_volume(service, other));
-        let only_writes = service.networks().next().is_none() && readers.any(reaches);
-        let apart = !reaches(service) && !only_writes;
-        return apart.then_some(Problem::Apart(first));
     }
-    // The full name of a service has that of its stack before it.
+
+    // The full name of a service begins with the name of its stack.
     let is_full = compose
         .services
         .iter()
         .any(|other| name.ends_with(&format!("_{}", other.name.value)));
-    if tasks.is_none() || is_full || name.contains(['.', '$', '{']) || !is_closed(service, compose)
-    {
+    let may_exist =
+        is_full || name.contains(['.', '$', '{']) || !has_only_stack_networks(service, compose);
+    if tasks.is_none() || may_exist {
         return None;
     }
+
     let alike =
         |other: &&StackService| other.name.value.contains(name) || name.contains(&other.name.value);
     Some(Problem::NoService(compose.services.iter().find(alike)))
 }
 
-fn shares_volume(one: &StackService, other: &StackService) -> bool {
-    let mut volumes = one
+fn shares_network(client: &StackService, servers: &[&StackService]) -> bool {
+    let client_networks = network_keys(client);
+    servers
+        .iter()
+        .flat_map(|server| network_keys(server))
+        .any(|network| client_networks.contains(&network))
+}
+
+/// A service without a network may only be writing a configuration into a volume, for another service that does connect.
+fn writes_config_for_client(
+    service: &StackService,
+    servers: &[&StackService],
+    compose: &Compose,
+) -> bool {
+    service.networks().next().is_none()
+        && compose
+            .services
+            .iter()
+            .any(|reader| shares_volume(service, reader) && shares_network(reader, servers))
+}
+
+fn shares_volume(service: &StackService, other: &StackService) -> bool {
+    let mut volumes = service
         .mounts
         .iter()
         .map(|mount| &mount.value)
-        .filter(|it| !it.bind && !it.source.is_empty());
+        .filter(|mount| !mount.bind && !mount.source.is_empty());
     volumes.any(|volume| {
         other
             .mounts
@@ -268,20 +338,11 @@ fn shares_volume(one: &StackService, other: &StackService) -> bool {
 }
 
 /// Whether only services of this stack are on its networks.
-fn is_closed(service: &StackService, compose: &Compose) -> bool {
+fn has_only_stack_networks(service: &StackService, compose: &Compose) -> bool {
     let external = |key: &&str| {
         compose.resources.iter().any(|resource| {
             resource.kind == Kind::Network && resource.external && resource.key.value == **key
         })
     };
-    !networks(service).iter().any(external)
-}
-
-fn networks(service: &StackService) -> Vec<&str> {
-    let named: Vec<&str> = service.networks().collect();
-    if named.is_empty() {
-        vec!["default"]
-    } else {
-        named
-    }
+    !network_keys(service).iter().any(external)
 }

@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, surroundings};
+use super::{file_and_line, line, parsed_compose, surroundings};
 use std::net::IpAddr;
 use swarm_facts::stack::Kind;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
@@ -27,8 +27,9 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let known = surroundings(stack)?;
+
     for volume in compose
         .resources
         .iter()
@@ -37,9 +38,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some((server, number)) = volume.server() else {
             continue;
         };
-        if server.parse::<IpAddr>().is_ok() || server.is_empty() || server.contains("***") {
+        let is_host_name =
+            !server.is_empty() && !server.contains("***") && server.parse::<IpAddr>().is_err();
+        if !is_host_name {
             continue;
         }
+
         let bare = server.trim_start_matches("tasks.");
         let service = compose
             .services
@@ -47,6 +51,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .find(|service| service.name.value == bare);
         let name = &volume.key.value;
         let remedy = || edit!("stack/nfs-address", &file_and_line(stack, number), name);
+
         if let Some(service) = service {
             let summary = format!(
                 "volume {name} mounts from {server}, a service name, which nodes cannot resolve"

@@ -1,7 +1,7 @@
-use super::{compose, files, is_offline, line, subject};
+use super::{files, is_offline, line, parsed_compose, subject_of};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_catalogue::programs::PROGRAMS;
-use swarm_facts::stack::{Ignored, Stack, WithLine};
+use swarm_facts::stack::{Compose, Ignored, Stack, StackService, WithLine};
 use swarm_facts::{Host, Sourced};
 use swarm_model::{CheckContext, CheckResult, Finding, Findings, Remedy, Severity, Subject};
 
@@ -29,8 +29,8 @@ check! {
     for each Host: run
 }
 
-/// What takes the place of an option, as far as swarm has it.
-fn instead_of(option: &Ignored) -> Option<&'static str> {
+/// The advice for replacing an option, if swarm has a replacement.
+fn replacement_for(option: &Ignored) -> Option<&'static str> {
     Some(match option {
         Ignored::Key(key) => PROGRAMS.instead_of_ignored.get(key)?,
         Ignored::SharedNetworkMode => {
@@ -52,59 +52,73 @@ fn instead_of(option: &Ignored) -> Option<&'static str> {
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let version = host.version.get();
     let major = version
         .as_ref()
         .ok()
-        .and_then(|it| EngineVersion::parse(&it.engine))
-        .map(|it| u32::from(it.0));
-    let mut depends = false;
+        .and_then(|version| EngineVersion::parse(&version.engine))
+        .map(|version| u32::from(version.0));
+
     let mut harmless = Vec::new();
     for service in &compose.services {
-        // What docker refuses is reported as such.
-        let is_refused = |option: &&WithLine<Ignored>| {
-            let Ignored::Key(key) = &option.value else {
-                return false;
-            };
-            let path = ["services", &service.name.value, key];
-            (key == "build" && service.image.is_none())
-                || compose.faults.iter().any(|refused| refused.is_below(&path))
-        };
-        let mut is_used = |option: &&WithLine<Ignored>| {
-            let Ignored::Before { version, .. } = &option.value else {
-                return false;
-            };
-            depends = true;
-            major.is_none_or(|major| major >= *version)
-        };
-        let ignored = service.ignored.iter().filter(|option| !is_refused(option));
-        let (own, ignored): (Vec<_>, Vec<_>) = ignored
-            .filter(|option| !is_used(option))
+        let (minor, ignored): (Vec<_>, Vec<_>) = service
+            .ignored
+            .iter()
+            .filter(|option| !is_refused(&option.value, service, compose))
+            .filter(|option| is_ignored_by(&option.value, major))
             .partition(|option| is_harmless(&option.value));
-        harmless.extend(own);
+        harmless.extend(minor);
+
         let name = &service.name.value;
-        let summary = format!("swarm ignores {} in {name}", names(&ignored));
-        if let Some(finding) = report(stack, subject(service), summary, &ignored, out) {
-            finding.remedy(removal(
+        let summary = format!("swarm ignores {} in {name}", list_options(&ignored));
+        if let Some(finding) = report(stack, subject_of(service), summary, &ignored, out) {
+            finding.remedy(remove_options(
                 stack,
                 format!("Remove the ignored options from {name}"),
                 &ignored,
             ));
         }
     }
-    let summary = format!("swarm ignores {}, which rarely matters", names(&harmless));
+
+    let summary = format!(
+        "swarm ignores {}, which rarely matters",
+        list_options(&harmless)
+    );
     if let Some(finding) = report(stack, Subject::Cluster, summary, &harmless, out) {
-        finding.severity(Severity::Info).remedy(removal(
+        finding.severity(Severity::Info).remedy(remove_options(
             stack,
             "Remove the ignored options".into(),
             &harmless,
         ));
     }
-    if depends && !is_offline(stack) {
-        version.map(drop)
-    } else {
-        Ok(())
+
+    let depends_on_version = compose
+        .services
+        .iter()
+        .flat_map(|service| &service.ignored)
+        .any(|option| matches!(option.value, Ignored::Before { .. }));
+    if depends_on_version && !is_offline(stack) {
+        version?;
+    }
+    Ok(())
+}
+
+/// Whether docker refuses the option, which `stack/malformed` reports.
+fn is_refused(option: &Ignored, service: &StackService, compose: &Compose) -> bool {
+    let Ignored::Key(key) = option else {
+        return false;
+    };
+    let path = ["services", &service.name.value, key];
+    (key == "build" && service.image.is_none())
+        || compose.faults.iter().any(|refused| refused.is_below(&path))
+}
+
+/// An unknown version of docker is assumed to be new.
+fn is_ignored_by(option: &Ignored, major: Option<u32>) -> bool {
+    match option {
+        Ignored::Before { version, .. } => major.is_some_and(|major| major < *version),
+        _ => true,
     }
 }
 
@@ -122,14 +136,13 @@ fn is_harmless(option: &Ignored) -> bool {
     matches!(option, Ignored::Key(key) if KEYS.contains(&key.as_str())) || *option == Ignored::Label
 }
 
-/// Each text once, in the order of the file.
-fn once<T: Ord + Clone>(texts: impl Iterator<Item = T>) -> Vec<T> {
+fn without_duplicates<T: Ord + Clone>(items: impl Iterator<Item = T>) -> Vec<T> {
     let mut seen = std::collections::BTreeSet::new();
-    texts.filter(|text| seen.insert(text.clone())).collect()
+    items.filter(|text| seen.insert(text.clone())).collect()
 }
 
-fn names(options: &[&WithLine<Ignored>]) -> String {
-    once(options.iter().map(|option| option.value.to_string())).join(", ")
+fn list_options(options: &[&WithLine<Ignored>]) -> String {
+    without_duplicates(options.iter().map(|option| option.value.to_string())).join(", ")
 }
 
 fn report<'f>(
@@ -139,7 +152,7 @@ fn report<'f>(
     options: &[&WithLine<Ignored>],
     out: &'f mut Findings<'_>,
 ) -> Option<&'f mut Finding> {
-    let numbers = once(options.iter().map(|option| option.line));
+    let numbers = without_duplicates(options.iter().map(|option| option.line));
     out.report_all(
         subject,
         summary,
@@ -147,11 +160,11 @@ fn report<'f>(
     )
 }
 
-fn removal(stack: &Sourced<Stack>, title: String, options: &[&WithLine<Ignored>]) -> Remedy {
-    let instead = once(
+fn remove_options(stack: &Sourced<Stack>, title: String, options: &[&WithLine<Ignored>]) -> Remedy {
+    let instead = without_duplicates(
         options
             .iter()
-            .filter_map(|option| instead_of(&option.value)),
+            .filter_map(|option| replacement_for(&option.value)),
     );
     let text = if instead.is_empty() {
         "remove them; swarm has no replacement".to_owned()

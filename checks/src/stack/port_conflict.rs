@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, place, subject};
+use super::{describe_line, file_and_line, line, parsed_compose, subject_of};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use swarm_facts::Host;
@@ -12,9 +12,9 @@ check! {
     /// A port that the stack publishes is in use.
     ///
     /// ## Why it matters
-    /// A port of the routing mesh belongs to one service of the whole swarm. The deployment is refused where another
-    /// service publishes it. Where another program of a node holds a host port, the tasks on that node fail again and again.
-    /// Where it holds a port of the routing mesh, the node's own program is no longer reachable from outside. The swarm itself
+    /// A port of the routing mesh belongs to one service of the whole swarm, so the deployment is refused if another
+    /// service publishes it. If a program on a node holds a host port, the tasks on that node fail again and again.
+    /// If it holds a port of the routing mesh, that program is no longer reachable from outside. The swarm itself
     /// needs 2377/tcp and 7946: if a service publishes them, the nodes lose one another.
     ///
     /// ## How to fix it
@@ -52,73 +52,116 @@ struct Conflict<'a> {
     last: u16,
 }
 
+/// Everything that may hold a port.
+struct PortsInUse<'a> {
+    stack: &'a Stack,
+    /// The ports of the file that were visited so far, with the name of their service.
+    in_file: BTreeMap<ProtocolAndNumber, (&'a str, &'a WithLine<StackPort>)>,
+    /// `None` if no swarm is known.
+    deployed: Option<DeployedPorts<'a>>,
+    listeners: &'a [Listener],
+}
+
+type ProtocolAndNumber = (Option<Protocol>, u16);
+type DeployedPorts<'a> = BTreeMap<u16, Vec<(&'a Service, &'a PublishedPort)>>;
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let services = ctx.snapshot.services.get();
     let listeners = host.listeners.get();
-    let mut deployed: BTreeMap<u16, Vec<(&Service, &PublishedPort)>> = BTreeMap::new();
-    for service in services.iter().flat_map(|all| all.iter()) {
-        service.ports.iter().for_each(|port| {
-            deployed
+    let mut in_use = PortsInUse {
+        stack,
+        in_file: BTreeMap::new(),
+        deployed: services
+            .as_ref()
+            .ok()
+            .map(|services| index_by_port(services)),
+        listeners: host.listeners.items(),
+    };
+
+    for service in &parsed_compose(stack)?.services {
+        for conflict in in_use.add_service(service) {
+            report(host, ctx, service, &conflict, out)?;
+        }
+    }
+
+    // The check cannot pass without these.
+    services?;
+    listeners?;
+    Ok(())
+}
+
+fn index_by_port(services: &[Service]) -> DeployedPorts<'_> {
+    let mut ports = DeployedPorts::new();
+    for service in services {
+        for port in &service.ports {
+            ports
                 .entry(port.published)
                 .or_default()
-                .push((service, port))
-        });
+                .push((service, port));
+        }
     }
-    let mut seen = BTreeMap::new();
-    for service in &compose(stack)?.services {
-        let name = service.name.value.as_str();
-        let mut conflicts: Vec<Conflict<'_>> = Vec::new();
+    ports
+}
+
+impl<'a> PortsInUse<'a> {
+    /// Records the ports of a service, and returns their conflicts.
+    fn add_service(&mut self, service: &'a StackService) -> Vec<Conflict<'a>> {
+        let mut conflicts: Vec<Conflict<'a>> = Vec::new();
         for port in &service.ports {
-            let StackPort {
-                published: Some(number),
-                protocol,
-                ingress,
-                ..
-            } = port.value
-            else {
-                continue;
-            };
-            let holder = match (
-                seen.insert((protocol, number), (name, port.line, ingress)),
-                &services,
-                &listeners,
-            ) {
-                (Some((first, line, theirs)), ..) => {
-                    (theirs || ingress).then_some(Holder::Stack(first, line))
-                }
-                _ if ingress && is_swarm_port(number, protocol) => Some(Holder::Swarm),
-                (None, Ok(_), listeners) => match deployed.get(&number) {
-                    Some(deployed) => deployed_holder(stack, service, &port.value, deployed),
-                    None => listeners
-                        .as_ref()
-                        .ok()
-                        .and_then(|all| program(all, protocol, number)),
-                },
-                // Where no swarm is known, the file alone is judged.
-                _ => None,
-            };
-            let Some(holder) = holder else { continue };
-            let continues = |open: &&mut Conflict<'_>| {
-                (open.holder, open.port.line, open.port.value.protocol)
-                    == (holder, port.line, protocol)
-                    && open.last.checked_add(1) == Some(number)
-            };
-            match conflicts.last_mut().filter(continues) {
-                Some(open) => open.last = number,
-                None => conflicts.push(Conflict {
+            if let Some(number) = port.value.published
+                && let Some(holder) = self.add_port(service, port, number)
+            {
+                let conflict = Conflict {
                     holder,
                     port,
                     first: number,
                     last: number,
-                }),
+                };
+                match conflicts.last_mut() {
+                    Some(previous) if conflict.continues(previous) => previous.last = number,
+                    _ => conflicts.push(conflict),
+                }
             }
         }
         conflicts
-            .iter()
-            .try_for_each(|conflict| report(host, ctx, service, conflict, out))?;
     }
-    services.and(listeners.map(drop))
+
+    fn add_port(
+        &mut self,
+        service: &'a StackService,
+        port: &'a WithLine<StackPort>,
+        number: u16,
+    ) -> Option<Holder<'a>> {
+        let StackPort {
+            protocol, ingress, ..
+        } = port.value;
+        if let Some((other, earlier)) = self
+            .in_file
+            .insert((protocol, number), (&service.name.value, port))
+        {
+            let is_in_mesh = earlier.value.ingress || ingress;
+            return is_in_mesh.then_some(Holder::Stack(other, earlier.line));
+        }
+        if ingress && is_swarm_port(number, protocol) {
+            return Some(Holder::Swarm);
+        }
+
+        // If no swarm is known, only the file is checked.
+        match self.deployed.as_ref()?.get(&number) {
+            Some(deployed) => deployed_holder(self.stack, service, &port.value, deployed),
+            None => listening_program(self.listeners, protocol, number),
+        }
+    }
+}
+
+impl Conflict<'_> {
+    fn continues(&self, previous: &Self) -> bool {
+        self.holder == previous.holder
+            && self.port.line == previous.port.line
+            && self.port.value.protocol == previous.port.value.protocol
+            && previous.last.checked_add(1) == Some(self.first)
+    }
 }
 
 /// The service of another stack that publishes the port.
@@ -133,12 +176,16 @@ fn deployed_holder<'a>(
     };
     let (other, _) = deployed
         .iter()
-        .find(|(other, theirs)| !same(stack, service, other) && holds(theirs))?;
+        .find(|(other, theirs)| !is_earlier_deployment(stack, service, other) && holds(theirs))?;
     Some(Holder::Service(&other.name))
 }
 
-/// The program that listens on a port. The engine itself listens on published ports.
-fn program(listeners: &[Listener], protocol: Option<Protocol>, port: u16) -> Option<Holder<'_>> {
+/// Ignores dockerd, which listens on all published ports.
+fn listening_program(
+    listeners: &[Listener],
+    protocol: Option<Protocol>,
+    port: u16,
+) -> Option<Holder<'_>> {
     let is_engine =
         |owner: &Owner| matches!(owner, Owner::Process { name, .. } if name.starts_with("dockerd"));
     let holds = |listener: &&Listener| {
@@ -159,41 +206,25 @@ fn report(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let Conflict {
-        holder,
-        port: WithLine {
-            line: number,
-            value: port,
-        },
-        first,
-        last,
-    } = *conflict;
-    let (name, number) = (&service.name.value, *number);
-    let protocol = port
-        .protocol
-        .map_or_else(|| "sctp".to_owned(), |protocol| protocol.to_string());
-    let what = if first == last {
-        format!("{first}/{protocol}")
-    } else {
-        format!("{first}-{last}/{protocol}")
-    };
-    let mut title = format!("Publish another port for {name}");
-    let finding = match holder {
-        Holder::Stack(other, at) => {
-            title = format!("Publish {what} once");
+    let name = &service.name.value;
+    let number = conflict.port.line;
+    let what = describe_ports(conflict);
+
+    let finding = match conflict.holder {
+        Holder::Stack(other, other_line) => {
             let summary = format!(
                 "{what} is published twice, by {other} on {} and by {name} on {}",
-                place(stack, at),
-                place(stack, number)
+                describe_line(stack, other_line),
+                describe_line(stack, number)
             );
-            out.report(subject(service), summary, line(stack, at))
+            out.report(subject_of(service), summary, line(stack, other_line))
                 .with(line(stack, number))
         }
         Holder::Swarm => {
             let summary = format!(
                 "{name} publishes {what}, which the swarm uses: the routing mesh sends node-to-node connections to {name}"
             );
-            out.report(subject(service), summary, line(stack, number))
+            out.report(subject_of(service), summary, line(stack, number))
         }
         Holder::Service(other) => {
             let shown = Evidence::value(
@@ -201,7 +232,7 @@ fn report(
                 format!("{other}: publishes {what}"),
             );
             let summary = format!("service {other} publishes {what}, which {name} also publishes");
-            out.report(subject(service), summary, line(stack, number))
+            out.report(subject_of(service), summary, line(stack, number))
                 .with(shown)
         }
         Holder::Program(owner, addr) => {
@@ -209,7 +240,7 @@ fn report(
                 Owner::Process { pid, name } => format!("{name} (pid {pid})"),
                 _ => "a program".to_owned(),
             };
-            let effect = if port.ingress {
+            let effect = if conflict.port.value.ingress {
                 format!(
                     "; the routing mesh takes its connections from outside on {}",
                     host.name
@@ -225,16 +256,15 @@ fn report(
                 host.listeners.get()?,
                 format!("{holder} listens on {addr}:{what}"),
             );
-            let finding = out
-                .report(subject(service), summary, line(stack, number))
-                .with(shown);
-            // Losing the remote login of every node is worse than a task that does not start.
-            let is_ssh = matches!(owner, Owner::Process { name, .. } if name.starts_with("sshd"));
-            if port.ingress && !is_ssh && !(first..=last).contains(&22) {
-                finding.severity(Severity::Warning);
-            }
-            finding
+            out.report(subject_of(service), summary, line(stack, number))
+                .with(shown)
+                .severity(severity_for_program(conflict, owner))
         }
+    };
+
+    let title = match conflict.holder {
+        Holder::Stack(..) => format!("Publish {what} once"),
+        _ => format!("Publish another port for {name}"),
     };
     finding.remedy(edit!(
         "stack/other-port",
@@ -245,8 +275,34 @@ fn report(
     Ok(())
 }
 
+fn describe_ports(conflict: &Conflict<'_>) -> String {
+    let Conflict {
+        port, first, last, ..
+    } = conflict;
+    let protocol = port
+        .value
+        .protocol
+        .map_or_else(|| "sctp".to_owned(), |protocol| protocol.to_string());
+    if first == last {
+        format!("{first}/{protocol}")
+    } else {
+        format!("{first}-{last}/{protocol}")
+    }
+}
+
+/// The routing mesh only hides the program, which is a warning unless every node loses its remote login.
+fn severity_for_program(conflict: &Conflict<'_>, owner: &Owner) -> Severity {
+    let is_sshd = matches!(owner, Owner::Process { name, .. } if name.starts_with("sshd"));
+    let hides_ssh = is_sshd || (conflict.first..=conflict.last).contains(&22);
+    if conflict.port.value.ingress && !hides_ssh {
+        Severity::Warning
+    } else {
+        Severity::Error
+    }
+}
+
 /// Whether a running service is this one, from an earlier deployment.
-fn same(stack: &Stack, service: &StackService, other: &Service) -> bool {
+fn is_earlier_deployment(stack: &Stack, service: &StackService, other: &Service) -> bool {
     match (&stack.name, other.stack()) {
         (Some(name), Some(theirs)) => name == theirs,
         (None, Some(theirs)) => other.name == format!("{theirs}_{}", service.name.value),

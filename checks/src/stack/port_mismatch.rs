@@ -1,8 +1,9 @@
-use super::{compose, file_and_line, line, members, subject};
+use super::{file_and_line, image_of, known_members, line, parsed_compose, subject_of};
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
 use swarm_facts::host::Protocol;
-use swarm_facts::stack::{Stack, StackPort, StackService, WithLine};
+use swarm_facts::stack::{Stack, StackService};
+use swarm_model::apps::stack_app::Member;
 use swarm_model::apps::workload::base_name;
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -18,7 +19,7 @@ check! {
     /// Set the second number of the published port to the port that is configured for the program.
     ///
     /// ## When it is wrong
-    /// Only programs with known settings are judged, and only where none of the published ports leads to a configured
+    /// Only programs with known settings are checked, and only if none of the published ports leads to a configured
     /// port.
     ///
     /// Source: the manuals of the applications; ddewaele/nifi.cluster.docker.swarm, whose nodes had it.
@@ -29,12 +30,21 @@ check! {
     for each Cluster: run
 }
 
-/// A port of a program that listens for UDP, published for TCP alone.
-fn without_udp(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let image = service
-        .image
-        .as_ref()
-        .map_or("", |image| base_name(&image.value));
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
+    let compose = parsed_compose(stack)?;
+    for service in &compose.services {
+        check_udp_port(stack, service, out);
+    }
+    for member in known_members(stack, compose, out) {
+        check_configured_ports(stack, &member, out);
+    }
+    Ok(())
+}
+
+/// Reports a port that is published only for TCP, although the program listens for UDP.
+fn check_udp_port(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+    let image = base_name(image_of(service));
     let Some((_, udp)) = PROGRAMS
         .udp_ports
         .iter()
@@ -42,19 +52,22 @@ fn without_udp(stack: &Sourced<Stack>, service: &StackService, out: &mut Finding
     else {
         return;
     };
-    let of_program = || {
-        service
-            .ports
-            .iter()
-            .filter(|port| port.value.target == *udp)
-    };
-    let is_udp = |port: &WithLine<StackPort>| port.value.protocol == Some(Protocol::Udp);
-    if of_program().any(is_udp) {
+
+    let published_ports: Vec<_> = service
+        .ports
+        .iter()
+        .filter(|port| port.value.target == *udp)
+        .collect();
+    if published_ports
+        .iter()
+        .any(|port| port.value.protocol == Some(Protocol::Udp))
+    {
         return;
     }
-    let Some(port) = of_program().next() else {
+    let Some(port) = published_ports.first() else {
         return;
     };
+
     let name = &service.name.value;
     let published = port.value.published.unwrap_or(*udp);
     let both = if *udp == 53 {
@@ -63,7 +76,7 @@ fn without_udp(stack: &Sourced<Stack>, service: &StackService, out: &mut Finding
         ""
     };
     let summary = format!("{name} publishes {published}/tcp, but its program listens on {udp}/udp");
-    out.report(subject(service), summary, line(stack, port.line))
+    out.report(subject_of(service), summary, line(stack, port.line))
         .remedy(edit!(
             "stack/publish-udp-port",
             &file_and_line(stack, port.line),
@@ -74,67 +87,61 @@ fn without_udp(stack: &Sourced<Stack>, service: &StackService, out: &mut Finding
         ));
 }
 
-fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        without_udp(stack, service, out);
-    }
-    for member in members(stack, compose(stack)?, out) {
-        let service = member.service;
-        // A program may have more ports than those that are known; only one that is configured says otherwise.
-        let is_set = |port: u16| {
-            let port = port.to_string();
-            let names = |value: &str| {
-                value
-                    .split(|char: char| !char.is_ascii_digit())
-                    .any(|number| number == port)
-            };
-            member.program.name == "nifi"
-                || member
-                    .settings
-                    .entries
-                    .iter()
-                    .any(|setting| names(&setting.value))
-        };
-        let configured: Vec<(u16, _)> = member
-            .config
-            .endpoints
-            .iter()
-            .filter_map(|endpoint| Some((endpoint.port?, endpoint.what.as_str())))
-            .collect();
-        if !configured.iter().any(|(port, _)| is_set(*port)) {
-            continue;
-        }
-        let targets: Vec<u16> = service.ports.iter().map(|port| port.value.target).collect();
-        let (Some((port, what)), Some(first)) = (configured.first(), service.ports.first()) else {
-            continue;
-        };
-        if targets
-            .iter()
-            .any(|target| configured.iter().any(|(port, _)| port == target))
-        {
-            continue;
-        }
-        let name = member.name();
-        let published = joined(targets.iter());
-        let summary =
-            format!("{name} publishes port {published}, but its {what} listens on {port}");
-        let finding = out.report(subject(service), summary, line(stack, first.line));
-        for setting in member
-            .settings
-            .entries
-            .iter()
-            .filter(|setting| setting.value == port.to_string())
-        {
-            finding.with(member.evidence(setting));
-        }
+fn has_setting_for_port(member: &Member<'_>, port: u16) -> bool {
+    let port = port.to_string();
+    let mut numbers = member
+        .settings
+        .entries
+        .iter()
+        .flat_map(|setting| setting.value.split(|char: char| !char.is_ascii_digit()));
+    numbers.any(|number| number == port)
+}
 
-        finding.remedy(edit!(
-            "stack/publish-listening-port",
-            &file_and_line(stack, first.line),
-            name,
-            port
-        ));
+fn check_configured_ports(stack: &Sourced<Stack>, member: &Member<'_>, out: &mut Findings<'_>) {
+    let service = member.service;
+    let configured: Vec<(u16, _)> = member
+        .config
+        .endpoints
+        .iter()
+        .filter_map(|endpoint| Some((endpoint.port?, endpoint.what.as_str())))
+        .collect();
+    // A program may have more ports than we know of, so its default ports alone prove nothing.
+    let are_ports_certain = member.program.name == "nifi"
+        || configured
+            .iter()
+            .any(|(port, _)| has_setting_for_port(member, *port));
+    if !are_ports_certain {
+        return;
     }
-    Ok(())
+
+    let targets: Vec<u16> = service.ports.iter().map(|port| port.value.target).collect();
+    let (Some((port, what)), Some(first)) = (configured.first(), service.ports.first()) else {
+        return;
+    };
+    if targets
+        .iter()
+        .any(|target| configured.iter().any(|(port, _)| port == target))
+    {
+        return;
+    }
+
+    let name = member.name();
+    let published = joined(targets.iter());
+    let summary = format!("{name} publishes port {published}, but its {what} listens on {port}");
+    let finding = out.report(subject_of(service), summary, line(stack, first.line));
+    for setting in member
+        .settings
+        .entries
+        .iter()
+        .filter(|setting| setting.value == port.to_string())
+    {
+        finding.with(member.evidence(setting));
+    }
+
+    finding.remedy(edit!(
+        "stack/publish-listening-port",
+        &file_and_line(stack, first.line),
+        name,
+        port
+    ));
 }

@@ -1,4 +1,4 @@
-use super::{compose, files, line, members, subject};
+use super::{files, known_members, line, parsed_compose, subject_of};
 use swarm_facts::app::HostCheck;
 use swarm_facts::stack::{StackPort, WithLine};
 use swarm_model::apps::stack_app::Member;
@@ -29,7 +29,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for member in members(stack, compose(stack)?, out) {
+    for member in known_members(stack, parsed_compose(stack)?, out) {
         let web = member.config.endpoints.first().and_then(|web| web.port);
         let mut ports = member
             .service
@@ -39,18 +39,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(port) = ports.find(|port| is_refused(&member, port)) else {
             continue;
         };
-        let (name, target) = (member.name(), port.value.target);
+
+        let name = member.name();
+        let target = port.value.target;
         let outside = port.value.published.unwrap_or(target);
-        let by_port =
+        let is_refused_for_port =
             outside != target && !matches!(member.config.host_check, Some(HostCheck::Names(_)));
-        let why = if by_port {
+        let why = if is_refused_for_port {
             format!("but NiFi accepts requests only for port {target}")
         } else {
             "but NiFi accepts requests only for its own hostname".to_owned()
         };
         let summary = format!("{name} publishes its port {target} as {outside}, {why}");
-        let finding = out.report(subject(member.service), summary, line(stack, port.line));
-        if !by_port {
+
+        let finding = out.report(subject_of(member.service), summary, line(stack, port.line));
+        if !is_refused_for_port {
             finding
                 .severity(Severity::Warning)
                 .confidence(Confidence::Medium);

@@ -6,7 +6,7 @@ check! {
     ///
     /// ## Why it matters
     /// A secret is a file `/run/secrets/NAME` in the containers of the services that list it, where `NAME` is its key in the
-    /// stack file or its `target`. Where the environment or the command names another file, the program ends at its start, or
+    /// stack file or its `target`. If the environment or the command names another file, the program exits at startup, or
     /// runs with an empty password.
     ///
     /// ## How to fix it

@@ -1,11 +1,12 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
+use swarm_facts::stack::{StackService, WithLine};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A program refuses its key, because others than the owner may read it.
     ///
     /// ## Why it matters
-    /// Swarm mounts a secret with mode 0444 and the owner root unless the stack file sets others. MongoDB exits where its `keyFile`
+    /// Swarm mounts a secret with mode 0444 and the owner root unless the stack file sets others. MongoDB exits if its `keyFile`
     /// has such a mode (`permissions on ... are too open`), and so do PostgreSQL with its TLS key and RabbitMQ with its
     /// Erlang cookie.
     ///
@@ -29,41 +30,18 @@ const OPTIONS: &[&str] = &["--keyFile", "ssl_key_file"];
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        let command = service.command.join(" ");
-        let found = OPTIONS.iter().find_map(|option| {
-            let rest = command
-                .split_once(option)?
-                .1
-                .trim_start_matches(['=', ' ', '\'', '"']);
-            let path = rest
-                .strip_prefix("/run/secrets/")?
-                .split([' ', '\'', '"', ';'])
-                .next()?;
-            Some((
-                option,
-                service
-                    .open_secrets
-                    .iter()
-                    .find(|secret| secret.value == path)?,
-            ))
-        });
-        let cookie = || {
-            service
-                .open_secrets
-                .iter()
-                .find(|secret| secret.value.ends_with("/.erlang.cookie"))
-        };
-        let Some((option, secret)) = found.or_else(|| Some((&"the Erlang cookie", cookie()?)))
-        else {
+    for service in &parsed_compose(stack)?.services {
+        let Some((option, secret)) = find_readable_key(service) else {
             continue;
         };
-        let (name, key) = (&service.name.value, &secret.value);
+
+        let name = &service.name.value;
+        let key = &secret.value;
         let source = if key.contains('/') { "NAME" } else { key };
         let summary = format!(
             "{name} exits at startup because its key {key} ({option}) is readable by other users"
         );
-        out.report(subject(service), summary, line(stack, secret.line))
+        out.report(subject_of(service), summary, line(stack, secret.line))
             .remedy(edit!(
                 "stack/restrict-secret",
                 &file_and_line(stack, secret.line),
@@ -73,4 +51,31 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ));
     }
     Ok(())
+}
+
+/// Returns what the key is used for, and its secret.
+fn find_readable_key(service: &StackService) -> Option<(&'static str, &WithLine<String>)> {
+    let command = service.command.join(" ");
+    let readable = &service.open_secrets;
+    for option in OPTIONS {
+        if let Some(file) = secret_after_option(&command, option)
+            && let Some(secret) = readable.iter().find(|secret| secret.value == file)
+        {
+            return Some((option, secret));
+        }
+    }
+
+    let cookie = readable
+        .iter()
+        .find(|secret| secret.value.ends_with("/.erlang.cookie"))?;
+    Some(("the Erlang cookie", cookie))
+}
+
+/// Returns `key` for `--keyFile=/run/secrets/key`.
+fn secret_after_option<'a>(command: &'a str, option: &str) -> Option<&'a str> {
+    let (_, rest) = command.split_once(option)?;
+    let path = rest.trim_start_matches(['=', ' ', '\'', '"']);
+    path.strip_prefix("/run/secrets/")?
+        .split([' ', '\'', '"', ';'])
+        .next()
 }

@@ -1,4 +1,5 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, image_of, line, parsed_compose, subject_of};
+use swarm_facts::stack::StackService;
 use swarm_model::apps::workload::is_stateful;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -25,35 +26,16 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
+    for service in &parsed_compose(stack)?.services {
         let Some(order) = &service.start_first else {
             continue;
         };
-        let name = &service.name.value;
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| image.value.as_str());
-        let port = service
-            .ports
-            .iter()
-            .find(|port| !port.value.ingress && port.value.published.is_some());
-        let data = service
-            .mounts
-            .iter()
-            .find(|mount| is_stateful(image) && !mount.value.source.is_empty());
-        let (number, what) = match (port, data) {
-            (Some(port), _) => (
-                port.line,
-                format!("host port {}", port.value.published.unwrap_or_default()),
-            ),
-            (None, Some(mount)) => (
-                mount.line,
-                format!("the data stored in {}", mount.value.source),
-            ),
-            (None, None) => continue,
+        let Some((number, what)) = find_exclusive_resource(service) else {
+            continue;
         };
-        // The two tasks then never share a node, and so neither a port nor a local volume.
+
+        let name = &service.name.value;
+        // With one replica per node, the two tasks never share a node, and so neither a port nor a local volume.
         let summary = if service.max_replicas.value == 1 {
             format!(
                 "an update of {name} stalls unless another node is free, because of start-first with max_replicas_per_node: 1"
@@ -63,7 +45,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 "an update of {name} starts the new task before the old one stops (order: start-first), but both need {what}"
             )
         };
-        out.report(subject(service), summary, line(stack, order.line))
+        out.report(subject_of(service), summary, line(stack, order.line))
             .with(line(stack, number))
             .remedy(edit!(
                 "stack/stop-first",
@@ -72,4 +54,27 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ));
     }
     Ok(())
+}
+
+/// Returns the line and a description of a host port or a database's mount, which only one task can use at a time.
+fn find_exclusive_resource(service: &StackService) -> Option<(u32, String)> {
+    for port in &service.ports {
+        if !port.value.ingress
+            && let Some(published) = port.value.published
+        {
+            return Some((port.line, format!("host port {published}")));
+        }
+    }
+
+    if !is_stateful(image_of(service)) {
+        return None;
+    }
+    let mount = service
+        .mounts
+        .iter()
+        .find(|mount| !mount.value.source.is_empty())?;
+    Some((
+        mount.line,
+        format!("the data stored in {}", mount.value.source),
+    ))
 }

@@ -1,5 +1,6 @@
-use super::{compose, file_and_line, is_on_host, line, subject};
+use super::{file_and_line, is_on_host_network, line, parsed_compose, subject_of};
 use swarm_catalogue::programs::{PROGRAMS, has};
+use swarm_facts::stack::{Compose, StackService};
 use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -16,7 +17,7 @@ check! {
     /// Remove the setting from the service, and set it on each node that may run it.
     ///
     /// ## When it is wrong
-    /// The nodes run another runtime than runc.
+    /// The nodes use a runtime other than runc.
     ///
     /// Source: runc `libcontainer/configs/validate/validator.go`; moby#36640.
     "stack/sysctl-refused": Error, "a service sets a kernel setting of the node";
@@ -28,30 +29,23 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     for service in &compose.services {
-        let on_host = is_on_host(service, compose);
-        let is_refused = |key: &str| {
-            if key.starts_with("net.") {
-                on_host
-            } else {
-                !key.starts_with("fs.mqueue.") && !has(&PROGRAMS.container_sysctls, key)
-            }
-        };
         let refused: Vec<_> = service
             .sysctls
             .iter()
-            .filter(|key| is_refused(&key.value))
+            .filter(|key| belongs_to_node(&key.value, service, compose))
             .collect();
         let Some(first) = refused.first() else {
             continue;
         };
+
         let name = &service.name.value;
         let keys = joined(refused.iter().map(|key| key.value.as_str()));
         let summary = format!(
             "every node rejects the tasks of {name}: {keys} can be set only on the node, not in a container"
         );
-        let finding = out.report(subject(service), summary, line(stack, first.line));
+        let finding = out.report(subject_of(service), summary, line(stack, first.line));
         finding.with_all(refused.iter().skip(1).map(|key| line(stack, key.line)));
         finding.remedy(edit!(
             "stack/sysctl-on-nodes",
@@ -61,4 +55,11 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ));
     }
     Ok(())
+}
+
+fn belongs_to_node(key: &str, service: &StackService, compose: &Compose) -> bool {
+    if key.starts_with("net.") {
+        return is_on_host_network(service, compose);
+    }
+    !key.starts_with("fs.mqueue.") && !has(&PROGRAMS.container_sysctls, key)
 }

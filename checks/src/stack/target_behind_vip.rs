@@ -1,4 +1,4 @@
-use super::{compose, subject};
+use super::{image_of, parsed_compose, subject_of};
 use swarm_facts::stack::{Compose, StackService};
 use swarm_model::apps::stack_app::mounted;
 use swarm_model::apps::workload::base_name;
@@ -8,8 +8,8 @@ check! {
     /// Prometheus collects metrics from the VIP of several tasks.
     ///
     /// ## Why it matters
-    /// The VIP leads each request to another task. Prometheus takes all answers for those of one target: counters jump, rates are
-    /// wrong, and of a node exporter on each node only one node is seen at a time.
+    /// The VIP sends each request to a different task, but Prometheus treats all answers as those of one target. Counters jump, rates
+    /// are wrong, and a node exporter that runs on each node shows only one node at a time.
     ///
     /// ## How to fix it
     /// Let Prometheus find each task: `dns_sd_configs` with `tasks.NAME`, or `dockerswarm_sd_configs`.
@@ -26,25 +26,26 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    let is_prometheus = |service: &&StackService| {
-        service
-            .image
-            .as_ref()
-            .is_some_and(|image| base_name(&image.value) == "prometheus")
-    };
-    for service in compose.services.iter().filter(is_prometheus) {
+    let compose = parsed_compose(stack)?;
+
+    let collectors = compose
+        .services
+        .iter()
+        .filter(|service| base_name(image_of(service)) == "prometheus");
+    for service in collectors {
         for file in mounted(stack, service) {
             for (number, text) in (1..).zip(file.text.0.lines()) {
-                let Some((host, port, behind)) = target(text, compose) else {
+                let Some((host, port, scraped)) = find_vip_target(text, compose) else {
                     continue;
                 };
-                let (name, target) = (&service.name.value, &behind.name.value);
+
+                let name = &service.name.value;
+                let target = &scraped.name.value;
                 let summary = format!(
                     "{name} collects metrics from {host}:{port}, the VIP of {target}: each scrape reaches a different task"
                 );
                 out.report(
-                    subject(behind),
+                    subject_of(scraped),
                     summary,
                     Evidence::line(file, number, text.trim()),
                 )
@@ -62,7 +63,10 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// The host and port of a static target that is the VIP of several tasks, with their service.
-fn target<'a>(line: &'a str, compose: &'a Compose) -> Option<(&'a str, &'a str, &'a StackService)> {
+fn find_vip_target<'a>(
+    line: &'a str,
+    compose: &'a Compose,
+) -> Option<(&'a str, &'a str, &'a StackService)> {
     let line = line.trim();
     let line = line.strip_prefix("- ").unwrap_or(line).trim_start();
     // Other keys name single servers, such as the address of an exporter that probes others.
@@ -71,16 +75,23 @@ fn target<'a>(line: &'a str, compose: &'a Compose) -> Option<(&'a str, &'a str, 
         Some(_) => return None,
         None => line,
     };
+
     let is_separator = |char: char| char.is_whitespace() || "[],'\"".contains(char);
-    value.split(is_separator).find_map(|word| {
-        let (host, port) = word.split_once(':')?;
+    for (host, port) in value
+        .split(is_separator)
+        .filter_map(|word| word.split_once(':'))
+    {
         let is_port = !port.is_empty() && port.chars().all(|char| char.is_ascii_digit());
-        let behind = compose.services.iter().find(|service| {
-            service.is_called(host) && !service.dnsrr && service.has_several_tasks()
-        });
-        if !is_port {
-            return None;
+        if is_port && let Some(service) = find_balanced_service(host, compose) {
+            return Some((host, port, service));
         }
-        Some((host, port, behind?))
-    })
+    }
+    None
+}
+
+fn find_balanced_service<'a>(host: &str, compose: &'a Compose) -> Option<&'a StackService> {
+    compose
+        .services
+        .iter()
+        .find(|service| service.is_called(host) && !service.dnsrr && service.has_several_tasks())
 }

@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line, subject};
+use super::{file_and_line, line, parsed_compose, subject_of};
 use swarm_catalogue::programs::{PROGRAMS, has};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
@@ -27,16 +27,18 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
+    for service in &parsed_compose(stack)?.services {
         let env = service
             .env
             .iter()
             .map(|(name, value)| (name.as_str(), value));
         let mut values = env.chain(service.hostname.iter().map(|value| ("hostname", value)));
-        let found = values.find_map(|(key, value)| Some((key, value.line, unknown(&value.value)?)));
+        let found = values
+            .find_map(|(key, value)| Some((key, value.line, find_unknown_word(&value.value)?)));
         let Some((key, number, (action, word))) = found else {
             continue;
         };
+
         let name = &service.name.value;
         let summary = format!(
             "docker refuses {name}: swarm reads {key} as a template, in which {word} is unknown"
@@ -52,6 +54,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 PROGRAMS.template_fields.join(", ")
             ),
         };
+
         let remedy = edit!(
             "stack/correct-template",
             &file_and_line(stack, number),
@@ -59,22 +62,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             name,
             edit = text
         );
-        out.report(subject(service), summary, line(stack, number))
+        out.report(subject_of(service), summary, line(stack, number))
             .remedy(remedy);
     }
     Ok(())
 }
 
-/// The first action of a template that begins with an unknown field or function, and that word.
-fn unknown(template: &str) -> Option<(&str, &str)> {
+/// Finds the first `{{ action }}` that begins with an unknown field or function. Returns the action and that word.
+fn find_unknown_word(template: &str) -> Option<(&str, &str)> {
     let mut rest = template;
     loop {
-        let (action, after) = rest.split_once("{{")?.1.split_once("}}")?;
+        let (_, opened) = rest.split_once("{{")?;
+        let (action, after) = opened.split_once("}}")?;
         rest = after;
+
         let inner = action.trim_start_matches('-').trim_start();
         let end = inner.find(|char: char| !char.is_alphanumeric() && !"._".contains(char));
         let word = &inner[..end.unwrap_or(inner.len())];
-        // What follows has another context, or is a string that may contain braces.
+        // After these, the fields may refer to something else, or a string may contain braces. So the rest cannot be checked.
         if matches!(word, "" | "with" | "range" | "if" | "define" | "block") {
             return None;
         }
@@ -85,7 +90,7 @@ fn unknown(template: &str) -> Option<(&str, &str)> {
 }
 
 fn is_known(word: &str) -> bool {
-    let is_within = |field: &String| {
+    let starts_with_word = |field: &String| {
         field
             .strip_prefix(word)
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
@@ -93,17 +98,17 @@ fn is_known(word: &str) -> bool {
     word == "."
         || word.starts_with(|char: char| char.is_ascii_digit())
         || word.starts_with(".Service.Labels.")
-        || PROGRAMS.template_fields.iter().any(is_within)
+        || PROGRAMS.template_fields.iter().any(starts_with_word)
         || has(&PROGRAMS.template_words, word)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::unknown;
+    use super::find_unknown_word;
 
     #[test]
     fn finds_what_swarm_does_not_know() {
-        let word = |template| unknown(template).map(|(_, word)| word);
+        let word = |template| find_unknown_word(template).map(|(_, word)| word);
         assert_eq!(
             word("backup-{{.Task.Slot}}.{{ .Extension }}"),
             Some(".Extension")

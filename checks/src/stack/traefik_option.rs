@@ -1,4 +1,5 @@
-use super::{compose, files, line, subject};
+use super::{as_pairs, files, image_of, line, parsed_compose, subject_of};
+use swarm_facts::stack::{Stack, StackService};
 use swarm_model::apps::traefik::wrong_option;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
@@ -6,8 +7,8 @@ check! {
     /// Traefik has an option with which it does not start, or finds no service.
     ///
     /// ## Why it matters
-    /// Version 3 has a provider of its own for swarms, `providers.swarm`, and exits where `providers.docker.swarmMode` or another
-    /// removed option is set; version 2 exits where it does not know an option. An endpoint on 127.0.0.1 is the container of
+    /// Version 3 has a separate provider for swarms, `providers.swarm`, and exits if `providers.docker.swarmMode` or another
+    /// removed option is set. Version 2 exits if it does not know an option. An endpoint on 127.0.0.1 is the container of
     /// Traefik itself, and port 2377 is that of the managers.
     ///
     /// ## How to fix it
@@ -26,49 +27,22 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| image.value.as_str());
+    for service in &parsed_compose(stack)?.services {
+        let image = image_of(service);
         // `stack/variable-unset` reports a tag that has become empty, and without it the version is unknown.
         if image.ends_with(':') {
             continue;
         }
-        let env = service
-            .env
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.value.as_str()));
+        let env = as_pairs(&service.env);
         let Some(wrong) = wrong_option(image, service.command.iter(), env) else {
             continue;
         };
+
         let name = &service.name.value;
         let summary = format!("{name} ({image}) has {}, {}", wrong.name, wrong.effect);
         let option = wrong.name.split('=').next().unwrap_or_default();
-        let own_lines = (1..)
-            .zip(stack.text.0.lines())
-            .skip(service.name.line as usize);
-        let mut settings = own_lines.map(|(number, text)| {
-            (
-                number,
-                text.split('#')
-                    .next()
-                    .unwrap_or_default()
-                    .to_ascii_lowercase(),
-            )
-        });
-        let spellings = [
-            format!("--{option}"),
-            format!("traefik_{}", option.replace('.', "_")),
-        ];
-        let at = settings
-            .find(|(_, text)| spellings.iter().any(|spelling| text.contains(spelling)))
-            .map(|(number, _)| number);
-        let finding = out.report(
-            subject(service),
-            summary,
-            line(stack, at.unwrap_or(service.name.line)),
-        );
+        let number = find_line_of_option(option, service, stack).unwrap_or(service.name.line);
+        let finding = out.report(subject_of(service), summary, line(stack, number));
         if !wrong.certain {
             finding.confidence(Confidence::Medium);
         }
@@ -81,4 +55,23 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         ));
     }
     Ok(())
+}
+
+/// Searches the text below the name of the service, for the option as a flag or as a variable.
+fn find_line_of_option(option: &str, service: &StackService, stack: &Stack) -> Option<u32> {
+    let flag = format!("--{option}");
+    let variable = format!("traefik_{}", option.replace('.', "_"));
+
+    let lines = (1..).zip(stack.text.0.lines());
+    for (number, text) in lines.skip(service.name.line as usize) {
+        let without_comment = text
+            .split('#')
+            .next()
+            .unwrap_or_default()
+            .to_ascii_lowercase();
+        if without_comment.contains(&flag) || without_comment.contains(&variable) {
+            return Some(number);
+        }
+    }
+    None
 }

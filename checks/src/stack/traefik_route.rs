@@ -1,6 +1,7 @@
-use super::{compose, files, line, subject};
-use std::collections::BTreeMap;
-use swarm_facts::stack::{Compose, Kind, Stack, StackService, WithLine};
+use super::{as_pairs, files, image_of, line, network_keys, parsed_compose, subject_of};
+use swarm_facts::Sourced;
+use swarm_facts::service::Service;
+use swarm_facts::stack::{Compose, Kind, Stack, StackService};
 use swarm_model::apps::traefik::{
     Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw,
 };
@@ -29,183 +30,206 @@ check! {
     for each Cluster: run
 }
 
+/// The Traefik instances in the file and in the swarm.
+struct Providers {
+    /// The instances that read the labels of services.
+    swarm: Vec<Proxy>,
+    reads_containers: bool,
+    /// An error if the networks of a deployed instance are not known by name.
+    network_names: CheckResult,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    let mut by_containers = false;
-    let mut proxies = Vec::new();
+    let compose = parsed_compose(stack)?;
+
+    let mut providers = Providers {
+        swarm: Vec::new(),
+        reads_containers: false,
+        network_names: Ok(()),
+    };
     for service in &compose.services {
-        let image = service
-            .image
-            .as_ref()
-            .map_or("", |image| image.value.as_str());
-        let env = service
-            .env
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.value.as_str()));
-        let Some(provider) = provider(image, service.command.iter(), env) else {
-            continue;
-        };
-        by_containers |= !provider.swarm;
-        let ports = service.ports.iter().map(|port| port.value.ingress);
-        if provider.swarm {
-            proxies.push(Proxy::new(
-                provider,
-                networks(service, compose, stack),
-                ports,
-            ));
-        }
+        providers.add_planned(service, compose, stack);
     }
     // The proxy is often in another stack.
-    let services = ctx.snapshot.services.get();
-    let mut named = Ok(());
-    for service in services.iter().flat_map(|services| services.iter()) {
+    for service in ctx.snapshot.services.items() {
+        providers.add_deployed(service, ctx);
+    }
+
+    for service in &compose.services {
+        let has_tasks = service.global || service.replicas.value > 0;
+        if has_tasks && let Some(found) = providers.find_flaw(service, compose, stack) {
+            report(service, &found, &providers.swarm, stack, out);
+        }
+    }
+
+    ctx.snapshot.services.get()?;
+    providers.network_names
+}
+
+impl Providers {
+    fn add_planned(&mut self, service: &StackService, compose: &Compose, stack: &Stack) {
+        let env = as_pairs(&service.env);
+        let Some(provider) = provider(image_of(service), service.command.iter(), env) else {
+            return;
+        };
+
+        if provider.swarm {
+            let ports = service.ports.iter().map(|port| port.value.ingress);
+            self.swarm.push(Proxy::new(
+                provider,
+                network_names_in_swarm(service, compose, stack),
+                ports,
+            ));
+        } else {
+            self.reads_containers = true;
+        }
+    }
+
+    fn add_deployed(&mut self, service: &Service, ctx: &CheckContext<'_>) {
         let words = service.command.iter().chain(&service.args);
         let env = service
             .env
             .iter()
             .map(|(name, value)| (name.as_str(), value.as_str()));
         let Some(provider) = provider(&service.image, words, env) else {
-            continue;
+            return;
         };
-        by_containers |= !provider.swarm;
-        named = names_are_known(ctx);
-        let networks = service
-            .networks
-            .iter()
-            .map(|id| network_name(id, ctx))
-            .collect();
+
+        self.network_names = names_are_known(ctx);
         if provider.swarm {
-            proxies.push(Proxy::new(
-                provider,
-                networks,
-                service.ports.iter().map(|port| port.ingress),
-            ));
+            let networks = service.networks.iter().map(|id| network_name(id, ctx));
+            let ports = service.ports.iter().map(|port| port.ingress);
+            self.swarm
+                .push(Proxy::new(provider, networks.collect(), ports));
+        } else {
+            self.reads_containers = true;
         }
     }
-    for service in compose
-        .services
-        .iter()
-        .filter(|service| service.global || service.replicas.value > 0)
-    {
-        let without_swarm =
-            || flaw_without_swarm(pairs(&service.labels), pairs(&service.container_labels));
-        let found = (by_containers && proxies.is_empty())
-            .then(without_swarm)
-            .flatten()
-            .or_else(|| flaw(pairs(&service.labels), pairs(&service.container_labels)))
-            .filter(|found| !matches!(found, Flaw::OnContainers(_)) || !by_containers)
-            .or_else(|| proxy_flaw(pairs(&service.labels), &proxies))
-            .or_else(|| {
-                let networks = networks(service, compose, stack);
-                named
-                    .as_ref()
-                    .ok()
-                    .and_then(|()| network_flaw(pairs(&service.labels), &networks, &proxies))
-            });
-        let Some(found) = found else { continue };
-        let name = &service.name.value;
-        let labels = service.labels.iter().chain(&service.container_labels);
-        let first = labels
-            .clone()
-            .find(|(name, _)| name.starts_with("traefik."))
-            .map(|(_, at)| at.line);
-        let finding = out.report(
-            subject(service),
-            format!("{name} {}", found.text()),
-            line(stack, first.unwrap_or(service.name.line)),
-        );
-        // Without a proxy with the swarm provider, another one may serve the route.
-        if proxies.is_empty() || matches!(found, Flaw::NoNetwork(..)) {
-            finding.confidence(Confidence::Medium);
+
+    fn find_flaw(&self, service: &StackService, compose: &Compose, stack: &Stack) -> Option<Flaw> {
+        let labels = as_pairs(&service.labels);
+        let found = self
+            .find_label_flaw(service)
+            .or_else(|| proxy_flaw(labels.clone(), &self.swarm));
+        if found.is_some() || self.network_names.is_err() {
+            return found;
         }
-        if proxies.is_empty() && matches!(found, Flaw::OnContainers(_)) {
-            finding.severity(Severity::Warning).summary +=
-                "; this is fine if your Traefik uses the Docker provider";
-        }
-        let text = match (&found, found.advice(), found.label()) {
-            (_, Some(advice), _) => advice.to_owned(),
-            (Flaw::Apart(network), ..) => format!("add {network} under networks of {name}"),
-            (Flaw::OldRule(..), _, Some((label, value))) => {
-                format!("set under deploy.labels of {name}: - {label}={value}")
-            }
-            (_, _, Some((label, value))) => {
-                format!("add `- {label}={value}` under deploy.labels of {name}")
-            }
-            (_, _, None) => format!("move the labels of {name} from labels to deploy.labels"),
+
+        let networks = network_names_in_swarm(service, compose, stack);
+        network_flaw(labels, &networks, &self.swarm)
+    }
+
+    fn find_label_flaw(&self, service: &StackService) -> Option<Flaw> {
+        let labels = as_pairs(&service.labels);
+        let container_labels = as_pairs(&service.container_labels);
+        let reads_only_containers = self.reads_containers && self.swarm.is_empty();
+        let unread = if reads_only_containers {
+            flaw_without_swarm(labels.clone(), container_labels.clone())
+        } else {
+            None
         };
-        finding.remedy(edit!(
-            "stack/correct-route",
-            &files(stack),
-            name,
-            edit = text
-        ));
+
+        match unread.or_else(|| flaw(labels, container_labels))? {
+            Flaw::OnContainers(_) if self.reads_containers => None,
+            found => Some(found),
+        }
     }
-    services.map(drop).and(named)
 }
 
-fn pairs(
-    labels: &BTreeMap<String, WithLine<String>>,
-) -> impl Iterator<Item = (&str, &str)> + Clone {
-    labels
+fn report(
+    service: &StackService,
+    found: &Flaw,
+    proxies: &[Proxy],
+    stack: &Sourced<Stack>,
+    out: &mut Findings<'_>,
+) {
+    let name = &service.name.value;
+    let mut labels = service.labels.iter().chain(&service.container_labels);
+    let first = labels
+        .find(|(name, _)| name.starts_with("traefik."))
+        .map(|(_, value)| value.line);
+    let finding = out.report(
+        subject_of(service),
+        format!("{name} {}", found.text()),
+        line(stack, first.unwrap_or(service.name.line)),
+    );
+
+    // If no known proxy has the swarm provider, an unknown one may still serve the route.
+    if proxies.is_empty() || matches!(found, Flaw::NoNetwork(..)) {
+        finding.confidence(Confidence::Medium);
+    }
+    if proxies.is_empty() && matches!(found, Flaw::OnContainers(_)) {
+        finding.severity(Severity::Warning);
+        finding.summary += "; this is fine if your Traefik uses the Docker provider";
+    }
+
+    let text = match (found, found.advice(), found.label()) {
+        (_, Some(advice), _) => advice.to_owned(),
+        (Flaw::Apart(network), ..) => format!("add {network} under networks of {name}"),
+        (Flaw::OldRule(..), _, Some((label, value))) => {
+            format!("set under deploy.labels of {name}: - {label}={value}")
+        }
+        (_, _, Some((label, value))) => {
+            format!("add `- {label}={value}` under deploy.labels of {name}")
+        }
+        (_, _, None) => format!("move the labels of {name} from labels to deploy.labels"),
+    };
+    finding.remedy(edit!(
+        "stack/correct-route",
+        &files(stack),
+        name,
+        edit = text
+    ));
+}
+
+/// A label or an option that names the network `shop_front` shows that the stack with the network `front` is called `shop`.
+fn guess_stack_name(compose: &Compose) -> Option<&str> {
+    for service in &compose.services {
+        let in_labels = as_pairs(&service.labels).filter(|(name, _)| name.ends_with(".network"));
+        let in_command = service
+            .command
+            .iter()
+            .filter_map(|word| word.split_once('='));
+        let prefix = in_labels
+            .chain(in_command)
+            .find_map(|(_, value)| strip_network_key(value, compose));
+        if prefix.is_some() {
+            return prefix;
+        }
+    }
+    None
+}
+
+fn strip_network_key<'a>(value: &'a str, compose: &Compose) -> Option<&'a str> {
+    compose
+        .resources
         .iter()
-        .map(|(name, value)| (name.as_str(), value.value.as_str()))
+        .filter(|resource| resource.kind == Kind::Network && resource.name.is_none())
+        .find_map(|network| value.strip_suffix(&network.key.value)?.strip_suffix('_'))
 }
 
-/// The name of the stack: as given, or as a label for Traefik has it before the name of a network.
-fn stack_name(compose: &Compose, stack: &Stack) -> String {
-    let values = compose.services.iter().flat_map(|service| {
-        let labels = service
-            .labels
-            .iter()
-            .filter(|(name, _)| name.ends_with(".network"));
-        labels.map(|(_, at)| at.value.as_str()).chain(
-            service
-                .command
-                .iter()
-                .filter_map(|word| Some(word.split_once('=')?.1)),
-        )
-    });
-    let networks = || {
-        compose
-            .resources
-            .iter()
-            .filter(|resource| resource.kind == Kind::Network && resource.name.is_none())
-    };
-    let named = values.filter_map(|value| {
-        networks().find_map(|network| {
-            value
-                .strip_suffix(network.key.value.as_str())?
-                .strip_suffix('_')
-        })
-    });
-    stack
-        .name
-        .clone()
-        .or(named.map(str::to_owned).next())
-        .unwrap_or_else(|| "STACK".to_owned())
+fn network_names_in_swarm(service: &StackService, compose: &Compose, stack: &Stack) -> Vec<String> {
+    network_keys(service)
+        .into_iter()
+        .map(|key| name_in_swarm(key, compose, stack))
+        .collect()
 }
 
-/// The networks of a service by their names in the swarm.
-fn networks(service: &StackService, compose: &Compose, stack: &Stack) -> Vec<String> {
-    let named: Vec<&str> = service.networks().collect();
-    let keys = if named.is_empty() {
-        vec!["default"]
-    } else {
-        named
-    };
-    let name = |key: &str| {
-        let resource = compose
-            .resources
-            .iter()
-            .find(|resource| resource.kind == Kind::Network && resource.key.value == key);
-        let external = resource
-            .filter(|resource| resource.external)
-            .map(|resource| resource.name.clone().unwrap_or_else(|| key.to_owned()));
-        let given = resource.and_then(|resource| resource.name.clone());
-        external
-            .or(given)
-            .unwrap_or_else(|| format!("{}_{key}", stack_name(compose, stack)))
-    };
-    keys.into_iter().map(name).collect()
+fn name_in_swarm(key: &str, compose: &Compose, stack: &Stack) -> String {
+    let network = compose
+        .resources
+        .iter()
+        .find(|resource| resource.kind == Kind::Network && resource.key.value == key);
+    if let Some(network) = network {
+        if let Some(name) = &network.name {
+            return name.clone();
+        }
+        if network.external {
+            return key.to_owned();
+        }
+    }
+
+    let stack_name = stack.name.as_deref().or_else(|| guess_stack_name(compose));
+    format!("{}_{key}", stack_name.unwrap_or("STACK"))
 }

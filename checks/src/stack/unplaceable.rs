@@ -1,5 +1,6 @@
-use super::{compose, file_and_line, line, subject};
-use swarm_facts::stack::{StackService, WithLine};
+use super::{constraints_of, file_and_line, line, parsed_compose, subject_of};
+use swarm_facts::Sourced;
+use swarm_facts::stack::{Compose, Stack, StackService, WithLine};
 use swarm_facts::swarm::Node;
 use swarm_model::phrase::joined;
 use swarm_model::placement::{Constraint, closed_because, is_open, satisfies};
@@ -29,97 +30,128 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    // What swarm cannot compare holds on no node, whichever there are.
-    let unknown = |text: &&WithLine<String>| {
-        Constraint::parse(&text.value).is_some_and(|constraint| !constraint.is_known())
-    };
+    let compose = parsed_compose(stack)?;
+
+    // A constraint with an unknown key matches no node, so this needs no node list.
     for service in &compose.services {
-        let Some(text) = service.constraints.iter().find(unknown) else {
-            continue;
-        };
-        let name = &service.name.value;
-        let summary = format!(
-            "{name} cannot be scheduled because the constraint {} has an unknown key",
-            text.value
-        );
-        out.report(subject(service), summary, line(stack, text.line))
-            .remedy(edit!(
-                "stack/correct-constraint",
-                &file_and_line(stack, text.line),
-                name
-            ));
+        check_constraint_keys(service, stack, out);
     }
+
     let nodes = ctx.snapshot.nodes.get()?;
-    // `stack/malformed` names a constraint that swarm refuses.
-    let refused =
-        |text: &WithLine<String>| compose.faults.iter().any(|fault| fault.line == text.line);
-    let is_judged = |text: &WithLine<String>| unknown(&text) || refused(text);
-    for service in compose
-        .services
-        .iter()
-        .filter(|service| !service.constraints.iter().any(is_judged))
-    {
-        let constraints: Vec<String> = service
+    for service in &compose.services {
+        let is_reported = service
             .constraints
             .iter()
-            .map(|c| c.value.clone())
-            .collect();
-        let fit: Vec<&Node> = nodes
-            .iter()
-            .filter(|node| satisfies(&constraints, node))
-            .collect();
-        let open: Vec<&Node> = fit.iter().copied().filter(|node| is_open(node)).collect();
-        let name = &service.name.value;
-        let Some((number, reason)) = obstacle(service, nodes, &fit, &open) else {
-            continue;
-        };
-        let finding = out.report(
-            subject(service),
-            format!("{name} cannot be scheduled because {reason}"),
-            line(stack, number),
-        );
-        show(finding, service, nodes, |shown| {
-            Evidence::value(nodes, shown)
-        });
-        finding.on_nodes(
-            fit.iter()
-                .filter(|node| !is_open(node))
-                .map(|node| node.name.clone()),
-        );
-        finding.remedy(edit!(
-            "stack/relax-requirement",
-            &file_and_line(stack, number),
-            name
-        ));
+            .any(|text| has_unknown_key(text) || is_refused(text, compose));
+        if !is_reported {
+            check_placement(service, nodes, stack, out);
+        }
     }
     Ok(())
 }
 
-fn obstacle(
+fn has_unknown_key(constraint: &WithLine<String>) -> bool {
+    Constraint::parse(&constraint.value).is_some_and(|constraint| !constraint.is_known())
+}
+
+/// Whether swarm refuses the constraint, which `stack/malformed` reports.
+fn is_refused(constraint: &WithLine<String>, compose: &Compose) -> bool {
+    compose
+        .faults
+        .iter()
+        .any(|fault| fault.line == constraint.line)
+}
+
+fn check_constraint_keys(service: &StackService, stack: &Sourced<Stack>, out: &mut Findings<'_>) {
+    let Some(text) = service
+        .constraints
+        .iter()
+        .find(|text| has_unknown_key(text))
+    else {
+        return;
+    };
+
+    let name = &service.name.value;
+    let summary = format!(
+        "{name} cannot be scheduled because the constraint {} has an unknown key",
+        text.value
+    );
+    out.report(subject_of(service), summary, line(stack, text.line))
+        .remedy(edit!(
+            "stack/correct-constraint",
+            &file_and_line(stack, text.line),
+            name
+        ));
+}
+
+fn check_placement(
+    service: &StackService,
+    nodes: &Sourced<Vec<Node>>,
+    stack: &Sourced<Stack>,
+    out: &mut Findings<'_>,
+) {
+    let constraints = constraints_of(service);
+    let matching: Vec<&Node> = nodes
+        .iter()
+        .filter(|node| satisfies(&constraints, node))
+        .collect();
+    let open: Vec<&Node> = matching
+        .iter()
+        .copied()
+        .filter(|node| is_open(node))
+        .collect();
+    let name = &service.name.value;
+    let obstacle = find_unmet_constraint(service, nodes, &matching, &open)
+        .or_else(|| find_lack_of_capacity(service, &open));
+    let Some((number, reason)) = obstacle else {
+        return;
+    };
+
+    let finding = out.report(
+        subject_of(service),
+        format!("{name} cannot be scheduled because {reason}"),
+        line(stack, number),
+    );
+    add_node_evidence(finding, service, nodes);
+    finding.on_nodes(
+        matching
+            .iter()
+            .filter(|node| !is_open(node))
+            .map(|node| node.name.clone()),
+    );
+    finding.remedy(edit!(
+        "stack/relax-requirement",
+        &file_and_line(stack, number),
+        name
+    ));
+}
+
+/// Returns the line and the reason, if no available node satisfies the constraints.
+fn find_unmet_constraint(
     service: &StackService,
     nodes: &[Node],
-    fit: &[&Node],
+    matching: &[&Node],
     open: &[&Node],
 ) -> Option<(u32, String)> {
-    let nowhere = |text: &&WithLine<String>| match Constraint::parse(&text.value) {
-        Some(constraint) => !nodes.iter().any(|node| constraint.holds(node)),
-        // `stack/malformed` names a text that is no constraint.
-        None => false,
-    };
-    if let Some(text) = service.constraints.iter().find(nowhere) {
-        return Some((text.line, format!("no node matches {}", text.value)));
+    for text in &service.constraints {
+        if let Some(constraint) = Constraint::parse(&text.value)
+            && !nodes.iter().any(|node| constraint.holds(node))
+        {
+            return Some((text.line, format!("no node matches {}", text.value)));
+        }
     }
+
     let first = service
         .constraints
         .first()
         .map_or(service.name.line, |text| text.line);
-    if fit.is_empty() {
+    if matching.is_empty() {
         return Some((first, "no node satisfies all its constraints".into()));
     }
     if open.is_empty() {
         let standing = joined(
-            fit.iter()
+            matching
+                .iter()
                 .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?))),
         );
         return Some((
@@ -127,47 +159,56 @@ fn obstacle(
             format!("the matching nodes accept no tasks ({standing})"),
         ));
     }
-    let most = |of: fn(&Node) -> i64| open.iter().map(|node| of(node)).max().unwrap_or(0);
-    let (memory, cpus) = (
-        most(|node| node.resources.memory_bytes),
-        most(|node| node.resources.nano_cpus),
-    );
+    None
+}
+
+/// Returns the line and the reason, if the available nodes are too small or too few.
+fn find_lack_of_capacity(service: &StackService, open: &[&Node]) -> Option<(u32, String)> {
+    let memory = open
+        .iter()
+        .map(|node| node.resources.memory_bytes)
+        .max()
+        .unwrap_or(0);
+    let cpus = open
+        .iter()
+        .map(|node| node.resources.nano_cpus)
+        .max()
+        .unwrap_or(0);
     let asked = service.reserved.value;
+
     if asked.memory_bytes > memory {
         let mib = |bytes: i64| bytes / (1 << 20);
-        let words = format!(
+        let reason = format!(
             "each task reserves {} MiB, but no matching node has more than {} MiB",
             mib(asked.memory_bytes),
             mib(memory)
         );
-        return Some((service.reserved.line, words));
+        return Some((service.reserved.line, reason));
     }
     if asked.nano_cpus > cpus {
         let whole = |nano: i64| nano / 1_000_000_000;
-        let words = format!(
+        let reason = format!(
             "each task reserves {} CPUs, but no matching node has more than {}",
             whole(asked.nano_cpus),
             whole(cpus)
         );
-        return Some((service.reserved.line, words));
+        return Some((service.reserved.line, reason));
     }
-    let (most, wanted) = (service.max_replicas.value, service.replicas.value);
+
+    let most = service.max_replicas.value;
+    let wanted = service.replicas.value;
     let places = most.saturating_mul(open.len() as u64);
-    (!service.global && most > 0 && wanted > places).then(|| {
-        let words = format!(
+    let exceeds_max_replicas = !service.global && most > 0 && wanted > places;
+    exceeds_max_replicas.then(|| {
+        let reason = format!(
             "it needs {wanted} replicas, but {} nodes may run only {most} each",
             open.len()
         );
-        (service.max_replicas.line, words)
+        (service.max_replicas.line, reason)
     })
 }
 
-fn show(
-    finding: &mut Finding,
-    service: &StackService,
-    nodes: &[Node],
-    evidence: impl Fn(String) -> Evidence,
-) {
+fn add_node_evidence(finding: &mut Finding, service: &StackService, nodes: &Sourced<Vec<Node>>) {
     for constraint in service
         .constraints
         .iter()
@@ -176,10 +217,10 @@ fn show(
         for node in nodes.iter().take(8).filter(|node| !constraint.holds(node)) {
             if let Some(found) = constraint.found_on(node) {
                 let found = if found.is_empty() { "not set" } else { found };
-                finding.with(evidence(format!(
-                    "{}: {}: {found}",
-                    node.name, constraint.key
-                )));
+                finding.with(Evidence::value(
+                    nodes,
+                    format!("{}: {}: {found}", node.name, constraint.key),
+                ));
             }
         }
     }

@@ -1,4 +1,6 @@
-use super::{compose, file_and_line, files, if_deployable, line, place, subject};
+use super::{
+    describe_line, file_and_line, files, line, parsed_compose, severity_if_deployable, subject_of,
+};
 use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Sourced;
 use swarm_facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
@@ -14,10 +16,12 @@ check! {
     /// In a list under `environment`, an entry such as `node.name:es1` is the name of a variable without a value, because only
     /// `=` separates the two. Swarm replaces templates such as `{{.Task.Slot}}` in the environment, the hostname and mounts,
     /// and passes them as text in a command. In a global service `{{.Task.Slot}}` is the ID of the node and no number. The
-    /// program starts with its defaults, or looks for members that do not exist. Quotes around a value belong to it in a list and
-    /// in an `env_file`, and there so do trailing spaces, a comment and `${NAME}`.
-    /// Docker takes what follows a single `$` in a password or hash
-    /// for a variable, and drops it. A health check that is a list has to begin with `CMD` or `CMD-SHELL`, or the engine runs
+    /// program starts with its defaults, or looks for members that do not exist.
+    ///
+    /// In a list and in an `env_file`, quotes become part of the value. In an `env_file`, so do trailing spaces, a comment and
+    /// `${NAME}`. Docker treats what follows a single `$` in a password or hash as a variable, and drops it.
+    ///
+    /// A health check that is a list has to begin with `CMD` or `CMD-SHELL`, or the engine runs
     /// none. An official image reads a secret only through a variable that ends with `_FILE`: without that ending the path itself
     /// is the password.
     ///
@@ -37,29 +41,29 @@ check! {
     for each Cluster: run
 }
 
-/// The beginnings of what swarm replaces.
+/// The prefixes of the template fields that swarm expands.
 const TEMPLATES: [&str; 3] = [".Task.", ".Service.", ".Node."];
 const SLOT: &str = "{{.Task.Slot}}";
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    for service in &compose(stack)?.services {
-        without_equals_sign(stack, service, out);
-        in_command(stack, service, out);
-        slot_of_global(stack, service, out);
-        quotes(stack, service, out);
-        blanks(stack, service, out);
-        literal(stack, service, out);
-        health_check(stack, service, out);
-        path_as_value(stack, service, out);
-        blank_in_name(stack, service, out);
+    for service in &parsed_compose(stack)?.services {
+        check_colon_entries(stack, service, out);
+        check_template_in_command(stack, service, out);
+        check_slot_of_global_service(stack, service, out);
+        check_quotes(stack, service, out);
+        check_trailing_spaces(stack, service, out);
+        check_literal_values(stack, service, out);
+        check_health_check_form(stack, service, out);
+        check_secret_paths(stack, service, out);
+        check_space_in_name(stack, service, out);
     }
-    dollars(stack, compose(stack)?, out);
+    check_single_dollars(stack, parsed_compose(stack)?, out);
     Ok(())
 }
 
 /// Values with quotes that docker does not remove.
-fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn check_quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let quoted: Vec<_> = service
         .quoted
         .iter()
@@ -68,6 +72,7 @@ fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>
     let Some(first) = quoted.iter().min_by_key(|variable| variable.line) else {
         return;
     };
+
     let name = &service.name.value;
     let file = service
         .env_files
@@ -85,8 +90,9 @@ fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>
         ),
         None => "put the quotes around the whole entry: \"NAME=value\"".to_owned(),
     };
-    let finding = out.report(subject(service), summary, line(stack, first.line));
-    // Some programs remove them.
+
+    let finding = out.report(subject_of(service), summary, line(stack, first.line));
+    // Some programs remove the quotes themselves.
     finding
         .severity(Severity::Warning)
         .confidence(Confidence::Medium);
@@ -99,10 +105,11 @@ fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>
 }
 
 /// Values of an `env_file` with blanks at their end, which docker does not remove.
-fn blanks(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn check_trailing_spaces(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.blank_ends.first() else {
         return;
     };
+
     let name = &service.name.value;
     let file = service
         .env_files
@@ -117,8 +124,8 @@ fn blanks(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>
     );
     let summary = format!("{name} gets {names} with trailing spaces from {file}");
 
-    let finding = out.report(subject(service), summary, line(stack, first.line));
-    // Many programs remove them.
+    let finding = out.report(subject_of(service), summary, line(stack, first.line));
+    // Many programs remove the spaces themselves.
     finding
         .severity(Severity::Warning)
         .confidence(Confidence::Medium);
@@ -131,10 +138,11 @@ fn blanks(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>
 }
 
 /// Values of an `env_file` with a comment or a reference.
-fn literal(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn check_literal_values(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.literal.first() else {
         return;
     };
+
     let name = &service.name.value;
     let names = joined(
         service
@@ -144,7 +152,7 @@ fn literal(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_
     );
     let summary =
         format!("{name} gets {names} literally from its env_file, including comments and ${{...}}");
-    out.report(subject(service), summary, line(stack, first.line))
+    out.report(subject_of(service), summary, line(stack, first.line))
         .severity(Severity::Warning)
         .confidence(Confidence::Medium)
         .remedy(edit!(
@@ -154,23 +162,24 @@ fn literal(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_
         ));
 }
 
-/// A health check of which the engine runs nothing.
-fn health_check(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+/// The engine ignores a health check whose first word it does not know.
+fn check_health_check_form(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let known = ["CMD", "CMD-SHELL", "NONE"];
     let Some(first) = service
         .health_kind
         .as_ref()
-        .filter(|it| !known.contains(&it.value.as_str()))
+        .filter(|kind| !known.contains(&kind.value.as_str()))
     else {
         return;
     };
+
     let name = &service.name.value;
     let summary = format!(
         "{name} has no health check: test starts with {:?} instead of CMD, so the engine ignores it",
         first.value
     );
-    out.report(subject(service), summary, line(stack, first.line))
-        .severity(if_deployable(stack))
+    out.report(subject_of(service), summary, line(stack, first.line))
+        .severity(severity_if_deployable(stack))
         .remedy(edit!(
             "stack/health-check-form",
             &file_and_line(stack, first.line),
@@ -180,80 +189,74 @@ fn health_check(stack: &Sourced<Stack>, service: &StackService, out: &mut Findin
 }
 
 /// Variables such as `NAME = value`, whose name ends with a blank.
-fn blank_in_name(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn check_space_in_name(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let wrong = workload.variables_with(Mistake::SpaceInName).into_iter();
-    let Some((variable, at)) = wrong.min_by_key(|(_, at)| at.line) else {
+    let Some((variable, setting)) = wrong.min_by_key(|(_, setting)| setting.line) else {
         return;
     };
+
     let name = &service.name.value;
     let summary = format!(
         "{name} does not get the variable {}: the space before the = becomes part of its name",
         variable.trim_end()
     );
-    out.report(subject(service), summary, line(stack, at.line))
-        .severity(if_deployable(stack))
+    out.report(subject_of(service), summary, line(stack, setting.line))
+        .severity(severity_if_deployable(stack))
         .remedy(edit!(
             "stack/correct-environment",
-            &file_and_line(stack, at.line),
+            &file_and_line(stack, setting.line),
             name,
             variable = variable.trim_end()
         ));
 }
 
 /// A variable that has the path of a secret where its image expects the secret.
-fn path_as_value(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn check_secret_paths(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
-    let Some((variable, at)) = workload
+    let Some((variable, setting)) = workload
         .variables_with(Mistake::PathAsValue)
         .into_iter()
-        .min_by_key(|(_, at)| at.line)
+        .min_by_key(|(_, setting)| setting.line)
     else {
         return;
     };
+
     let name = &service.name.value;
     let summary = format!(
         "{name} uses the path {} as the value of {variable} instead of reading the file",
-        at.value
+        setting.value
     );
 
     let remedy = edit!(
         "stack/secret-file",
-        &file_and_line(stack, at.line),
+        &file_and_line(stack, setting.line),
         name,
         variable
     );
-    out.report(subject(service), summary, line(stack, at.line))
-        .severity(if_deployable(stack))
+    out.report(subject_of(service), summary, line(stack, setting.line))
+        .severity(severity_if_deployable(stack))
         .remedy(remedy);
 }
 
 /// Passwords and hashes whose parts docker takes for variables.
-fn dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+fn check_single_dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
     for variable in compose
         .variables
         .iter()
         .filter(|variable| variable.is_part_of_secret())
     {
-        let has_it = |service: &&StackService| {
-            let mut values = service
-                .env
-                .values()
-                .chain(service.labels.values())
-                .chain(service.container_labels.values());
-            values.any(|value| value.line == variable.line)
-        };
         let subject = compose
             .services
             .iter()
-            .find(has_it)
-            .map_or(Subject::Cluster, subject);
+            .find(|service| has_value_on_line(service, variable.line))
+            .map_or(Subject::Cluster, subject_of);
         let (what, advice) = if variable.name == SINGLE_DOLLAR_HASH {
             ("password hash", "such as $$apr1$$ or $$2y$$")
         } else {
             ("secret", "or ${NAME} where a variable is meant")
         };
-        let place = place(stack, variable.line);
+        let place = describe_line(stack, variable.line);
         let summary = format!(
             "docker cuts the {what} on {place}: it reads what follows a single $ as a variable"
         );
@@ -267,35 +270,69 @@ fn dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
     }
 }
 
+fn has_value_on_line(service: &StackService, number: u32) -> bool {
+    [&service.env, &service.labels, &service.container_labels]
+        .into_iter()
+        .flat_map(|entries| entries.values())
+        .any(|value| value.line == number)
+}
+
 /// Variables whose name and value are separated by a colon.
-fn without_equals_sign(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn check_colon_entries(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let lost = workload.variables_with(Mistake::Colon);
-    let Some((first, at)) = lost.iter().min_by_key(|(_, at)| at.line).copied() else {
+    let Some((first, setting)) = lost.iter().min_by_key(|(_, setting)| setting.line).copied()
+    else {
         return;
     };
+
     let name = &service.name.value;
     let more = and_more(lost.len() - 1);
     let summary = format!(
         "{name} does not get the variable {first:?}{more}: a list entry needs NAME=value, not a colon"
     );
     let finding = out
-        .report(subject(service), summary, line(stack, at.line))
-        .severity(if_deployable(stack));
+        .report(subject_of(service), summary, line(stack, setting.line))
+        .severity(severity_if_deployable(stack));
     for (_, other) in lost.iter().filter(|(entry, _)| *entry != first).take(4) {
         finding.with(line(stack, other.line));
     }
     let fixed = first.replacen(':', "=", 1);
     finding.remedy(edit!(
         "stack/environment-form",
-        &file_and_line(stack, at.line),
+        &file_and_line(stack, setting.line),
         name,
         quoted = format!("{:?}", fixed.replacen("= ", "=", 1))
     ));
 }
 
-/// A template in the command.
-fn in_command(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn find_swarm_template(command: &str) -> Option<&str> {
+    command
+        .split("{{")
+        .skip(1)
+        .filter_map(|rest| rest.split_once("}}"))
+        .map(|(template, _)| template)
+        .find(|template| {
+            TEMPLATES
+                .iter()
+                .any(|prefix| template.trim().starts_with(prefix))
+        })
+}
+
+fn find_line_of_template(template: &str, service: &StackService, stack: &Stack) -> Option<u32> {
+    let start = service.name.line;
+    let lines = stack.text.0.lines().skip(start.saturating_sub(1) as usize);
+    let (number, _) = (start..)
+        .zip(lines)
+        .find(|(_, text)| text.contains(template) && !text.contains("hostname"))?;
+    Some(number)
+}
+
+fn check_template_in_command(
+    stack: &Sourced<Stack>,
+    service: &StackService,
+    out: &mut Findings<'_>,
+) {
     // `docker ... --format` has templates of its own.
     if service
         .command
@@ -304,16 +341,12 @@ fn in_command(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings
     {
         return;
     }
+
     let command = service.command.join(" ");
-    let found = command.split("{{").skip(1).find_map(|rest| {
-        let (template, _) = rest.split_once("}}")?;
-        TEMPLATES
-            .iter()
-            .any(|known| template.trim().starts_with(known))
-            .then_some(template)
-    });
-    let Some(template) = found else { return };
-    // Its script compares a variable with the template.
+    let Some(template) = find_swarm_template(&command) else {
+        return;
+    };
+    // If a variable has the same template, the script probably compares the two.
     if service
         .env
         .values()
@@ -321,33 +354,29 @@ fn in_command(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings
     {
         return;
     }
+
     let name = &service.name.value;
-    let number = (service.name.line..).zip(
-        stack
-            .text
-            .0
-            .lines()
-            .skip(service.name.line.saturating_sub(1) as usize),
-    );
-    let number = number
-        .into_iter()
-        .find(|(_, text)| text.contains(template) && !text.contains("hostname"));
     let summary = format!(
         "{{{{{template}}}}} stays literal text in the command of {name}: swarm expands templates only in the environment, the \
          hostname and mounts"
     );
-    let number = number.map_or(service.name.line, |(number, _)| number);
+    let number = find_line_of_template(template, service, stack).unwrap_or(service.name.line);
     let template = format!("{{{{{template}}}}}");
     let remedy = edit!("stack/pass-in-variable", &files(stack), name, template);
-    out.report(subject(service), summary, line(stack, number))
+    out.report(subject_of(service), summary, line(stack, number))
         .remedy(remedy);
 }
 
-/// A global service whose members are listed by numbers.
-fn slot_of_global(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
+/// In a global service the slot is the node ID, so a list such as `es1,es2` names no task.
+fn check_slot_of_global_service(
+    stack: &Sourced<Stack>,
+    service: &StackService,
+    out: &mut Findings<'_>,
+) {
     if !service.global {
         return;
     }
+
     let hostname = service
         .hostname
         .iter()
@@ -357,8 +386,8 @@ fn slot_of_global(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
         .iter()
         .map(|(name, value)| (name.as_str(), value))
         .chain(hostname);
-    for (_, own) in values.clone() {
-        let Some((before, after)) = own
+    for (_, templated) in values.clone() {
+        let Some((before, after)) = templated
             .value
             .split_once(SLOT)
             .filter(|(before, _)| !before.is_empty())
@@ -370,15 +399,16 @@ fn slot_of_global(stack: &Sourced<Stack>, service: &StackService, out: &mut Find
             text.split([',', ' ', '/', ':', '@'])
                 .any(|word| word == member)
         };
-        let Some((list, at)) = values.clone().find(|(_, value)| lists(&value.value)) else {
+        let Some((list, setting)) = values.clone().find(|(_, value)| lists(&value.value)) else {
             continue;
         };
+
         let name = &service.name.value;
         let summary = format!(
             "{list} lists {member}, but no task has that name: {name} is global, so {SLOT} is the node ID"
         );
-        out.report(subject(service), summary, line(stack, own.line))
-            .with(line(stack, at.line))
+        out.report(subject_of(service), summary, line(stack, templated.line))
+            .with(line(stack, setting.line))
             .remedy(edit!(
                 "stack/match-task-names",
                 &files(stack),

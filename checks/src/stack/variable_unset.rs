@@ -1,11 +1,11 @@
-use super::{compose, line, place, surroundings, unset_variables};
+use super::{describe_line, line, parsed_compose, surroundings, unset_variables};
 use std::collections::BTreeSet;
 use swarm_facts::Sourced;
 use swarm_facts::dotenv::DotenvFlaw;
-use swarm_facts::stack::{Compose, Kind, Stack, Variable};
+use swarm_facts::stack::{Compose, Kind, Stack, Surroundings, Variable};
 use swarm_model::remedy::shell_quote;
 use swarm_model::{
-    CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Effect, Evidence, Findings, Severity, Step, Subject, Target,
 };
 
 check! {
@@ -14,9 +14,11 @@ check! {
     /// ## Why it matters
     /// `docker stack deploy` reads no `.env` file. A variable that the shell does not have becomes empty: the image has no
     /// tag, the password is empty, the port is missing. With `${NAME?}` or `${NAME:?}` docker refuses the file instead, which is an
-    /// error. Mail and proxy variables and suffixes are an info. So is the whole value of a setting other than a password, if the file gives
-    /// other variables a default. A variable that a `.env` file beside the stack has stays a warning. A prefix before a
-    /// volume that the file defines is not reported.
+    /// error.
+    ///
+    /// Mail and proxy variables and suffixes are an info. If the file gives other variables a default, so is a variable that makes up
+    /// the whole value of a setting other than a password. A variable stays a warning if a `.env` file beside the stack has it.
+    /// A prefix before a volume that the file defines is not reported.
     ///
     /// ## How to fix it
     /// Set them in the shell that deploys, for example with `set -a; . ./.env; set +a`, or give each a default,
@@ -33,26 +35,27 @@ check! {
     for each Cluster: run
 }
 
-/// Words in the names of settings that programs take for "turned off" when they are empty.
+/// Words in the names of variables for which an empty value usually means "off".
 const OPTIONAL: [&str; 4] = ["MAIL", "PROXY", "SMTP", "SUFFIX"];
 /// How many variables a summary names.
 const MAX_LISTED: usize = 4;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let known = surroundings(stack)?;
     let mut unset: Vec<&Variable> = unset_variables(compose, known).collect();
     // `stack/value-lost` reports the parts of a secret that look like variables.
-    unset.retain(|it| !it.is_part_of_secret());
+    unset.retain(|variable| !variable.is_part_of_secret());
+
     let required: BTreeSet<&str> = unset
         .iter()
-        .filter(|it| it.required)
-        .map(|it| it.name.as_str())
+        .filter(|variable| variable.required)
+        .map(|variable| variable.name.as_str())
         .collect();
     let (required, others): (Vec<_>, Vec<_>) = unset
         .iter()
-        .partition(|it| required.contains(it.name.as_str()));
+        .partition(|variable| required.contains(variable.name.as_str()));
     report(
         stack,
         &required,
@@ -60,42 +63,31 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         "docker refuses the file",
         out,
     )?;
-    // Without its value docker refuses the line, as it does an image without a tag behind the colon.
-    let lines: BTreeSet<u32> = others.iter().map(|it| it.line).collect();
+
+    // Docker refuses some lines without their value, such as an image with nothing after the colon.
+    let lines: BTreeSet<u32> = others.iter().map(|variable| variable.line).collect();
     let refused = compose
         .faults
         .iter()
         .find(|fault| lines.contains(&fault.line));
+
     let prefixes = volume_lines(compose);
     let others = others
         .into_iter()
-        .filter(|it| !(it.is_prefix && prefixes.contains(&it.line)));
-    // An author who gives other variables a default leaves one without it to pass a setting on only where the user has one.
-    let has_defaults = compose
-        .variables
-        .iter()
-        .any(|variable| variable.has_default);
-    let values = compose
-        .services
-        .iter()
-        .flat_map(|service| service.env.values());
-    let passed_on: BTreeSet<u32> = values
-        .filter(|it| it.value.replace("***", "").is_empty())
-        .map(|it| it.line)
-        .collect();
-    let (optional, empty): (Vec<&Variable>, Vec<_>) = others.partition(|it| {
-        let has = |words: &[&str]| it.name.split('_').any(|word| words.contains(&word));
-        let is_optional =
-            has(&OPTIONAL) || has_defaults && passed_on.contains(&it.line) && !has(&["PASSWORD"]);
-        is_optional
-            && !known.in_dotenv.contains(&it.name)
-            && refused.is_none_or(|fault| fault.line != it.line)
+        .filter(|variable| !(variable.is_prefix && prefixes.contains(&variable.line)));
+    let passed_on = pass_through_lines(compose);
+    let (optional, empty): (Vec<&Variable>, Vec<_>) = others.partition(|variable| {
+        let causes_refusal = refused.is_some_and(|fault| fault.line == variable.line);
+        may_be_empty(variable, &passed_on)
+            && !known.in_dotenv.contains(&variable.name)
+            && !causes_refusal
     });
+
     match refused {
         Some(fault) => {
             let effect = format!(
                 "docker refuses {}: {}",
-                place(stack, fault.line),
+                describe_line(stack, fault.line),
                 fault.what
             );
             report(stack, &empty, Severity::Error, &effect, out)?;
@@ -117,17 +109,43 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     )
 }
 
+fn may_be_empty(variable: &Variable, pass_through_lines: &BTreeSet<u32>) -> bool {
+    let words: Vec<&str> = variable.name.split('_').collect();
+    let is_optional_feature = words.iter().any(|word| OPTIONAL.contains(word));
+    let is_passed_through =
+        pass_through_lines.contains(&variable.line) && !words.contains(&"PASSWORD");
+    is_optional_feature || is_passed_through
+}
+
+/// Lines such as `NAME: ${NAME}`. If other variables have a default, the author probably meant these to be optional.
+fn pass_through_lines(compose: &Compose) -> BTreeSet<u32> {
+    if !compose
+        .variables
+        .iter()
+        .any(|variable| variable.has_default)
+    {
+        return BTreeSet::new();
+    }
+    compose
+        .services
+        .iter()
+        .flat_map(|service| service.env.values())
+        .filter(|entry| entry.value.replace("***", "").is_empty())
+        .map(|entry| entry.line)
+        .collect()
+}
+
 /// The lines that mount a volume which the file defines. `${PREFIX}data:/data` there is a bind mount for those who set the prefix.
 fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
     let volumes = compose
         .resources
         .iter()
         .filter(|resource| resource.kind == Kind::Volume);
-    let volumes: BTreeSet<&str> = volumes.map(|it| it.key.value.as_str()).collect();
+    let volumes: BTreeSet<&str> = volumes.map(|volume| volume.key.value.as_str()).collect();
     let mounts = compose.services.iter().flat_map(|service| &service.mounts);
     let mounts = mounts
-        .filter(|it| volumes.contains(it.value.source.as_str()))
-        .map(|it| it.line);
+        .filter(|mount| volumes.contains(mount.value.source.as_str()))
+        .map(|mount| mount.line);
     mounts
         .filter(|line| compose.faults.iter().all(|fault| fault.line != *line))
         .collect()
@@ -140,17 +158,19 @@ fn report(
     effect: &str,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    // They are sorted by name and line.
-    let firsts: Vec<&Variable> = unset
-        .chunk_by(|a, b| a.name == b.name)
-        .filter_map(|it| it.first().copied())
-        .collect();
-    let lines: BTreeSet<u32> = firsts.iter().map(|it| it.line).collect();
+    // The variables are sorted by name and line, so this keeps the first use of each.
+    let mut first_uses = unset.to_vec();
+    first_uses.dedup_by_key(|variable| &variable.name);
+    let lines: BTreeSet<u32> = first_uses.iter().map(|variable| variable.line).collect();
     let mut lines = lines.into_iter().map(|number| line(stack, number));
     let Some(first) = lines.next() else {
         return Ok(());
     };
-    let names: Vec<&str> = firsts.iter().map(|it| it.name.as_str()).collect();
+
+    let names: Vec<&str> = first_uses
+        .iter()
+        .map(|variable| variable.name.as_str())
+        .collect();
     let listed = match names.split_at_checked(MAX_LISTED) {
         Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
         _ => names.join(", "),
@@ -161,7 +181,17 @@ fn report(
     );
     let absent = format!("no value for {} in the environment", names.join(", "));
     let absent = Evidence::absent(stack.surroundings.get()?, absent);
-    let known = surroundings(stack)?;
+    let step = step_to_set(&names, surroundings(stack)?);
+
+    out.report(Subject::Cluster, summary, first)
+        .with_all(lines)
+        .with(absent)
+        .severity(severity)
+        .remedy(remedy!("stack/set-variables", Target::AnyManager, listed).then([step]));
+    Ok(())
+}
+
+fn step_to_set(names: &[&str], known: &Surroundings) -> Step {
     let is_in_dotenv = known
         .in_dotenv
         .iter()
@@ -179,20 +209,13 @@ fn report(
             "write line {line} of {file} as NAME='value', or a shell that loads the file will run it as a command; docker stack deploy does not read it"
         ),
     };
-    let commands = Vec::from_iter(
-        (is_in_dotenv && known.dotenv_flaw.is_none()).then(|| format!("set -a; . {file}; set +a")),
-    );
-    let step = Step::manual(
+
+    let can_load_dotenv = is_in_dotenv && known.dotenv_flaw.is_none();
+    let command = can_load_dotenv.then(|| format!("set -a; . {file}; set +a"));
+    Step::manual(
         Target::Described("this host"),
         Effect::Configures,
         text,
-        commands,
-    );
-    let finding = lines
-        .chain([absent])
-        .fold(out.report(Subject::Cluster, summary, first), Finding::with);
-    finding
-        .severity(severity)
-        .remedy(remedy!("stack/set-variables", Target::AnyManager, listed).then([step]));
-    Ok(())
+        command,
+    )
 }

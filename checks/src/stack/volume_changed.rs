@@ -1,5 +1,6 @@
-use super::{compose, deployed, file_and_line, line};
-use swarm_facts::stack::Kind;
+use super::{deployed_services, file_and_line, line, parsed_compose};
+use swarm_facts::service::{Mount, Service};
+use swarm_facts::stack::{Kind, StackResource};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
@@ -26,44 +27,28 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
-    let compose = compose(stack)?;
+    let compose = parsed_compose(stack)?;
     let services = ctx.snapshot.services.get()?;
-    let is_local = |driver: &str| matches!(driver, "" | "local");
-    let before: Vec<_> = deployed(stack, compose, services)
+    let running: Vec<_> = deployed_services(stack, compose, services)
         .map(|(_, service)| service)
         .collect();
+
     for volume in compose
         .resources
         .iter()
         .filter(|resource| resource.kind == Kind::Volume && !resource.external)
     {
-        let namespace = before.first().and_then(|service| service.stack());
+        let namespace = running.first().and_then(|service| service.stack());
         let Some(name) = volume.name_in(namespace) else {
             continue;
         };
-        let mounts = before
-            .iter()
-            .flat_map(|service| service.mounts.iter().map(move |mount| (service, mount)));
-        let mut mounts = mounts.filter(|(_, mount)| mount.kind == "volume" && mount.source == name);
-        let Some((service, mount)) = mounts.next() else {
+        let Some((service, mount)) = find_mount(&name, &running) else {
             continue;
         };
-        if !is_local(&mount.driver) || !is_local(volume.driver.as_deref().unwrap_or_default()) {
+        let Some((key, number)) = find_changed_option(volume, mount) else {
             continue;
-        }
-        let changed = volume
-            .driver_opts
-            .iter()
-            .find(|(key, value)| mount.options.get(*key) != Some(&value.value));
-        let gone = mount
-            .options
-            .keys()
-            .find(|key| !volume.driver_opts.contains_key(*key));
-        let (key, number) = match (changed, gone) {
-            (Some((key, value)), _) => (key, value.line),
-            (None, Some(key)) => (key, volume.key.line),
-            (None, None) => continue,
         };
+
         let old = mount.options.get(key).map_or("not set", String::as_str);
         let new = volume
             .driver_opts
@@ -86,4 +71,34 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             ));
     }
     Ok(())
+}
+
+fn find_mount<'a>(volume: &str, services: &[&'a Service]) -> Option<(&'a Service, &'a Mount)> {
+    for service in services {
+        for mount in &service.mounts {
+            if mount.kind == "volume" && mount.source == volume {
+                return Some((service, mount));
+            }
+        }
+    }
+    None
+}
+
+/// Returns the key and the line of an option of a local volume that the file changes, adds or removes.
+fn find_changed_option<'a>(volume: &'a StackResource, mount: &'a Mount) -> Option<(&'a str, u32)> {
+    let is_local = |driver: &str| matches!(driver, "" | "local");
+    if !is_local(&mount.driver) || !is_local(volume.driver.as_deref().unwrap_or_default()) {
+        return None;
+    }
+
+    for (key, value) in &volume.driver_opts {
+        if mount.options.get(key) != Some(&value.value) {
+            return Some((key, value.line));
+        }
+    }
+    let removed = mount
+        .options
+        .keys()
+        .find(|key| !volume.driver_opts.contains_key(*key))?;
+    Some((removed, volume.key.line))
 }

@@ -1,4 +1,4 @@
-use super::{compose, file_and_line, line};
+use super::{file_and_line, line, parsed_compose};
 use std::net::IpAddr;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::Host;
@@ -16,7 +16,7 @@ check! {
     ///
     /// ## How to fix it
     /// Set `type: nfs`, `o: "addr=SERVER,nfsvers=4"` and `device: ":/PATH"`. Then remove the volume on each node that created
-    /// it with the old options: an engine does not change a volume that exists.
+    /// it with the old options, because an engine does not change an existing volume.
     ///
     /// ## When it is wrong
     /// The volume exists on the nodes, with other options.
@@ -42,6 +42,17 @@ struct Obstacle {
     certain: bool,
 }
 
+impl Obstacle {
+    fn certain(line: u32, problem: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self {
+            line,
+            problem: problem.into(),
+            fix: fix.into(),
+            certain: true,
+        }
+    }
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let stack = ctx.snapshot.stack.get()?;
     let version = host
@@ -49,7 +60,8 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .get()
         .ok()
         .and_then(|version| EngineVersion::parse(&version.engine));
-    for volume in compose(stack)?
+
+    for volume in parsed_compose(stack)?
         .resources
         .iter()
         .filter(|resource| resource.kind == Kind::Volume && !resource.external)
@@ -66,10 +78,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             problem,
             fix,
             certain,
-        }) = obstacle(volume, version)
+        }) = find_obstacle(volume, version)
         else {
             continue;
         };
+
         let name = &volume.key.value;
         let finding = out.report(
             Subject::Cluster,
@@ -91,95 +104,120 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Obstacle> {
-    let option = |name: &str| {
-        volume
-            .driver_opts
-            .get(name)
-            .filter(|option| !option.value.is_empty())
-    };
-    let certain = |line: u32, problem: String, fix: &str| {
-        Some(Obstacle {
-            line,
-            problem,
-            fix: fix.into(),
-            certain: true,
-        })
-    };
-    if let Some((name, found)) = volume
+fn find_obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Obstacle> {
+    for (name, option) in &volume.driver_opts {
+        if !OPTIONS.contains(&name.as_str()) {
+            return Some(Obstacle::certain(
+                option.line,
+                format!("the local driver has no option {name}"),
+                "the local driver takes type, device and o; options of the mount belong into o",
+            ));
+        }
+    }
+
+    let mount_options = driver_option(volume, "o");
+    match (
+        driver_option(volume, "type"),
+        driver_option(volume, "device"),
+    ) {
+        (Some(kind), Some(device)) => match kind.value.as_str() {
+            "nfs" | "nfs4" => check_nfs(&kind.value, device, mount_options),
+            "cifs" => check_cifs(device, mount_options, version),
+            _ => None,
+        },
+        (Some(kind), None) => Some(Obstacle::certain(
+            kind.line,
+            "it has a type but no device",
+            "add device",
+        )),
+        (None, Some(device)) => Some(Obstacle::certain(
+            device.line,
+            "it has a device but no type",
+            "add type",
+        )),
+        (None, None) => None,
+    }
+}
+
+fn driver_option<'a>(volume: &'a StackResource, name: &str) -> Option<&'a WithLine<String>> {
+    volume
         .driver_opts
-        .iter()
-        .find(|(name, _)| !OPTIONS.contains(&name.as_str()))
-    {
-        let problem = format!("the local driver has no option {name}");
-        return certain(
-            found.line,
-            problem,
-            "the local driver takes type, device and o; options of the mount belong into o",
-        );
+        .get(name)
+        .filter(|option| !option.value.is_empty())
+}
+
+fn check_nfs(
+    kind: &str,
+    device: &WithLine<String>,
+    options: Option<&WithLine<String>>,
+) -> Option<Obstacle> {
+    if !device.value.contains(':') && !is_redacted(&device.value) {
+        return Some(Obstacle::certain(
+            device.line,
+            format!(
+                "the device of an NFS volume must be :/FOLDER, not {}",
+                device.value
+            ),
+            format!("write \":{}\"", device.value),
+        ));
     }
-    let (kind, device) = match (option("type"), option("device")) {
-        (Some(kind), Some(device)) => (kind, device),
-        (Some(found), None) => {
-            return certain(
-                found.line,
-                "it has a type but no device".into(),
-                "add device",
-            );
-        }
-        (None, Some(found)) => {
-            return certain(found.line, "it has a device but no type".into(), "add type");
-        }
-        (None, None) => return None,
-    };
-    let options = option("o");
-    let address = options.and_then(|options| address(&options.value));
-    let at =
-        |options: Option<&WithLine<String>>| options.map_or(device.line, |options| options.line);
-    let is_hidden = |text: &str| text.contains("***");
-    if matches!(kind.value.as_str(), "nfs" | "nfs4")
-        && !device.value.contains(':')
-        && !is_hidden(&device.value)
-    {
-        let problem = format!(
-            "the device of an NFS volume must be :/FOLDER, not {}",
-            device.value
-        );
-        return Some(Obstacle {
-            line: device.line,
-            problem,
-            fix: format!("write \":{}\"", device.value),
-            certain: true,
-        });
-    }
-    match (kind.value.as_str(), address) {
-        ("nfs" | "nfs4", None) if !options.is_some_and(|options| is_hidden(&options.value)) => certain(
-            at(options),
-            "the kernel takes the address of an NFS server only from addr= in o, which is missing".into(),
+
+    let number = options.unwrap_or(device).line;
+    let options = options.map_or("", |options| &options.value);
+    match parse_addr_option(options) {
+        None if !is_redacted(options) => Some(Obstacle::certain(
+            number,
+            "the kernel takes the address of an NFS server only from addr= in o, which is missing",
             "write addr=SERVER into o",
-        ),
-        ("nfs4", Some(server)) if server.parse::<IpAddr>().is_err() && !is_hidden(server) => certain(
-            at(options),
-            format!("the engine resolves the name in addr={server} for the type nfs, but not for nfs4"),
+        )),
+        Some(server) if kind == "nfs4" && is_host_name(server) => Some(Obstacle::certain(
+            number,
+            format!(
+                "the engine resolves the name in addr={server} for the type nfs, but not for nfs4"
+            ),
             "set type: nfs and add nfsvers=4 to o, or write an IP address into addr=",
-        ),
-        ("cifs", None) if version.is_none_or(|version| version < RESOLVES_DEVICE) => {
-            let server = device.value.trim_start_matches(['/', '\\']).split(['/', '\\']).next()?;
-            (server.parse::<IpAddr>().is_err() && !is_hidden(server)).then(|| Obstacle {
-                line: device.line,
-                problem: format!(
-                    "engines before 25.0 do not resolve {server}, the server in the device of a CIFS share"
-                ),
-                fix: format!("write the IP address of {server} into device"),
-                certain: version.is_some(),
-            })
-        }
+        )),
         _ => None,
     }
 }
 
-/// The value of `addr` among the options of a mount.
-fn address(options: &str) -> Option<&str> {
+fn check_cifs(
+    device: &WithLine<String>,
+    options: Option<&WithLine<String>>,
+    version: Option<EngineVersion>,
+) -> Option<Obstacle> {
+    let has_address = options.is_some_and(|options| parse_addr_option(&options.value).is_some());
+    if has_address || version >= Some(RESOLVES_DEVICE) {
+        return None;
+    }
+
+    let server = device
+        .value
+        .trim_start_matches(['/', '\\'])
+        .split(['/', '\\'])
+        .next()?;
+    if !is_host_name(server) {
+        return None;
+    }
+    Some(Obstacle {
+        line: device.line,
+        problem: format!(
+            "engines before 25.0 do not resolve {server}, the server in the device of a CIFS share"
+        ),
+        fix: format!("write the IP address of {server} into device"),
+        certain: version.is_some(),
+    })
+}
+
+fn is_redacted(text: &str) -> bool {
+    text.contains("***")
+}
+
+fn is_host_name(server: &str) -> bool {
+    server.parse::<IpAddr>().is_err() && !is_redacted(server)
+}
+
+fn parse_addr_option(options: &str) -> Option<&str> {
     options
         .split(',')
         .find_map(|option| option.trim().strip_prefix("addr="))

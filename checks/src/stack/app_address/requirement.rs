@@ -1,15 +1,16 @@
-//! What a clustered program requires of its network and hostname, and a stack does not give it.
+//! A part of `stack/app-address`: checks what a clustered program requires of its network and hostname.
 
-use super::{file_and_line, files, line, subject};
+use crate::stack::{file_and_line, files, line, subject_of};
 use swarm_facts::app::{Origin, Requirement, Setting};
 use swarm_facts::stack::{Compose, Kind};
 use swarm_model::apps::stack_app::Member;
 use swarm_model::remedies::app_naming::{replace_host, unique_name};
 use swarm_model::{Confidence, Findings, Severity};
 
-/// A unique hostname for the tasks of the service; one that is set and fits is kept.
+/// Proposes a unique hostname for the tasks of the service. Keeps the present one if it is suitable.
 pub(super) fn proposed_hostname(member: &Member<'_>) -> String {
-    let (service, several) = (member.service, member.several);
+    let service = member.service;
+    let several = member.several;
     let name = &service.name.value;
     match &service.hostname {
         Some(own) if own.value != *name && (!several || own.value.contains("{{")) => {
@@ -19,8 +20,7 @@ pub(super) fn proposed_hostname(member: &Member<'_>) -> String {
     }
 }
 
-/// Reports a requirement that the stack does not meet.
-pub(super) fn unmet(
+pub(super) fn check_requirement(
     requirement: &Requirement,
     member: &Member<'_>,
     members: &[Member<'_>],
@@ -35,9 +35,11 @@ pub(super) fn unmet(
             certain,
             ..
         } => {
-            one_network(member, setting, how, fix, *certain, out);
+            check_single_network(member, setting, how, fix, *certain, out);
         }
-        Requirement::OwnInterface { setting, fix, .. } => own_interface(member, setting, fix, out),
+        Requirement::OwnInterface { setting, fix, .. } => {
+            check_advertised_interface(member, setting, fix, out)
+        }
         Requirement::DirectConnection { setting, host, fix } => {
             let behind_vip = compose
                 .services
@@ -47,7 +49,7 @@ pub(super) fn unmet(
             if let Some(sentinel) = sentinel
                 && behind_vip
             {
-                direct_connection(member, sentinel, setting, host, fix, out);
+                report_connection_through_vip(member, sentinel, setting, host, fix, out);
             }
         }
         Requirement::Listener {
@@ -56,30 +58,30 @@ pub(super) fn unmet(
             listens,
             advertises,
         } => {
-            listener(member, setting, name, *listens, *advertises, out);
+            check_listener_port(member, setting, name, *listens, *advertises, out);
         }
-        Requirement::OwnEntry { setting, hosts } => own_entry(member, setting, hosts, out),
-        Requirement::EachPeer { setting, host } => each_peer(member, setting, host, out),
-        Requirement::Multicast { setting, fix, .. } => multicast(member, setting, fix, out),
-        Requirement::StableHostname { data } => stable_hostname(member, data, out),
-        Requirement::TaskName { setting } => task_name(member, setting, out),
+        Requirement::OwnEntry { setting, hosts } => check_own_entry(member, setting, hosts, out),
+        Requirement::EachPeer { setting, host } => check_peer_discovery(member, setting, host, out),
+        Requirement::Multicast { setting, fix, .. } => check_multicast(member, setting, fix, out),
+        Requirement::StableHostname { data } => check_stable_hostname(member, data, out),
+        Requirement::TaskName { setting } => check_task_name(member, setting, out),
         Requirement::Listed {
             setting,
             names,
             own,
-        } => listed(member, setting, names, own, out),
-        Requirement::FirstMember { setting } => first_member(member, setting, out),
-        Requirement::CommonId { setting } => common_id(member, members, setting, out),
+        } => check_initial_members(member, setting, names, own, out),
+        Requirement::FirstMember { setting } => check_single_bootstrap(member, setting, out),
+        Requirement::CommonId { setting } => check_cluster_id(member, members, setting, out),
         Requirement::NodeName { setting, names, .. } => {
-            node_name(member, members, setting, names, out)
+            check_node_name(member, members, setting, names, out)
         }
-        Requirement::ChosenAddress { fix, folder } => chosen_address(member, fix, folder, out),
-        Requirement::FullHostname { setting } => full_hostname(member, setting, out),
+        Requirement::ChosenAddress { fix, folder } => check_bind_address(member, fix, folder, out),
+        Requirement::FullHostname { setting } => check_full_hostname(member, setting, out),
     }
 }
 
-/// It advertises an address that it picks, and it has several networks.
-fn one_network(
+/// A program that picks its own address may pick the wrong one if it has several networks.
+fn check_single_network(
     member: &Member<'_>,
     setting: &Setting,
     how: &str,
@@ -87,7 +89,8 @@ fn one_network(
     certain: bool,
     out: &mut Findings<'_>,
 ) {
-    let (service, name) = (member.service, member.name());
+    let service = member.service;
+    let name = member.name();
     let networks = service.networks().count();
     let published = service.ports.iter().find(|port| port.value.ingress);
     let (number, why) = match published {
@@ -101,8 +104,9 @@ fn one_network(
         ),
         None => return,
     };
+
     let summary = format!("peers may not reach {name} because it {how} ({setting}) and {why}");
-    let finding = out.report(subject(service), summary, member.evidence(setting));
+    let finding = out.report(subject_of(service), summary, member.evidence(setting));
     finding
         .with(line(member.stack, number))
         .confidence(Confidence::Medium);
@@ -117,16 +121,23 @@ fn one_network(
     ));
 }
 
-/// It advertises the address of `docker_gwbridge`.
-fn own_interface(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+/// A program that advertises the address of its default route gets that of `docker_gwbridge`.
+fn check_advertised_interface(
+    member: &Member<'_>,
+    setting: &Setting,
+    fix: &str,
+    out: &mut Findings<'_>,
+) {
+    let service = member.service;
+    let name = member.name();
     if !member.several && member.config.peers.is_empty() {
         return;
     }
+
     let summary = format!(
         "other nodes cannot reach {name} because it advertises its address on docker_gwbridge, which has the default route ({setting})"
     );
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/advertise-address",
@@ -136,8 +147,8 @@ fn own_interface(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Fi
         ));
 }
 
-/// Its peers take its address from a connection that passes a VIP.
-fn direct_connection(
+/// Peers that take a member's address from its connection see the load balancer, if the connection passes a VIP.
+fn report_connection_through_vip(
     member: &Member<'_>,
     sentinel: &Member<'_>,
     setting: &Setting,
@@ -151,20 +162,24 @@ fn direct_connection(
          it to clients",
         sentinel.name()
     );
-    out.report(subject(member.service), summary, member.evidence(setting))
-        .with(line(member.stack, sentinel.service.name.line))
-        .remedy(edit!(
-            "stack/announce-address",
-            &files(member.stack),
-            name,
-            fix,
-            host,
-            sentinel = sentinel.name()
-        ));
+    out.report(
+        subject_of(member.service),
+        summary,
+        member.evidence(setting),
+    )
+    .with(line(member.stack, sentinel.service.name.line))
+    .remedy(edit!(
+        "stack/announce-address",
+        &files(member.stack),
+        name,
+        fix,
+        host,
+        sentinel = sentinel.name()
+    ));
 }
 
-/// The published port that it advertises leads to another of its listeners.
-fn listener(
+/// The published port that a listener advertises must not lead to another listener.
+fn check_listener_port(
     member: &Member<'_>,
     setting: &Setting,
     listener: &str,
@@ -172,7 +187,8 @@ fn listener(
     advertises: u16,
     out: &mut Findings<'_>,
 ) {
-    let (service, name) = (member.service, member.name());
+    let service = member.service;
+    let name = member.name();
     let wrong = service.ports.iter().find(|port| {
         port.value.published == Some(advertises)
             && port.value.target != listens
@@ -180,16 +196,29 @@ fn listener(
     });
     let Some(port) = wrong else { return };
     let target = port.value.target;
-    let is_right = |other: &Requirement| matches!(other, Requirement::Listener { listens, advertises: port, .. } if *listens == target && *port == advertises);
-    if member.config.requirements.iter().any(is_right) {
+    let target_advertises_it_too = |other: &Requirement| match other {
+        Requirement::Listener {
+            listens,
+            advertises: port,
+            ..
+        } => *listens == target && *port == advertises,
+        _ => false,
+    };
+    if member
+        .config
+        .requirements
+        .iter()
+        .any(target_advertises_it_too)
+    {
         return;
     }
+
     let summary = format!(
         "clients of {name} reach the wrong listener: published port {advertises} leads to {target}, but {listener} listens on {listens} \
          ({})",
         setting.name
     );
-    out.report(subject(service), summary, line(member.stack, port.line))
+    out.report(subject_of(service), summary, line(member.stack, port.line))
         .with(member.evidence(setting))
         .remedy(edit!(
             "stack/publish-listener",
@@ -202,9 +231,15 @@ fn listener(
         ));
 }
 
-/// A list of servers in which a member does not find its own address.
-fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+/// A member has to find its own address in the list of servers.
+fn check_own_entry(
+    member: &Member<'_>,
+    setting: &Setting,
+    hosts: &[String],
+    out: &mut Findings<'_>,
+) {
+    let service = member.service;
+    let name = member.name();
     if service.dnsrr {
         return;
     }
@@ -218,10 +253,11 @@ fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut
     {
         return;
     }
+
     let summary = format!(
         "{name} lists itself as {own} ({setting}), which resolves to the service VIP instead of its own address"
     );
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .with(line(member.stack, service.name.line))
         .remedy(edit!(
             "stack/hostname-for-own-address",
@@ -231,17 +267,24 @@ fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut
         ));
 }
 
-/// It finds its peers at the VIP of its own service.
-fn each_peer(member: &Member<'_>, setting: &Setting, host: &str, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+/// A lookup of the VIP finds one address, and not each peer.
+fn check_peer_discovery(
+    member: &Member<'_>,
+    setting: &Setting,
+    host: &str,
+    out: &mut Findings<'_>,
+) {
+    let service = member.service;
+    let name = member.name();
     if !member.several || service.dnsrr || !service.is_called(host) {
         return;
     }
+
     let summary = format!(
         "{name} finds only one task, possibly itself, because it looks for peers at its own VIP, {host} ({setting})"
     );
     let value = replace_host(&setting.value, host, &format!("tasks.{host}"));
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/discover-tasks",
@@ -252,21 +295,22 @@ fn each_peer(member: &Member<'_>, setting: &Setting, host: &str, out: &mut Findi
         ));
 }
 
-/// It looks for its peers by multicast.
-fn multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
-    // A file that is mounted may configure it.
-    let by_file = matches!(setting.origin, Origin::Unset)
-        && (!service.mounts.is_empty()
-            || service.uses.iter().any(|(kind, _)| *kind == Kind::Config))
-        && member.program.name == "hazelcast";
-    if !member.several || by_file {
+fn check_multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
+    // Hazelcast may get its discovery settings from a mounted file.
+    let has_files =
+        !service.mounts.is_empty() || service.uses.iter().any(|(kind, _)| *kind == Kind::Config);
+    let may_be_configured_elsewhere =
+        member.program.name == "hazelcast" && matches!(setting.origin, Origin::Unset) && has_files;
+    if !member.several || may_be_configured_elsewhere {
         return;
     }
+
     let summary = format!(
         "{name} looks for its peers by multicast ({setting}), which overlay networks do not carry"
     );
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
         .remedy(edit!(
             "stack/configure-discovery",
@@ -276,9 +320,10 @@ fn multicast(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Findin
         ));
 }
 
-/// It stores its data under a hostname that changes with each container.
-fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+/// A program that stores its data under its hostname needs one that outlives the container.
+fn check_stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
     let mount = service
         .mounts
         .iter()
@@ -287,11 +332,12 @@ fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
         return;
     }
     let Some(mount) = mount else { return };
+
     let summary = format!(
         "{name} stores its data in {} under its hostname, which changes with every new container",
         mount.value.target
     );
-    out.report(subject(service), summary, line(member.stack, mount.line))
+    out.report(subject_of(service), summary, line(member.stack, mount.line))
         .severity(Severity::Warning)
         .remedy(edit!(
             "stack/fixed-hostname",
@@ -301,9 +347,10 @@ fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
         ));
 }
 
-/// Its peers derive its name from its address.
-fn task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+/// A lookup of a peer's address gives the name of its task, so the hostname has to be that name.
+fn check_task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
     let is_task = service
         .hostname
         .as_ref()
@@ -311,12 +358,13 @@ fn task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     if is_task || !member.several {
         return;
     }
+
     let hostname = proposed_hostname(member);
     let summary = format!(
         "{name} derives the names of its peers from their addresses ({setting}), which gives names of tasks and not their \
          hostnames"
     );
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .remedy(edit!(
             "stack/list-by-hostnames",
             &member.file_of(setting),
@@ -326,39 +374,43 @@ fn task_name(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
         ));
 }
 
-/// It exits because it has several private addresses.
-fn chosen_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
-    let by_file = service
+/// Some programs exit if they have several private addresses and none is configured.
+fn check_bind_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
+    let may_be_configured_elsewhere = service
         .mounts
         .iter()
         .any(|mount| mount.value.target.starts_with(folder))
         || service.networks().any(|network| network == "host")
         || !member.settings.files.is_empty();
-    if by_file {
+    if may_be_configured_elsewhere {
         return;
     }
+
     let summary = format!(
         "{name} exits because its task has several private addresses and none is configured"
     );
     out.report(
-        subject(service),
+        subject_of(service),
         summary,
         line(member.stack, service.name.line),
     )
     .remedy(edit!("stack/bind-address", &files(member.stack), name, fix));
 }
 
-/// It uses long node names, and its hostname has no domain.
-fn full_hostname(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
-    let (service, name) = (member.service, member.name());
+/// Long node names need a hostname with a domain.
+fn check_full_hostname(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
+    let service = member.service;
+    let name = member.name();
     let own = match &service.hostname {
         Some(hostname) if hostname.value.contains('.') => return,
         Some(hostname) => format!("its hostname {} has no domain", hostname.value),
         None => "its hostname is the container id, without a domain".to_owned(),
     };
+
     let summary = format!("{name} uses long node names ({setting}), and {own}");
-    out.report(subject(service), summary, member.evidence(setting))
+    out.report(subject_of(service), summary, member.evidence(setting))
         .remedy(edit!(
             "stack/use-short-node-names",
             &files(member.stack),
@@ -368,31 +420,29 @@ fn full_hostname(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>)
         ));
 }
 
-/// Each server of its cluster generates an ID of its own.
-fn common_id(
+/// Without a configured cluster ID, each server generates a different one.
+fn check_cluster_id(
     member: &Member<'_>,
     members: &[Member<'_>],
     setting: &Setting,
     out: &mut Findings<'_>,
 ) {
-    let lacks_id = |other: &&Member<'_>| {
-        other
-            .config
-            .requirements
-            .iter()
-            .any(|it| matches!(it, Requirement::CommonId { .. }))
-    };
-    let without: Vec<&str> = members.iter().filter(lacks_id).map(Member::name).collect();
-    // One report for the cluster.
+    let without: Vec<&str> = members
+        .iter()
+        .filter(|other| lacks_cluster_id(other))
+        .map(Member::name)
+        .collect();
+    // Report the cluster once, at its first member.
     if without.first() != Some(&member.name()) {
         return;
     }
+
     let summary = format!(
         "the controllers {} share no cluster ID ({setting}), so they cannot elect a leader",
         without.join(", ")
     );
     out.report(
-        subject(member.service),
+        subject_of(member.service),
         summary,
         line(member.stack, member.service.name.line),
     )
@@ -404,50 +454,64 @@ fn common_id(
     ));
 }
 
-/// The nodes that create its cluster are listed by names that no node has.
-fn node_name(
+fn lacks_cluster_id(member: &Member<'_>) -> bool {
+    member
+        .config
+        .requirements
+        .iter()
+        .any(|requirement| matches!(requirement, Requirement::CommonId { .. }))
+}
+
+/// The configured node name, or else the hostname.
+fn node_name_of(member: &Member<'_>) -> Option<String> {
+    for requirement in &member.config.requirements {
+        if let Requirement::NodeName {
+            own: Some(name), ..
+        } = requirement
+        {
+            return Some(name.clone());
+        }
+    }
+    Some(member.service.hostname.as_ref()?.value.clone())
+}
+
+/// The nodes that create the cluster have to be listed by their node names, and not by the names of their services.
+fn check_node_name(
     member: &Member<'_>,
     members: &[Member<'_>],
     setting: &Setting,
     names: &[String],
     out: &mut Findings<'_>,
 ) {
-    let (service, name) = (member.service, member.name());
-    let own = |other: &Member<'_>| -> Option<String> {
-        let set = other.config.requirements.iter().find_map(|it| match it {
-            Requirement::NodeName { own, .. } => own.clone(),
-            _ => None,
-        });
-        set.or_else(|| Some(other.service.hostname.as_ref()?.value.clone()))
-    };
+    let service = member.service;
+    let name = member.name();
     let known: Vec<String> = members
         .iter()
         .filter(|other| other.program.name == member.program.name)
-        .filter_map(own)
+        .filter_map(node_name_of)
         .collect();
     let may_match = known
         .iter()
         .any(|own| own.contains("{{") || names.contains(own));
-    if names.is_empty()
-        || may_match
-        || names.iter().any(|name| name.contains("{{"))
-        || !names.iter().any(|it| it == name)
-    {
+    let has_template = names.iter().any(|listed| listed.contains("{{"));
+    let lists_service_name = names.iter().any(|listed| listed == name);
+    if may_match || has_template || !lists_service_name {
         return;
     }
+
     let summary = format!(
         "{name} waits for a node called {} ({setting}), but its node name is the container ID",
         names.join(", ")
     );
-    let finding = out.report(subject(service), summary, member.evidence(setting));
+    let finding = out.report(subject_of(service), summary, member.evidence(setting));
     finding
         .with(line(member.stack, service.name.line))
         .confidence(Confidence::Medium);
     finding.remedy(edit!("stack/set-node-name", &files(member.stack), name));
 }
 
-/// Its own name is not in the list of the first members.
-fn listed(
+/// A member's own name has to be in the list of the initial members.
+fn check_initial_members(
     member: &Member<'_>,
     setting: &Setting,
     names: &[String],
@@ -461,6 +525,7 @@ fn listed(
     if names.is_empty() || names.contains(&own.value) || has_template {
         return;
     }
+
     let name = member.name();
     let summary = format!(
         "{name} exits at its first start: it is called {} ({}), and {} lists {}",
@@ -469,7 +534,7 @@ fn listed(
         setting.name,
         names.join(", ")
     );
-    out.report(subject(member.service), summary, member.evidence(own))
+    out.report(subject_of(member.service), summary, member.evidence(own))
         .with(member.evidence(setting))
         .remedy(edit!(
             "stack/name-from-list",
@@ -480,18 +545,22 @@ fn listed(
         ));
 }
 
-/// Each of its tasks creates a separate cluster.
-fn first_member(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
+fn check_single_bootstrap(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     if !member.several {
         return;
     }
+
     let name = member.name();
     let summary = format!("each task of {name} creates a cluster of its own ({setting})");
-    out.report(subject(member.service), summary, member.evidence(setting))
-        .remedy(edit!(
-            "stack/one-founder",
-            &member.file_of(setting),
-            name,
-            setting = setting.name
-        ));
+    out.report(
+        subject_of(member.service),
+        summary,
+        member.evidence(setting),
+    )
+    .remedy(edit!(
+        "stack/one-founder",
+        &member.file_of(setting),
+        name,
+        setting = setting.name
+    ));
 }
