@@ -7,9 +7,7 @@ use swarm_facts::inventory::{DataMount, MountKind, TaskContainer};
 use swarm_facts::service::{Service, Task};
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
-use swarm_model::tasks::task_slots::never_started;
-use swarm_model::tasks::task_slots::not_replaced;
-use swarm_model::tasks::task_slots::slots;
+use swarm_model::tasks::task_slots::{never_started, not_replaced, slots};
 use swarm_model::{ServiceChange, shell_quote};
 
 pub(super) fn lost_with_task(
@@ -17,11 +15,11 @@ pub(super) fn lost_with_task(
     service: &Service,
     outlook: &Outlook<'_>,
 ) -> Option<Loss> {
-    // A task that has not come up yet has only what its image has brought.
+    // A task that has not started yet has no files but those of its image.
     if task.state != TaskState::Running {
         return None;
     }
-    let site = Site::of_node(outlook.ctx.node(task.node.as_ref()?).ok()??, outlook.ctx);
+    let site = Site::of_node(outlook.node_of(task)?, outlook.ctx);
     if let Some(containers) = task_containers(&site) {
         let container = containers
             .iter()
@@ -38,7 +36,7 @@ pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> 
         return None;
     }
 
-    // Where swarm goes on creating tasks, the plan takes nothing that they would have kept.
+    // If swarm keeps creating tasks for a slot, its volumes are lost anyway. So only slots that it has given up count.
     let slots = slots(service, outlook.ctx);
     let given_up = slots
         .iter()
@@ -48,11 +46,11 @@ pub(super) fn lost_with_ended_task(service: &Service, outlook: &Outlook<'_>) -> 
         .chain(not_replaced(service, outlook.ctx))
         .find(|task| task.container.is_some() && !never_started(task))?;
 
-    let site = Site::of_node(outlook.ctx.node(task.node.as_ref()?).ok()??, outlook.ctx);
+    let site = Site::of_node(outlook.node_of(task)?, outlook.ctx);
     lost_if_declared(service, &site, outlook)
 }
 
-/// Judges by the specification and the image, where the container itself was not seen.
+/// The container was not seen, so this goes by the specification and by the volumes that the image declares.
 fn lost_if_declared(service: &Service, site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &service.name;
     let present = outlook.present_service(name)?;
@@ -60,17 +58,9 @@ fn lost_if_declared(service: &Service, site: &Site<'_>, outlook: &Outlook<'_>) -
         .updates()
         .filter(|update| update.service == *name)
         .find_map(|update| update.image_volumes.as_ref());
-    let is_mounted = |path: &String| {
-        present
-            .mounts
-            .iter()
-            .any(|mount| mount.target.trim_end_matches('/') == path.trim_end_matches('/'))
-    };
-    let has_none = declared.is_some_and(|paths| paths.iter().all(is_mounted))
-        && !present
-            .mounts
-            .iter()
-            .any(|mount| mount.kind == "volume" && mount.source.is_empty());
+    if declared.is_some_and(|paths| !gets_anonymous_volume(present, paths)) {
+        return None;
+    }
 
     let hint = if site.host.is_none() {
         ". Add --all-nodes to look there"
@@ -81,7 +71,23 @@ fn lost_if_declared(service: &Service, site: &Site<'_>, outlook: &Outlook<'_>) -
         "{name} may have files in an anonymous volume on {}, which a new task would not get{hint}",
         site.name
     );
-    (!has_none).then(|| Loss::unknown(LossKind::AnonymousVolume, name, summary))
+    Some(Loss::unknown(LossKind::AnonymousVolume, name, summary))
+}
+
+fn gets_anonymous_volume(service: &Service, image_volumes: &[String]) -> bool {
+    let targets: Vec<&str> = service
+        .mounts
+        .iter()
+        .map(|mount| mount.target.trim_end_matches('/'))
+        .collect();
+    let from_image = image_volumes
+        .iter()
+        .any(|path| !targets.contains(&path.trim_end_matches('/')));
+    let from_mount = service
+        .mounts
+        .iter()
+        .any(|mount| mount.kind == "volume" && mount.source.is_empty());
+    from_image || from_mount
 }
 
 pub(super) fn lost_with_container(
@@ -107,7 +113,7 @@ pub(super) fn lost_with_container(
     );
     let loss = Loss::new(LossKind::AnonymousVolume, service, summary);
 
-    // Replicas would all get the copy of this one.
+    // The commands would give all replicas the files of this one container, so offer them only for a single task.
     let has_replicas = container.is_global
         || outlook
             .present_service(service)
@@ -161,7 +167,7 @@ fn move_to_named_volumes(
         |node| pin_constraint(node, outlook),
     );
     options.push(ServiceChange::Constraint(constraint).flag());
-    // The paused task would keep its host ports from a new one that starts first.
+    // With start-first, the paused task would still hold the host ports that the new one needs.
     options.push(ServiceChange::StopFirst.flag());
     commands.push(format!(
         "{}  # on a manager",

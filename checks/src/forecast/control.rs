@@ -1,13 +1,12 @@
-//! Does the swarm stay in control?
+//! Predicts whether the managers keep their quorum, and whether each node comes back as a working member.
 
 use super::{
     Forecast, Impact, Loss, LossKind, Outlook, Prevention, Site, membership, pending_settings,
 };
-use swarm_facts::GapReason;
-use swarm_facts::NodeId;
 use swarm_facts::swarm::{LocalState, Node, NodeState};
+use swarm_facts::{Gap, GapReason, NodeId};
 
-/// The managers of a swarm, counted.
+/// How many managers a swarm has, and how many of them can vote.
 pub(crate) struct Votes {
     pub(crate) all: usize,
     pub(crate) reachable: usize,
@@ -21,13 +20,13 @@ impl Votes {
         };
         for node in nodes {
             votes.all += usize::from(node.manager.is_some());
-            votes.reachable += usize::from(Self::counts(node));
+            votes.reachable += usize::from(Self::can_vote(node));
         }
         votes
     }
 
     /// Whether the node is a manager that takes part in elections.
-    pub(crate) fn counts(node: &Node) -> bool {
+    pub(crate) fn can_vote(node: &Node) -> bool {
         node.manager
             .as_ref()
             .is_some_and(|manager| manager.leader || manager.reachable)
@@ -38,9 +37,9 @@ impl Votes {
     }
 }
 
-pub(super) fn whether_the_swarm_stays_in_control(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let mut losses = Vec::new();
-    for site in outlook.restarted() {
+    for site in outlook.restarted_sites() {
         losses.extend(quorum_during_restart(site, outlook));
         losses.extend(lock_after_restart(site, outlook));
     }
@@ -62,32 +61,19 @@ pub(super) fn whether_the_swarm_stays_in_control(outlook: &Outlook<'_>, forecast
     pending_settings::add_losses(outlook, forecast);
 }
 
-/// The only manager is always away during its restart, so that is no loss.
+/// A swarm with one manager is always without it during a restart, so that does not count as a loss.
 fn quorum_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &site.name;
     let nodes = match outlook.ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
-        Err(gap) => {
-            let is_silent = matches!(
-                gap.why,
-                GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
-            );
-            let remembered = site.host?.remembered_managers.listed();
-            let is_alone = remembered.is_ok_and(|managers| managers.len() <= 1);
-            let gives_them_up = outlook
-                .has(|impact| matches!(impact, Impact::ForceCluster(_) | Impact::ReplaceState));
-            let summary = format!(
-                "the other managers may need {name} for their quorum, and could not be listed"
-            );
-            return (site.is_manager() && is_silent && !is_alone && !gives_them_up)
-                .then(|| Loss::unknown(LossKind::QuorumGap, name, summary));
-        }
+        Err(gap) => return unknown_quorum(site, &gap, outlook),
     };
 
     let votes = Votes::among(&nodes.value);
-    if !Votes::counts(site.node?) || votes.all == 1 || votes.reachable > votes.needed() {
+    if !Votes::can_vote(site.node?) || votes.all == 1 || votes.reachable > votes.needed() {
         return None;
     }
+
     let summary = format!(
         "without {name}, {} of {} managers would be left, and {} are needed for the quorum",
         votes.reachable - 1,
@@ -95,6 +81,26 @@ fn quorum_during_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss>
         votes.needed()
     );
     Some(Loss::new(LossKind::QuorumGap, name, summary))
+}
+
+/// Without the node list, a manager that remembers other managers may be needed for their quorum.
+fn unknown_quorum(site: &Site<'_>, gap: &Gap, outlook: &Outlook<'_>) -> Option<Loss> {
+    let got_no_answer = matches!(
+        gap.why,
+        GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
+    );
+    let remembered = site.host?.remembered_managers.listed();
+    let is_alone = remembered.is_ok_and(|managers| managers.len() <= 1);
+    let abandons_other_managers = outlook
+        .has_impact(|impact| matches!(impact, Impact::ForceCluster(_) | Impact::ReplaceState));
+    if !site.is_manager() || !got_no_answer || is_alone || abandons_other_managers {
+        return None;
+    }
+
+    let name = &site.name;
+    let summary =
+        format!("the other managers may need {name} for their quorum, and could not be listed");
+    Some(Loss::unknown(LossKind::QuorumGap, name, summary))
 }
 
 fn quorum_without(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
@@ -105,7 +111,7 @@ fn quorum_without(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
         .filter(|node| node.manager.is_some())?;
     let votes = Votes::among(outlook.nodes.iter().filter(|node| node.id != *id));
     if votes.reachable >= votes.needed()
-        || outlook.has(|impact| matches!(impact, Impact::Promote(_)))
+        || outlook.has_impact(|impact| matches!(impact, Impact::Promote(_)))
     {
         return None;
     }
@@ -118,10 +124,12 @@ fn quorum_without(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
 }
 
 fn absent_new_manager(id: &NodeId, outlook: &Outlook<'_>) -> Option<Loss> {
-    let name = &outlook
-        .node_after(id)
-        .filter(|node| node.state != NodeState::Ready)?
-        .name;
+    let node = outlook.node_after(id)?;
+    if node.state == NodeState::Ready {
+        return None;
+    }
+
+    let name = &node.name;
     Some(Loss::unknown(
         LossKind::Membership,
         name,
@@ -136,13 +144,13 @@ fn lock_after_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
         .cluster
         .peek()
         .is_some_and(|cluster| cluster.autolock);
-    let locks = has_autolock && site.is_manager() || outlook.does(site, &Impact::Lock);
+    let locks = (has_autolock && site.is_manager()) || outlook.has_impact_on(site, &Impact::Lock);
     let info = site.host.and_then(|host| host.info.peek());
     let is_locked_already = info.is_some_and(|info| info.swarm.state == LocalState::Locked);
     if !locks
         || is_locked_already
-        || outlook.does(site, &Impact::Unlock)
-        || outlook.does(site, &Impact::Leave)
+        || outlook.has_impact_on(site, &Impact::Unlock)
+        || outlook.has_impact_on(site, &Impact::Leave)
     {
         return None;
     }

@@ -1,11 +1,10 @@
-//! Does each task come back with its data?
+//! Predicts whether each task comes back with its data.
 
 use super::anonymous_volumes;
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Pin, Prevention, Site, StrandedData};
 use swarm_facts::TaskState;
 use swarm_facts::inventory::{MountKind, TaskContainer};
-use swarm_facts::service::SpecPart;
-use swarm_facts::service::{Service, Task};
+use swarm_facts::service::{Service, SpecPart, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
@@ -15,69 +14,65 @@ use swarm_model::tasks::local_data::{LocalData, holders, holders_before_outage};
 use swarm_model::tasks::state::Phase;
 use swarm_model::tasks::task_slots::nodes_of;
 
-pub(super) fn what_loses_its_data(
-    outlook: &Outlook<'_>,
-    fates: &[Fate<'_>],
-    forecast: &mut Forecast,
-) {
+pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         for task in &fate.stopped {
-            if let Some(loss) = anonymous_volumes::lost_with_task(task, fate.service, outlook) {
-                forecast.add(loss);
-            }
+            forecast.add_all(anonymous_volumes::lost_with_task(
+                task,
+                fate.service,
+                outlook,
+            ));
         }
     }
 
-    // The managers may have given up a task that still runs, so the node's own list counts too.
-    let has_lists = outlook.ctx.snapshot.services.peek().is_some()
-        && outlook.ctx.snapshot.nodes.peek().is_some();
-    for site in outlook.emptied() {
-        for container in task_containers(site).unwrap_or_default() {
-            let unplaced = if has_lists {
-                None
-            } else {
-                data_with_unknown_placement(container, site)
-            };
-            for loss in anonymous_volumes::lost_with_container(container, site, outlook)
-                .into_iter()
-                .chain(unplaced)
-            {
-                forecast.add(loss);
-            }
-        }
-    }
+    add_container_losses(outlook, forecast);
 
-    for service in outlook.services_in_reach() {
+    for service in outlook.affected_services() {
         let fate = fates.iter().find(|fate| fate.service.id == service.id);
-        forecast
-            .notes
-            .extend(fate.and_then(|fate| stopped_stand_in(service, fate, outlook)));
-        if let Some(loss) = anonymous_volumes::lost_with_ended_task(service, outlook) {
-            forecast.add(loss);
+        if let Some(fate) = fate {
+            forecast
+                .notes
+                .extend(note_on_data_since_outage(service, fate, outlook));
         }
-        if gets_new_task(service, fate, outlook)
-            && let Some(loss) = data_left_behind(service, outlook)
-        {
-            forecast.add(loss);
+        forecast.add_all(anonymous_volumes::lost_with_ended_task(service, outlook));
+        if gets_new_task(service, fate, outlook) {
+            forecast.add_all(data_left_behind(service, outlook));
         }
     }
 
     for (_, impact) in outlook.plan {
-        let Impact::ForceCluster(stranded) = impact else {
-            continue;
-        };
-        for StrandedData {
-            service,
-            source,
-            manager,
-        } in stranded
-        {
-            let summary = format!(
-                "{service} keeps {source} on the lost manager {manager}, and starts without that data unless it is pinned there"
-            );
-            forecast.add(Loss::new(LossKind::LocalData, service, summary));
+        if let Impact::ForceCluster(stranded) = impact {
+            forecast.add_all(stranded.iter().map(data_on_lost_manager));
         }
     }
+}
+
+/// The managers may have given up a task that still runs, so the node's own list of containers counts too.
+fn add_container_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    let has_lists = outlook.ctx.snapshot.services.peek().is_some()
+        && outlook.ctx.snapshot.nodes.peek().is_some();
+    for site in outlook.emptied_sites() {
+        for container in task_containers(site).unwrap_or_default() {
+            forecast.add_all(anonymous_volumes::lost_with_container(
+                container, site, outlook,
+            ));
+            if !has_lists {
+                forecast.add_all(data_with_unknown_placement(container, site));
+            }
+        }
+    }
+}
+
+fn data_on_lost_manager(stranded: &StrandedData) -> Loss {
+    let StrandedData {
+        service,
+        source,
+        manager,
+    } = stranded;
+    let summary = format!(
+        "{service} keeps {source} on the lost manager {manager}, and starts without that data unless it is pinned there"
+    );
+    Loss::new(LossKind::LocalData, service, summary)
 }
 
 pub(super) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]> {
@@ -86,7 +81,11 @@ pub(super) fn task_containers<'a>(site: &Site<'a>) -> Option<&'a [TaskContainer]
 
 /// Whether the plan makes the scheduler choose a node for the service.
 fn gets_new_task(service: &Service, fate: Option<&Fate<'_>>, outlook: &Outlook<'_>) -> bool {
-    let Some(wanted) = outlook.after(service).replicas.filter(|wanted| *wanted > 0) else {
+    let Some(wanted) = outlook
+        .service_after(service)
+        .replicas
+        .filter(|wanted| *wanted > 0)
+    else {
         return false;
     };
     if let Some(fate) = fate {
@@ -96,21 +95,29 @@ fn gets_new_task(service: &Service, fate: Option<&Fate<'_>>, outlook: &Outlook<'
         return outlook.replaces_tasks_of(&service.name);
     }
 
-    let was_eligible = |node: &&Node| matches!(outlook.ctx.node(&node.id), Ok(Some(before)) if has_to_run(service, before));
-    let gains_node = !outlook.eligible_nodes(service).iter().all(was_eligible);
+    let gains_node = outlook
+        .eligible_nodes(service)
+        .iter()
+        .any(|node| !was_eligible(node, service, outlook));
     let lacks_task = (outlook.ctx.state_of(service).running.len() as u64) < wanted;
     let is_updated = outlook.updated.contains_key(service.name.as_str());
-    lacks_task && (gains_node || is_updated) || outlook.has(|impact| *impact == Impact::Move)
+    (lacks_task && (gains_node || is_updated))
+        || outlook.has_impact(|impact| *impact == Impact::Move)
+}
+
+fn was_eligible(node: &Node, service: &Service, outlook: &Outlook<'_>) -> bool {
+    let before = outlook.ctx.node(&node.id).ok().flatten();
+    before.is_some_and(|before| has_to_run(service, before))
 }
 
 fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &service.name;
-    let after = outlook.after(service);
+    let after = outlook.service_after(service);
     let used = LocalData::used_by(service)?;
 
     if let Some(loss) = dropped_mount(service, outlook)
         .or_else(|| copies_on_two_nodes(service, outlook))
-        .or_else(|| forgotten_home(service, outlook))
+        .or_else(|| data_on_forgotten_node(service, outlook))
     {
         return Some(loss);
     }
@@ -133,12 +140,14 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     } else {
         LocalData::kept_by(service)?
     };
+
     // While one node is away, its replica can join another one on that node's volume.
-    let may_share_node = after.placement.max_replicas != 1 && !outlook.emptied().is_empty();
+    let may_share_node = after.placement.max_replicas != 1 && !outlook.emptied_sites().is_empty();
     let may_swap_slots =
         eligible.len() > 1 && (may_share_node || data.source().contains(".Task.Slot"));
     let may_move = may_swap_slots || !eligible.iter().all(|node| is_among(node, &holders));
-    if eligible.is_empty() || !must_move && !may_move {
+    let data_is_at_risk = must_move || may_move;
+    if eligible.is_empty() || !data_is_at_risk {
         return None;
     }
 
@@ -151,14 +160,14 @@ fn data_left_behind(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
         format!("{reason}, and a new task {verb} start elsewhere without that data"),
     );
 
-    // Any update runs a job again, and a constraint holds for all replicas.
+    // A pin is no help for a job, which any update runs again, nor for several replicas, which it would all tie to one node.
     if must_move || holders.len() > 1 || after.replicas != Some(1) || service.job {
         return Some(loss);
     }
     Some(with_pin(loss, holders[0], reason, outlook))
 }
 
-/// Adds to the loss of a service that a pin to this node prevents it.
+/// Records that pinning the service to `node` prevents the loss.
 pub(super) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outlook<'_>) -> Loss {
     let service = loss.object.clone();
     let constraint = pin_constraint(node, outlook);
@@ -175,7 +184,7 @@ pub(super) fn with_pin(loss: Loss, node: &Node, reason: String, outlook: &Outloo
         .prevented_by(Prevention::Pin(pin))
 }
 
-/// A pin by ID that follows its node through a rejoin is the same pin.
+/// A node gets a new ID when it rejoins, so replacing one pin by ID with another loses nothing.
 fn loses_constraint(before: &Service, after: &Service) -> bool {
     let is_by_id = |constraint: &String| constraint.replace(' ', "").starts_with("node.id==");
     let is_kept = |old: &String| {
@@ -183,9 +192,15 @@ fn loses_constraint(before: &Service, after: &Service) -> bool {
             .placement
             .constraints
             .iter()
-            .any(|new| new == old || is_by_id(new) && is_by_id(old))
+            .any(|new| new == old || (is_by_id(new) && is_by_id(old)))
     };
     !before.placement.constraints.iter().all(is_kept)
+}
+
+/// Whether the plan removes a constraint, and leaves the scheduler a choice of nodes.
+fn is_unpinned(service: &Service, outlook: &Outlook<'_>) -> bool {
+    loses_constraint(service, outlook.service_after(service))
+        && outlook.eligible_nodes(service).len() > 1
 }
 
 pub(super) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
@@ -197,7 +212,7 @@ pub(super) fn runs_steadily(service: &Service, outlook: &Outlook<'_>) -> bool {
 fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let is_kept = outlook
-        .after(service)
+        .service_after(service)
         .mounts
         .iter()
         .any(|mount| LocalData::behind(mount) == Some(data));
@@ -205,12 +220,15 @@ fn dropped_mount(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
         task.state == TaskState::Running && task.unplaced_template == service.unplaced_template
     });
 
+    if is_kept || !has_used_it || !runs_steadily(service, outlook) {
+        return None;
+    }
+
     let summary = format!("{} would no longer mount {data}", service.name);
-    (!is_kept && has_used_it && runs_steadily(service, outlook))
-        .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
+    Some(Loss::new(LossKind::LocalData, &service.name, summary))
 }
 
-/// If the constraint that goes has moved the service, only a person knows which copy of its data counts.
+/// If the removed constraint had moved the service, only the user knows which copy of its data is the right one.
 fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let has_worked = |task: &&Task| {
@@ -220,40 +238,44 @@ fn copies_on_two_nodes(service: &Service, outlook: &Outlook<'_>) -> Option<Loss>
         outlook.ctx.tasks_of(service).filter(has_worked),
         outlook.ctx,
     );
-    let is_set_free = loses_constraint(service, outlook.after(service))
-        && outlook.eligible_nodes(service).len() > 1;
+    if !is_unpinned(service, outlook) || nodes.len() <= 1 || !runs_steadily(service, outlook) {
+        return None;
+    }
 
     let summary = format!(
         "{} has copies of {data} on {}, and a new task may start with the wrong one",
         service.name,
         join_names(&nodes)
     );
-    (is_set_free && nodes.len() > 1 && runs_steadily(service, outlook))
-        .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
+    Some(Loss::new(LossKind::LocalData, &service.name, summary))
 }
 
 /// An update has moved the service, and its crashes have pushed the last task that worked out of swarm's history.
-fn forgotten_home(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
+fn data_on_forgotten_node(service: &Service, outlook: &Outlook<'_>) -> Option<Loss> {
     let data = LocalData::kept_by(service)?;
     let was_moved = service.changed_parts.contains(&SpecPart::Placement);
-    let is_set_free = loses_constraint(service, outlook.after(service))
-        && outlook.eligible_nodes(service).len() > 1;
     let is_remembered = outlook
         .ctx
         .tasks_of(service)
         .any(|task| task.container.is_some() && task.template != service.template);
+    if !was_moved
+        || !is_unpinned(service, outlook)
+        || is_remembered
+        || runs_steadily(service, outlook)
+    {
+        return None;
+    }
 
     let summary = format!(
         "swarm no longer lists the node on which {} kept {data} before its last update, so a new task may start without that data",
         service.name
     );
-    (was_moved && is_set_free && !is_remembered && !runs_steadily(service, outlook))
-        .then(|| Loss::new(LossKind::LocalData, &service.name, summary))
+    Some(Loss::new(LossKind::LocalData, &service.name, summary))
 }
 
-/// A move brings back the workers that the outage has cut off, and their data with them.
+/// The nodes with the service's data. Moving the manager brings back the workers that the outage cut off, so theirs counts.
 fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a Node> {
-    if outlook.has(|impact| *impact == Impact::Move) {
+    if outlook.has_impact(|impact| *impact == Impact::Move) {
         let earlier = holders_before_outage(service, outlook.ctx);
         if !earlier.is_empty() {
             return earlier;
@@ -262,8 +284,12 @@ fn holders_for_plan<'a>(service: &'a Service, outlook: &Outlook<'a>) -> Vec<&'a 
     holders(service, outlook.ctx)
 }
 
-/// A sentence on the copy that swarm has started during the outage, if the plan returns to the earlier one.
-fn stopped_stand_in(service: &Service, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<String> {
+/// If the service returns to its original node, the data that it wrote elsewhere during the outage stays behind.
+fn note_on_data_since_outage(
+    service: &Service,
+    fate: &Fate<'_>,
+    outlook: &Outlook<'_>,
+) -> Option<String> {
     let data = LocalData::kept_by(service)?;
     let stand_in = *holders(service, outlook.ctx).first()?;
     let original = *holders_for_plan(service, outlook).first()?;
@@ -295,11 +321,15 @@ pub(super) fn pin_constraint(holder: &Node, outlook: &Outlook<'_>) -> String {
 }
 
 fn data_with_unknown_placement(container: &TaskContainer, site: &Site<'_>) -> Option<Loss> {
+    if container.is_global {
+        return None;
+    }
     let data = container.mounts.iter().find_map(|mount| match mount.kind {
         MountKind::Volume => Some(LocalData::Volume(&mount.source)),
         MountKind::Bind => LocalData::in_folder(&mount.source),
         MountKind::Anonymous => None,
     })?;
+
     let hint = if site.is_manager() {
         ""
     } else {
@@ -309,5 +339,5 @@ fn data_with_unknown_placement(container: &TaskContainer, site: &Site<'_>) -> Op
         "{} keeps {data} on {}, and may start elsewhere without that data unless it is pinned{hint}",
         container.service, site.name
     );
-    (!container.is_global).then(|| Loss::new(LossKind::LocalData, &container.service, summary))
+    Some(Loss::new(LossKind::LocalData, &container.service, summary))
 }

@@ -1,23 +1,13 @@
-//! Does the plan undo somebody's decision?
+//! Predicts whether a plan undoes something that an operator has chosen, or touches something that a label protects.
 
 use super::{Fate, Forecast, Impact, Loss, LossKind, Outlook, Site};
 use swarm_facts::Availability;
 use swarm_facts::inventory::{NO_AUTO_FIX_LABEL, forbids_auto_fix};
 use swarm_facts::swarm::Node;
 
-pub(super) fn whose_decision_is_undone(
-    outlook: &Outlook<'_>,
-    fates: &[Fate<'_>],
-    forecast: &mut Forecast,
-) {
-    for (before, after) in outlook
-        .ctx
-        .snapshot
-        .nodes
-        .items()
-        .iter()
-        .zip(outlook.nodes.iter())
-    {
+pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+    let nodes_before = outlook.ctx.snapshot.nodes.items();
+    for (before, after) in nodes_before.iter().zip(outlook.nodes.iter()) {
         if before.availability != Availability::Active && after.availability == Availability::Active
         {
             let summary = format!(
@@ -29,34 +19,7 @@ pub(super) fn whose_decision_is_undone(
     }
 
     for (site, impact) in outlook.plan {
-        match impact {
-            Impact::EditManagedFile { path } => {
-                let summary = format!(
-                    "{path} on {} says that a tool manages it, and that tool would undo the edit",
-                    site.name
-                );
-                forecast.add(Loss::new(LossKind::Decision, &site.name, summary));
-            }
-            Impact::WakeContainer(name) => {
-                let summary = format!(
-                    "somebody has stopped the container {name}, and dockerd would start it because of its restart policy"
-                );
-                forecast.add(
-                    Loss::new(LossKind::Decision, name, summary).avoided_by([format!(
-                        "docker update --restart unless-stopped {}",
-                        swarm_model::shell_quote(name)
-                    )]),
-                );
-            }
-            Impact::Repeat { receipt } => {
-                let summary = format!(
-                    "the same change has just failed on {} (receipt {receipt})",
-                    site.name
-                );
-                forecast.add(Loss::new(LossKind::RepeatedFailure, &site.name, summary));
-            }
-            _ => {}
-        }
+        forecast.add_all(decision_undone_by(impact, site));
     }
 
     for name in protected_nodes(outlook)
@@ -69,24 +32,53 @@ pub(super) fn whose_decision_is_undone(
     }
 }
 
+fn decision_undone_by(impact: &Impact, site: &Site<'_>) -> Option<Loss> {
+    match impact {
+        Impact::EditManagedFile { path } => {
+            let summary = format!(
+                "{path} on {} says that a tool manages it, and that tool would undo the edit",
+                site.name
+            );
+            Some(Loss::new(LossKind::Decision, &site.name, summary))
+        }
+        Impact::WakeContainer(name) => {
+            let summary = format!(
+                "somebody has stopped the container {name}, and dockerd would start it because of its restart policy"
+            );
+            let command = format!(
+                "docker update --restart unless-stopped {}",
+                swarm_model::shell_quote(name)
+            );
+            Some(Loss::new(LossKind::Decision, name, summary).avoided_by([command]))
+        }
+        Impact::Repeat { receipt } => {
+            let summary = format!(
+                "the same change has just failed on {} (receipt {receipt})",
+                site.name
+            );
+            Some(Loss::new(LossKind::RepeatedFailure, &site.name, summary))
+        }
+        _ => None,
+    }
+}
+
 /// The names of the labelled nodes whose host or entry the plan changes.
 fn protected_nodes<'a>(outlook: &Outlook<'a>) -> Vec<&'a str> {
     let mut names = Vec::new();
     for (site, impact) in outlook.plan {
         match impact {
-            // The manager that takes such a request does not change by it.
+            // These do not change the manager that carries them out.
             Impact::UpdateService(_) | Impact::Repeat { .. } => {}
             Impact::SetAvailability { node, .. }
             | Impact::LabelNode { node, .. }
             | Impact::Demote(node)
             | Impact::Promote(node)
             | Impact::RemoveNode(node) => {
-                let entry = outlook.ctx.node(node).ok().flatten();
-                names.extend(
-                    entry
-                        .filter(|node| is_protected(node))
-                        .map(|node| node.name.as_str()),
-                );
+                if let Ok(Some(node)) = outlook.ctx.node(node)
+                    && is_protected(node)
+                {
+                    names.push(node.name.as_str());
+                }
             }
             _ if site.node.is_some_and(is_protected) || has_protected_engine(site) => {
                 names.push(site.name.as_str())
@@ -104,30 +96,23 @@ fn is_protected(node: &Node) -> bool {
 /// A worker cannot read the labels of its entry, but knows those of its engine.
 fn has_protected_engine(site: &Site<'_>) -> bool {
     let Some(host) = site.host else { return false };
-    let running = host
-        .info
-        .peek()
-        .into_iter()
-        .flat_map(|info| &info.labels)
-        .map(String::as_str);
-    let in_file = host
-        .daemon_options()
-        .ok()
-        .flatten()
-        .and_then(|options| options.get("labels")?.as_array());
-    let written = in_file
-        .into_iter()
-        .flatten()
-        .filter_map(|label| label.as_str());
 
-    let pairs = running
-        .chain(written)
-        .filter_map(|label| label.split_once('='));
-    forbids_auto_fix(
-        &pairs
-            .map(|(name, value)| (name.to_owned(), value.to_owned()))
-            .collect(),
-    )
+    let mut entries: Vec<&str> = Vec::new();
+    if let Some(info) = host.info.peek() {
+        entries.extend(info.labels.iter().map(String::as_str));
+    }
+    if let Ok(Some(options)) = host.daemon_options()
+        && let Some(in_file) = options.get("labels").and_then(|labels| labels.as_array())
+    {
+        entries.extend(in_file.iter().filter_map(|label| label.as_str()));
+    }
+
+    let labels = entries
+        .iter()
+        .filter_map(|entry| entry.split_once('='))
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect();
+    forbids_auto_fix(&labels)
 }
 
 /// The names of the labelled services and containers that the plan updates or stops.
@@ -143,24 +128,17 @@ fn protected_workloads<'a>(outlook: &Outlook<'a>, fates: &[Fate<'a>]) -> Vec<&'a
     }
 
     for inventory in outlook
-        .emptied()
+        .emptied_sites()
         .iter()
         .filter_map(|site| site.host?.inventory.peek())
     {
-        names.extend(
-            inventory
-                .tasks
-                .iter()
-                .filter(|task| task.forbids_auto_fix)
-                .map(|task| task.service.as_str()),
-        );
-        names.extend(
-            inventory
-                .plain
-                .iter()
-                .filter(|plain| plain.forbids_auto_fix)
-                .map(|plain| plain.name.as_str()),
-        );
+        let tasks = inventory.tasks.iter().filter(|task| task.forbids_auto_fix);
+        names.extend(tasks.map(|task| task.service.as_str()));
+        let containers = inventory
+            .plain
+            .iter()
+            .filter(|plain| plain.forbids_auto_fix);
+        names.extend(containers.map(|plain| plain.name.as_str()));
     }
     names
 }

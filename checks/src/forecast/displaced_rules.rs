@@ -1,4 +1,4 @@
-//! The firewall rules that a start of dockerd removes or overtakes. It respects only those in DOCKER-USER.
+//! When dockerd starts, it deletes or bypasses the firewall rules that guard containers, unless they are in DOCKER-USER.
 //!
 //! Source: moby `daemon/libnetwork/drivers/bridge/internal/iptabler/iptabler.go`; Docker docs "Docker with iptables".
 
@@ -49,9 +49,9 @@ fn displaced_rules(chain: &Chain) -> &[Rule] {
         }
         name if name.starts_with("DOCKER") => &chain.rules,
         "FORWARD" => {
-            // The jump to DOCKER-USER accepts nothing, so a rule right behind it works too.
+            // The jump to DOCKER-USER accepts nothing, so a rule right after it is in effect too.
             let first_of_engine = chain.rules.iter().position(|rule| {
-                matches!(verdict(rule), Some(Verdict::Jump(to)) if to.starts_with("DOCKER") && to != "DOCKER-USER")
+                jump_target(rule).is_some_and(|to| to.starts_with("DOCKER") && to != "DOCKER-USER")
             });
             &chain.rules[..first_of_engine.unwrap_or(chain.rules.len())]
         }
@@ -75,17 +75,24 @@ fn is_guard(table: &Table, chain: &Chain, rule: &Rule) -> bool {
         || !named_in::<IpAddr>(table, rule, &Field::Source).is_empty()
         || !named_in::<IpAddr>(table, rule, &Field::Destination).is_empty();
 
-    // The engine's own drops name only interfaces, and never stand above its jumps.
+    // The engine's own drop rules name only interfaces, and never come before its jumps. Any other rule is the user's.
     let is_above_engine =
         chain.name == "FORWARD" && displaced_rules(chain).len() < chain.rules.len();
-    let is_selective =
-        names_port_or_address || is_above_engine && !conditions(table, rule).0.is_empty();
+    let has_conditions = !conditions(table, rule).0.is_empty();
+    let is_selective = names_port_or_address || (is_above_engine && has_conditions);
 
-    let hands_on = matches!(verdict(rule), Some(Verdict::Jump(to)) if !to.starts_with("DOCKER"));
-    turns_away(table, rule) && is_selective || hands_on && names_port_or_address
+    let jumps_to_user_chain = jump_target(rule).is_some_and(|to| !to.starts_with("DOCKER"));
+    (turns_away(table, rule) && is_selective) || (jumps_to_user_chain && names_port_or_address)
 }
 
-fn verdict(rule: &Rule) -> Option<&Verdict> {
+fn jump_target(rule: &Rule) -> Option<&str> {
+    match verdict_of(rule)? {
+        Verdict::Jump(chain) => Some(chain),
+        _ => None,
+    }
+}
+
+fn verdict_of(rule: &Rule) -> Option<&Verdict> {
     rule.exprs.iter().find_map(|expr| match expr {
         Expr::Verdict { verdict } => Some(verdict),
         _ => None,

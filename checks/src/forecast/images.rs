@@ -1,4 +1,4 @@
-//! Which nodes can start a task from an image, by the tasks that they were given.
+//! Infers from earlier tasks which nodes have an image.
 
 use std::collections::HashMap;
 use swarm_facts::NodeId;
@@ -24,7 +24,7 @@ impl<'a> Images<'a> {
         Self(newest)
     }
 
-    /// Whether the node is known to have the image, or a registry is.
+    /// Whether the node is known to have the image, or can pull it from a registry.
     pub(super) fn is_available(&self, image: &str, node: &NodeId) -> bool {
         match self.0.get(&(image, node)) {
             Some(task) => task.container.is_some(),

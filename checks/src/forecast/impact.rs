@@ -6,12 +6,12 @@ use swarm_facts::swarm::Node;
 use swarm_facts::{Host, NodeId, NodeName, only};
 use swarm_model::CheckContext;
 
-/// One effect of an operation. It is data, so that the node which plans can send it to the node which decides.
+/// One effect of an operation. It can be serialized, because one node may make the plan and another decide on it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Impact {
     /// A change of the host that stops nothing and changes no filter, such as loading a module.
     Configure,
-    /// A file is edited whose header says that a tool writes it.
+    /// The operation edits a file whose header says that a tool manages it.
     EditManagedFile { path: String },
     /// daemon.json gets this text.
     WriteDaemonJson(String),
@@ -27,7 +27,7 @@ pub enum Impact {
     RestartEngine,
     /// The host boots, so dockerd starts only if its unit is enabled.
     Boot,
-    /// The key of this manager is encrypted, so a restart locks it. Its disk shows that without a leader.
+    /// This manager's key is encrypted on disk, so a restart locks it. That can be seen even if the swarm has no leader.
     Lock,
     /// The manager is unlocked, with a key that is known to be right.
     Unlock,
@@ -65,13 +65,13 @@ pub enum Impact {
     Join { availability: String },
     /// The new entry of the node gets the labels and the pins of the old one.
     HandOver,
-    /// The node becomes the only manager. The data is on the managers that are given up.
+    /// The node becomes the only manager. The list names the data that stays on the abandoned managers.
     ForceCluster(Vec<StrandedData>),
     /// A saved swarm state takes the place of the present one.
     ReplaceState,
     /// The only manager moves to another address, and its workers follow.
     Move,
-    /// The change of this receipt, which has failed, is made again.
+    /// The operation repeats a change that has failed, as this receipt records.
     Repeat { receipt: String },
     /// The effect is not known, for this reason.
     Unknown(String),
@@ -99,7 +99,7 @@ pub struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    /// The examined host with this name, or else the only such node.
+    /// Looks up a host and its node entry by name. An ambiguous name matches nothing.
     pub fn named(name: &NodeName, ctx: &CheckContext<'a>) -> Self {
         let host = only(ctx.snapshot.hosts.iter().filter(|host| host.name == *name));
         let mut nodes = ctx.snapshot.nodes.items().iter();

@@ -7,13 +7,12 @@ use swarm_model::{Finding, Repair};
 /// Something that a change loses, or may lose.
 #[derive(Clone, Debug)]
 pub struct Loss {
-    /// What kind of thing is lost.
     pub kind: LossKind,
     /// The name of the service, container or node that it happens to.
     pub object: String,
     /// A sentence without its full stop.
     pub summary: String,
-    /// Whether the facts leave open if it happens.
+    /// Whether the facts are not enough to be sure that it happens.
     pub is_unknown: bool,
     /// Commands that avoid it, for the user to run first.
     pub commands: Vec<String>,
@@ -23,7 +22,6 @@ pub struct Loss {
     pub finding: Option<Box<Finding>>,
 }
 
-/// The kinds of losses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossKind {
     /// Swarm does not replace a task.
@@ -122,12 +120,12 @@ impl Loss {
         }
     }
 
-    /// Whether nobody can want it, so that no confirmation accepts it.
+    /// Whether the loss is so severe that no confirmation can accept it.
     pub fn is_fatal(&self) -> bool {
         !self.is_unknown && matches!(self.kind, LossKind::EngineStaysDown | LossKind::Quorum)
     }
 
-    /// Whether it only restrains a run that nobody watches.
+    /// Whether the loss stops only an unattended fix.
     pub fn matters_only_unattended(&self) -> bool {
         matches!(self.kind, LossKind::Forbidden | LossKind::RepeatedFailure)
     }

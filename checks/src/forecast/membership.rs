@@ -1,4 +1,4 @@
-//! What is tied to the entry of a node: its vote, its labels, and the constraints that name its ID.
+//! Predicts what a node loses with its entry in the node list: its vote, its labels, and the constraints that name its ID.
 
 use super::{Impact, Loss, LossKind, Outlook, Prevention, Site, Votes};
 use swarm_facts::NodeId;
@@ -18,87 +18,90 @@ pub(super) fn lost_by_leaving(site: &Site<'_>, outlook: &Outlook<'_>) -> Vec<Los
         return vec![Loss::unknown(LossKind::Membership, name, summary)];
     };
 
-    let is_demoted = outlook.has(|impact| *impact == Impact::Demote(node.id.clone()));
+    let is_demoted = outlook.has_impact(|impact| *impact == Impact::Demote(node.id.clone()));
     if node.manager.is_some() && !is_demoted {
-        return vec![match Votes::among(outlook.nodes.iter()).all {
-            1 => Loss::new(
-                LossKind::Swarm,
-                name,
-                format!(
-                    "{name} is the only manager, so the swarm would end with all its services, secrets and configs"
-                ),
-            ),
-            all => Loss::new(
-                LossKind::Quorum,
-                name,
-                format!(
-                    "{name} is one of {all} managers, and its vote would be missed: demote it on another manager first"
-                ),
-            ),
-        }];
+        return vec![lost_vote(site, outlook)];
     }
 
-    if outlook.does(site, &Impact::HandOver) {
+    if outlook.has_impact_on(site, &Impact::HandOver) {
         Vec::new()
     } else {
         lost_with_entry(&node.id, outlook)
     }
 }
 
+fn lost_vote(site: &Site<'_>, outlook: &Outlook<'_>) -> Loss {
+    let name = &site.name;
+    let all = Votes::among(outlook.nodes.iter()).all;
+    if all == 1 {
+        let summary = format!(
+            "{name} is the only manager, so the swarm would end with all its services, secrets and configs"
+        );
+        return Loss::new(LossKind::Swarm, name, summary);
+    }
+
+    let summary = format!(
+        "{name} is one of {all} managers, and its vote would be missed: demote it on another manager first"
+    );
+    Loss::new(LossKind::Quorum, name, summary)
+}
+
 pub(super) fn lost_with_entry(id: &NodeId, outlook: &Outlook<'_>) -> Vec<Loss> {
     let Ok(Some(old)) = outlook.ctx.node(id) else {
         return Vec::new();
     };
-    let heir = successor(old, outlook.ctx).and_then(|node| outlook.node_after(&node.id));
+    let new_entry = successor(old, outlook.ctx).and_then(|node| outlook.node_after(&node.id));
 
     let mut losses = Vec::new();
     for (label, value) in &old.labels {
-        let loss = Loss::new(
-            LossKind::Membership,
-            &old.name,
-            format!("{} would lose its label {label}={value}", old.name),
-        );
-        match heir {
-            Some(heir) if heir.labels.contains_key(label) => {}
-            Some(heir) => {
-                let command = format!(
-                    "docker node update --label-add {} {}",
-                    shell_quote(&format!("{label}={value}")),
-                    shell_quote(heir.id.as_str())
-                );
-                let copy = Repair::LabelNode {
-                    node: heir.id.to_string(),
-                    label: label.clone(),
-                    value: value.clone(),
-                };
-                losses.push(
-                    loss.avoided_by([command])
-                        .prevented_by(Prevention::Repair(copy)),
-                );
-            }
-            None => losses.push(loss),
+        let is_copied = new_entry.is_some_and(|new_entry| new_entry.labels.contains_key(label));
+        if !is_copied {
+            losses.push(lost_label(label, value, old, new_entry));
         }
     }
 
     for service in outlook.ctx.known_services() {
-        if let Some(constraint) = constraint_on_id(outlook.after(service), old) {
-            losses.push(stale_constraint(&service.name, constraint, old, heir));
+        if let Some(constraint) = constraint_on_id(outlook.service_after(service), old) {
+            losses.push(stale_constraint(&service.name, constraint, old, new_entry));
         }
     }
     losses
 }
 
-fn stale_constraint(service: &str, constraint: &str, old: &Node, heir: Option<&Node>) -> Loss {
+fn lost_label(label: &str, value: &str, old: &Node, new_entry: Option<&Node>) -> Loss {
+    let summary = format!("{} would lose its label {label}={value}", old.name);
+    let loss = Loss::new(LossKind::Membership, &old.name, summary);
+    let Some(new_entry) = new_entry else {
+        return loss;
+    };
+
+    let command = format!(
+        "docker node update --label-add {} {}",
+        shell_quote(&format!("{label}={value}")),
+        shell_quote(new_entry.id.as_str())
+    );
+    let copy = Repair::LabelNode {
+        node: new_entry.id.to_string(),
+        label: label.to_owned(),
+        value: value.to_owned(),
+    };
+    loss.avoided_by([command])
+        .prevented_by(Prevention::Repair(copy))
+}
+
+fn stale_constraint(service: &str, constraint: &str, old: &Node, new_entry: Option<&Node>) -> Loss {
     let summary = format!(
         "the constraint {constraint} of {service} would no longer mean {}",
         old.name
     );
     let loss = Loss::new(LossKind::Membership, service, summary);
-    let Some(heir) = heir else { return loss };
+    let Some(new_entry) = new_entry else {
+        return loss;
+    };
 
     let changes = vec![
         ServiceChange::ConstraintGone(constraint.to_owned()),
-        ServiceChange::Constraint(constraint.replace(old.id.as_str(), heir.id.as_str())),
+        ServiceChange::Constraint(constraint.replace(old.id.as_str(), new_entry.id.as_str())),
     ];
     let options: Vec<String> = changes.iter().map(ServiceChange::flag).collect();
     loss.avoided_by([update_command(options.join(" "), service)])
@@ -108,12 +111,12 @@ fn stale_constraint(service: &str, constraint: &str, old: &Node, heir: Option<&N
         }))
 }
 
-/// A sentence for each service whose constraint names a worker that a move gives a new ID.
+/// Moving the manager gives each worker a new ID. Returns a note for each constraint that names an old one.
 pub(super) fn pins_to_rewrite(outlook: &Outlook<'_>) -> Vec<String> {
     let mut notes = Vec::new();
     for worker in outlook.nodes.iter().filter(|node| node.manager.is_none()) {
         for service in outlook.ctx.known_services() {
-            if let Some(constraint) = constraint_on_id(outlook.after(service), worker) {
+            if let Some(constraint) = constraint_on_id(outlook.service_after(service), worker) {
                 notes.push(format!(
                     "{} gets a new ID, so {constraint} of {} has to be rewritten. The fix does that if it reaches the worker over ssh.",
                     worker.name, service.name

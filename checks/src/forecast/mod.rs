@@ -1,8 +1,16 @@
 //! What a change will cost, worked out from the facts before anything is changed.
 //!
 //! A plan states its [`Impact`]s. [`Forecast::new`] applies them to a copy of the nodes and services,
-//! and asks six questions, each in a module of its own. `--fix`, `undo`, `preflight` and the
-//! [printed remedies](printed) all get their answers here.
+//! and asks six questions, each in its own module:
+//!
+//! - `data`: does each task come back with its data?
+//! - `workloads`: what stops, and does it come back?
+//! - `control`: do the managers keep their quorum?
+//! - `packets`: does a firewall let more pass?
+//! - `decisions`: is an operator's choice undone?
+//! - `soundness`: do the new settings have an error?
+//!
+//! `--fix`, `undo`, `preflight` and the [printed remedies](printed) all get their answers here.
 
 mod anonymous_volumes;
 mod control;
@@ -38,7 +46,7 @@ use unread::Unread;
 
 use swarm_model::CheckContext;
 
-/// The answers to the six questions. Without a loss, each of them is "nothing is lost".
+/// The cost of a plan. If there are no losses, each question was answered and nothing is lost.
 #[derive(Clone, Debug, Default)]
 pub struct Forecast {
     /// What the plan loses, and what could not be found out.
@@ -54,12 +62,12 @@ impl Forecast {
         let fates = fates(&outlook);
 
         let mut forecast = Self::default();
-        data::what_loses_its_data(&outlook, &fates, &mut forecast);
-        workloads::what_stays_down(&outlook, &fates, &mut forecast);
-        control::whether_the_swarm_stays_in_control(&outlook, &mut forecast);
-        packets::which_packets_pass(&outlook, &mut forecast);
-        decisions::whose_decision_is_undone(&outlook, &fates, &mut forecast);
-        soundness::whether_the_result_is_sound(&outlook, &mut forecast);
+        data::add_losses(&outlook, &fates, &mut forecast);
+        workloads::add_losses(&outlook, &fates, &mut forecast);
+        control::add_losses(&outlook, &mut forecast);
+        packets::add_losses(&outlook, &mut forecast);
+        decisions::add_losses(&outlook, &fates, &mut forecast);
+        soundness::add_losses(&outlook, &mut forecast);
         forecast
     }
 
@@ -71,7 +79,7 @@ impl Forecast {
     }
 
     /// Whether a pin of this service would prevent one of the losses.
-    fn pins(&self, service: &str) -> bool {
+    fn suggests_pin_for(&self, service: &str) -> bool {
         self.losses.iter().any(
             |loss| matches!(&loss.prevention, Some(Prevention::Pin(pin)) if pin.service == service),
         )
@@ -80,6 +88,12 @@ impl Forecast {
     fn add(&mut self, loss: Loss) {
         if !self.names(&loss) {
             self.losses.push(loss);
+        }
+    }
+
+    fn add_all(&mut self, losses: impl IntoIterator<Item = Loss>) {
+        for loss in losses {
+            self.add(loss);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Names that would lead to another service once a service joins a further network.
+//! Predicts whether a name becomes ambiguous when a service joins another network.
 
 use super::{Loss, LossKind, Outlook};
 use swarm_facts::service::Service;
@@ -32,10 +32,11 @@ pub(super) fn ambiguous_name(
     for (name, newcomer) in names_on(&new, before, outlook) {
         let Some((_, meant)) = known
             .iter()
-            .find(|(own, server)| *own == name && *server != newcomer)
+            .find(|(known_name, server)| *known_name == name && *server != newcomer)
         else {
             continue;
         };
+
         let summary = format!(
             "with {} on {}, the name {name} would mean both {meant} and {newcomer}",
             before.name,

@@ -1,14 +1,15 @@
-//! Whether a new task would start as the running one did. That one may have outlived its image, its folder or its version.
+//! Predicts whether a new task would start like the running one, whose image, folder or version may be gone by now.
 
 use super::data::runs_steadily;
 use super::{Fate, Forecast, Loss, LossKind, Outlook, Site, Unread};
 use std::path::Path;
+use swarm_facts::container::{Attachment, Container};
 use swarm_facts::inventory::{DataMount, ImageState, MountKind, TaskContainer};
-use swarm_facts::service::Task;
+use swarm_facts::service::{Service, Task};
 use swarm_facts::{Host, TaskState, UpdateState};
 use swarm_model::networks::gateway_bridge::GATEWAY;
 
-/// Nobody renames what is below these.
+/// Paths that are assumed to exist on every node, and never to be renamed.
 const SYSTEM_PATHS: [&str; 9] = [
     "/dev",
     "/etc/localtime",
@@ -23,53 +24,57 @@ const SYSTEM_PATHS: [&str; 9] = [
 
 pub(super) fn add_obstacles(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
-        if let Some(loss) = unfinished_update(fate, outlook) {
-            forecast.add(loss);
-        }
+        forecast.add_all(unfinished_update(fate, outlook));
+        forecast.add_all(
+            fate.stopped
+                .iter()
+                .find_map(|task| unseen_folder(task, fate, outlook)),
+        );
 
         let name = &fate.service.name;
-        for task in &fate.stopped {
-            if let Some(loss) = unseen_folder(task, fate, outlook) {
-                forecast.add(loss);
-                break;
-            }
-        }
         for task in &fate.stopped {
             let answer = network_added_by_hand(task, fate, outlook);
             let doubt =
                 format!("a new task of {name} may lack a network that was connected by hand");
-            forecast.answer(answer, LossKind::Decision, name, &doubt);
+            forecast.add_or_doubt(answer, LossKind::Decision, name, &doubt);
         }
     }
 
     for host in &outlook.ctx.snapshot.hosts {
-        // Without an inventory, the other questions already count the containers as unknown.
+        // Without an inventory, the other parts of the forecast already report the containers as unknown.
         let Some(inventory) = host.inventory.peek() else {
             continue;
         };
-        let is_emptied = outlook.emptied().iter().any(|site| site.name == host.name);
+        let is_emptied = outlook
+            .emptied_sites()
+            .iter()
+            .any(|site| site.name == host.name);
 
         for container in &inventory.tasks {
-            let name = &container.service;
-            if !is_emptied && !outlook.replaces_tasks_of(name) {
-                continue;
+            if is_emptied || outlook.replaces_tasks_of(&container.service) {
+                add_container_changes(container, host, outlook, forecast);
             }
-
-            let change = match change_since_start(container, outlook) {
-                Some(change) => Ok(Some(change)),
-                None => replaced_file(container, host),
-            };
-            let subject = format!("a new task of {name} on {}", host.name);
-            let as_loss = |change| Loss::new(LossKind::Start, name, format!("{subject} {change}"));
-            let doubt = format!("{subject} may get a newer version of a mounted file");
-            forecast.answer(
-                change.map(|change| change.map(as_loss)),
-                LossKind::Start,
-                name,
-                &doubt,
-            );
         }
     }
+}
+
+fn add_container_changes(
+    container: &TaskContainer,
+    host: &Host,
+    outlook: &Outlook<'_>,
+    forecast: &mut Forecast,
+) {
+    let change = match change_since_start(container, outlook) {
+        Some(change) => Ok(Some(change)),
+        None => replaced_file(container, host),
+    };
+
+    let name = &container.service;
+    let subject = format!("a new task of {name} on {}", host.name);
+    let as_loss = |change| Loss::new(LossKind::Start, name, format!("{subject} {change}"));
+    let answer = change.map(|change| change.map(as_loss));
+    let doubt = format!("{subject} may get a newer version of a mounted file");
+    forecast.add_or_doubt(answer, LossKind::Start, name, &doubt);
 }
 
 /// Swarm replaces a task of the old version with one of the new version, which has not worked so far.
@@ -88,18 +93,20 @@ fn unfinished_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let stops_old_version = fate.stopped.iter().any(|task| {
         task.state == TaskState::Running && task.unplaced_template != present.unplaced_template
     });
+    if !is_unfinished || !stops_old_version || outlook.replaces_tasks_of(name) {
+        return None;
+    }
 
     let summary = format!(
         "the last update of {name} has not finished, and a task of the earlier version would stop for good"
     );
-    (is_unfinished && stops_old_version && !outlook.replaces_tasks_of(name))
-        .then(|| Loss::new(LossKind::Start, name, summary))
+    Some(Loss::new(LossKind::Start, name, summary))
 }
 
 /// A running task keeps a folder that was renamed or deleted, and only its own node shows that.
 fn unseen_folder(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let name = &fate.service.name;
-    let node = outlook.ctx.node(task.node.as_ref()?).ok()??;
+    let node = outlook.node_of(task)?;
     let is_examined = Site::of_node(node, outlook.ctx).host.is_some();
     if is_examined
         || task.state != TaskState::Running
@@ -109,7 +116,7 @@ fn unseen_folder(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<
     }
 
     let mut mounts = fate.service.mounts.iter();
-    let mount = mounts.find(|mount| mount.kind == "bind" && !is_of_system(&mount.source))?;
+    let mount = mounts.find(|mount| mount.kind == "bind" && !is_system_path(&mount.source))?;
 
     let summary = format!(
         "a new task of {name} starts only if {} still exists on {}. Add --all-nodes to look there",
@@ -118,7 +125,7 @@ fn unseen_folder(task: &Task, fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<
     Some(Loss::unknown(LossKind::Start, name, summary))
 }
 
-fn is_of_system(path: &str) -> bool {
+fn is_system_path(path: &str) -> bool {
     let is_below = |folder| Path::new(path).starts_with(folder);
     path == "/" || SYSTEM_PATHS.iter().any(is_below)
 }
@@ -138,7 +145,7 @@ fn network_added_by_hand(
         return Ok(None);
     }
 
-    // The manual states as a limit that only the containers of examined nodes count.
+    // Only the containers of examined nodes count. The manual states this limit.
     let node = outlook.ctx.node(node_id)?;
     let Some(host) = node.and_then(|node| Site::of_node(node, outlook.ctx).host) else {
         return Ok(None);
@@ -150,31 +157,7 @@ fn network_added_by_hand(
         return Ok(None);
     };
 
-    let networks = host.networks.get()?;
-    let added = container.attachments.iter().find(|attachment| {
-        let is_named = |network: &String| {
-            *network == attachment.name || network == attachment.network.as_str()
-        };
-        let is_automatic = ["bridge", "host", "none", GATEWAY].contains(&attachment.name.as_str())
-            || networks
-                .iter()
-                .any(|network| network.ingress && network.id == attachment.network);
-        // A local network has another ID on each node than in the service.
-        let is_overlay = networks
-            .iter()
-            .any(|network| network.id == attachment.network && network.driver == "overlay");
-        let may_be_of_service =
-            !is_overlay && container.attachments.len() <= present.networks.len();
-
-        !is_automatic
-            && !may_be_of_service
-            && !present
-                .networks
-                .iter()
-                .chain(&fate.service.networks)
-                .any(is_named)
-    });
-    let Some(added) = added else {
+    let Some(added) = find_extra_attachment(container, present, fate.service, host)? else {
         return Ok(None);
     };
 
@@ -185,10 +168,41 @@ fn network_added_by_hand(
     Ok(Some(Loss::new(LossKind::Decision, name, summary)))
 }
 
+/// Finds a network of the container that its service has neither before nor after the plan.
+fn find_extra_attachment<'a>(
+    container: &'a Container,
+    before: &Service,
+    after: &Service,
+    host: &Host,
+) -> Result<Option<&'a Attachment>, Unread> {
+    let networks = host.networks.get()?;
+    for attachment in &container.attachments {
+        let network = networks
+            .iter()
+            .find(|network| network.id == attachment.network);
+        let is_automatic = ["bridge", "host", "none", GATEWAY].contains(&attachment.name.as_str())
+            || network.is_some_and(|network| network.ingress);
+        let is_specified = before
+            .networks
+            .iter()
+            .chain(&after.networks)
+            .any(|wanted| *wanted == attachment.name || wanted == attachment.network.as_str());
+
+        // A local network has a different ID on the node than in the service, so only the count can show an extra one.
+        let is_overlay = network.is_some_and(|network| network.driver == "overlay");
+        let may_be_specified = !is_overlay && container.attachments.len() <= before.networks.len();
+
+        if !is_automatic && !is_specified && !may_be_specified {
+            return Ok(Some(attachment));
+        }
+    }
+    Ok(None)
+}
+
 /// A container keeps the old content of a mounted file that an editor has replaced.
 fn replaced_file(container: &TaskContainer, host: &Host) -> Result<Option<String>, Unread> {
     let is_users_path =
-        |mount: &DataMount| mount.kind == MountKind::Bind && !is_of_system(&mount.source);
+        |mount: &DataMount| mount.kind == MountKind::Bind && !is_system_path(&mount.source);
     if !container.mounts.iter().any(is_users_path) {
         return Ok(None);
     }
@@ -203,28 +217,34 @@ fn replaced_file(container: &TaskContainer, host: &Host) -> Result<Option<String
 /// What would differ for the next container, unless the plan changes that very setting.
 fn change_since_start(container: &TaskContainer, outlook: &Outlook<'_>) -> Option<String> {
     let before = outlook.present_service(&container.service);
-    let after = before.map(|service| outlook.after(service));
+    let after = before.map(|service| outlook.service_after(service));
 
-    let is_still_mounted = |source: &&String| {
-        after.is_none_or(|service| {
-            service
-                .mounts
-                .iter()
-                .any(|mount| mount.source.trim_end_matches('/') == source.trim_end_matches('/'))
-        })
-    };
-    if let Some(source) = container.missing_sources.iter().find(is_still_mounted) {
+    let mut missing = container.missing_sources.iter();
+    if let Some(source) =
+        missing.find(|source| after.is_none_or(|service| mounts_source(service, source)))
+    {
         return Some(format!(
             "could not start, because {source} no longer exists"
         ));
     }
 
+    let gets_other_image =
+        before.map(|service| &service.image) != after.map(|service| &service.image);
+    if gets_other_image {
+        return None;
+    }
     match container.image {
-        _ if before.map(|service| &service.image) != after.map(|service| &service.image) => None,
         ImageState::Same => None,
         ImageState::Replaced => Some("would run another image, because its tag has moved".into()),
         ImageState::Removed => {
             Some("may not start, because the tag of its image was removed there".into())
         }
     }
+}
+
+fn mounts_source(service: &Service, source: &str) -> bool {
+    service
+        .mounts
+        .iter()
+        .any(|mount| mount.source.trim_end_matches('/') == source.trim_end_matches('/'))
 }

@@ -22,7 +22,7 @@ pub(crate) struct Outlook<'a> {
 /// Why a task stops.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stop {
-    /// Its service is updated. The restart policy has no say in that.
+    /// Its service is updated. The restart policy does not apply then.
     Update,
     /// Its node no longer takes it.
     Eviction,
@@ -45,12 +45,11 @@ impl<'a> Outlook<'a> {
     }
 
     fn apply(&mut self, site: &Site<'_>, impact: &'a Impact) {
-        let own = site.node.map(|node| &node.id);
+        let site_id = site.node.map(|node| &node.id);
         match impact {
             Impact::UpdateService(update) => {
-                let present = self.present_service(&update.service);
-                if let Some(after) =
-                    present.and_then(|service| update.applied_to(self.after(service)))
+                if let Some(present) = self.present_service(&update.service)
+                    && let Some(after) = update.applied_to(self.service_after(present))
                 {
                     self.updated.insert(&update.service, after);
                 }
@@ -59,18 +58,21 @@ impl<'a> Outlook<'a> {
                 self.edit_node(Some(node), |node| node.availability = to.clone().into())
             }
             Impact::LabelNode { node, label, value } => self.edit_node(Some(node), |node| {
-                node.labels.remove(label);
-                node.labels
-                    .extend(value.clone().map(|value| (label.clone(), value)));
+                match value {
+                    Some(value) => node.labels.insert(label.clone(), value.clone()),
+                    None => node.labels.remove(label),
+                };
             }),
             Impact::Demote(node) => self.edit_node(Some(node), |node| node.wants_manager = false),
             Impact::Promote(node) => self.edit_node(Some(node), |node| node.wants_manager = true),
-            Impact::RemoveNode(node) if !self.has(|other| matches!(other, Impact::Join { .. })) => {
+            Impact::RemoveNode(node)
+                if !self.has_impact(|other| matches!(other, Impact::Join { .. })) =>
+            {
                 self.edit_node(Some(node), |node| node.state = NodeState::Down);
             }
-            Impact::Leave => self.edit_node(own, |node| node.state = NodeState::Down),
-            Impact::RestartEngine => self.edit_node(own, |node| node.state = NodeState::Ready),
-            Impact::Join { availability } => self.edit_node(own, |node| {
+            Impact::Leave => self.edit_node(site_id, |node| node.state = NodeState::Down),
+            Impact::RestartEngine => self.edit_node(site_id, |node| node.state = NodeState::Ready),
+            Impact::Join { availability } => self.edit_node(site_id, |node| {
                 node.state = NodeState::Ready;
                 node.availability = availability.clone().into();
                 node.wants_manager = site.is_manager();
@@ -116,7 +118,7 @@ impl<'a> Outlook<'a> {
         }
     }
 
-    pub(super) fn has(&self, is_wanted: impl Fn(&Impact) -> bool) -> bool {
+    pub(super) fn has_impact(&self, is_wanted: impl Fn(&Impact) -> bool) -> bool {
         self.plan.iter().any(|(_, impact)| is_wanted(impact))
     }
 
@@ -127,7 +129,7 @@ impl<'a> Outlook<'a> {
             .map(|(_, impact)| impact)
     }
 
-    pub(super) fn does(&self, site: &Site<'_>, wanted: &Impact) -> bool {
+    pub(super) fn has_impact_on(&self, site: &Site<'_>, wanted: &Impact) -> bool {
         self.impacts_on(site).any(|impact| impact == wanted)
     }
 
@@ -143,14 +145,14 @@ impl<'a> Outlook<'a> {
     }
 
     /// The machines on which a running dockerd is restarted.
-    pub(super) fn restarted(&self) -> Vec<&'a Site<'a>> {
+    pub(super) fn restarted_sites(&self) -> Vec<&'a Site<'a>> {
         let mut sites = self.sites_with(|impact| *impact == Impact::RestartEngine);
         sites.retain(|site| !site.is_engine_down());
         sites
     }
 
     /// The machines on which all tasks stop.
-    pub(super) fn emptied(&self) -> Vec<&'a Site<'a>> {
+    pub(super) fn emptied_sites(&self) -> Vec<&'a Site<'a>> {
         let mut sites = self.sites_with(|impact| {
             matches!(
                 impact,
@@ -180,8 +182,13 @@ impl<'a> Outlook<'a> {
             .find(|service| service.name == name)
     }
 
-    pub(super) fn after<'s>(&'s self, service: &'s Service) -> &'s Service {
+    pub(super) fn service_after<'s>(&'s self, service: &'s Service) -> &'s Service {
         self.updated.get(service.name.as_str()).unwrap_or(service)
+    }
+
+    /// The node of a task, as it is before the plan.
+    pub(super) fn node_of(&self, task: &Task) -> Option<&'a Node> {
+        self.ctx.node(task.node.as_ref()?).ok()?
     }
 
     pub(super) fn node_after(&self, id: &NodeId) -> Option<&Node> {
@@ -189,7 +196,8 @@ impl<'a> Outlook<'a> {
     }
 
     /// The present services whose tasks the plan may stop or start.
-    pub(super) fn services_in_reach(&self) -> impl Iterator<Item = &'a Service> {
+    pub(super) fn affected_services(&self) -> impl Iterator<Item = &'a Service> {
+        // The node list is copied only when the plan edits it.
         let changes_nodes = matches!(self.nodes, Cow::Owned(_));
         self.ctx.known_services().iter().filter(move |service| {
             changes_nodes || self.updated.contains_key(service.name.as_str())
@@ -200,7 +208,7 @@ impl<'a> Outlook<'a> {
     pub(super) fn eligible_nodes(&self, service: &Service) -> Vec<&Node> {
         self.nodes
             .iter()
-            .filter(|node| has_to_run(self.after(service), node))
+            .filter(|node| has_to_run(self.service_after(service), node))
             .collect()
     }
 
@@ -209,7 +217,7 @@ impl<'a> Outlook<'a> {
         let id = task.node.as_ref()?;
         let before = self.ctx.node(id).ok()??;
         let after = self.node_after(id)?;
-        let still_fits = satisfies(&self.after(service).placement.constraints, after);
+        let still_fits = satisfies(&self.service_after(service).placement.constraints, after);
 
         // Any update resumes one that was paused, and so replaces the tasks of older versions.
         let is_outdated = task.unplaced_template != service.unplaced_template;
@@ -222,12 +230,13 @@ impl<'a> Outlook<'a> {
         let keeps_tasks =
             |node: &Node| node.availability != Availability::Drain && node.state != NodeState::Down;
         let was_kept = keeps_tasks(before) && satisfies(&service.placement.constraints, before);
-        if after != before && was_kept && !(keeps_tasks(after) && still_fits) {
+        let is_kept = keeps_tasks(after) && still_fits;
+        if after != before && was_kept && !is_kept {
             return Some(Stop::Eviction);
         }
 
         let is_emptied = self
-            .emptied()
+            .emptied_sites()
             .iter()
             .any(|site| site.node.is_some_and(|node| node.id == *id));
         is_emptied.then_some(Stop::EngineRestart)

@@ -1,13 +1,14 @@
-//! Which packets pass that did not before, in or out?
+//! Predicts which packets a firewall will let pass that it stops now.
 //!
-//! Sample packets go through the rules before and after the plan. The swarm's own traffic is what a fix is for, and is no loss.
+//! Sample packets go through the rules before and after the plan. Letting the swarm's own traffic pass is the purpose of a fix,
+//! so that is no loss.
 
 use super::displaced_rules::lost_guard;
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use crate::host::firewall::forwarding::Forwarding;
-use crate::host::firewall::policy::all_rules;
 use crate::host::firewall::policy::{
-    admits_single_hosts, hosts_named, is_egress_policy, named_in, singles_out_traffic, stranger_in,
+    admits_single_hosts, all_rules, hosts_named, is_egress_policy, named_in, singles_out_traffic,
+    stranger_in,
 };
 use crate::host::firewall::remedy::turns_away;
 use std::collections::BTreeSet;
@@ -25,7 +26,7 @@ use swarm_model::links::local_addresses::{
 use swarm_model::networks::gateway_bridge;
 use swarm_model::phrase::joined;
 
-/// The most rules that are tried as bans. A list of them can have thousands.
+/// The most blocking rules to test. A ban list can have thousands.
 const MAX_BANS: usize = 64;
 
 /// The ports that are tried for a rule that names none.
@@ -36,21 +37,21 @@ const OUTSIDE_V6: IpAddr = IpAddr::V6(std::net::Ipv6Addr::new(
     0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1,
 ));
 
-pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast) {
-    for site in outlook.restarted() {
-        // A boot loads the rules anew, and `preflight --reboot` compares those files itself.
-        if outlook.does(site, &Impact::Boot) {
+pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+    for site in outlook.restarted_sites() {
+        // A boot loads the rules from their files, which `preflight --reboot` compares separately.
+        if outlook.has_impact_on(site, &Impact::Boot) {
             continue;
         }
         let name = &site.name;
         let doubt = format!("a restart of dockerd on {name} may displace firewall rules");
-        forecast.answer(lost_guard(site), LossKind::Opening, name, &doubt);
+        forecast.add_or_doubt(lost_guard(site), LossKind::Opening, name, &doubt);
     }
 
     for site in outlook.sites_with(|impact| *impact == Impact::EnableForwarding) {
         let name = &site.name;
         let doubt = format!("{name} may forward packets of other hosts between its networks");
-        forecast.answer(
+        forecast.add_or_doubt(
             route_between_networks(site),
             LossKind::Opening,
             name,
@@ -62,7 +63,7 @@ pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast)
         let name = &site.name;
         let doubt =
             format!("the new firewall rules of {name} may let more pass than the swarm needs");
-        forecast.answer(
+        forecast.add_or_doubt(
             find_openings(site, outlook),
             LossKind::Opening,
             name,
@@ -71,19 +72,21 @@ pub(super) fn which_packets_pass(outlook: &Outlook<'_>, forecast: &mut Forecast)
     }
 }
 
+fn is_uplink(interface: &Interface) -> bool {
+    interface.up && interface.name != "lo" && !is_docker_bridge(interface)
+}
+
 /// Two interfaces of the host between which its firewall lets the packets of other hosts pass.
 fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     let host = site.facts()?;
     let mut uplinks = Vec::new();
     for interface in host.interfaces.get()?.iter() {
-        let own = routable_address(interface).filter(|own| own.addr.is_ipv4());
-        if interface.up
-            && interface.name != "lo"
-            && !is_docker_bridge(interface)
-            && let Some(own) = own
+        let local = routable_address(interface).filter(|local| local.addr.is_ipv4());
+        if is_uplink(interface)
+            && let Some(local) = local
         {
-            // Clouds give an interface a /32, and a route to its network.
-            let neighbour = stranger_in(*own, &BTreeSet::new()).unwrap_or(OUTSIDE);
+            // Clouds give an interface a /32 and a route to its network, so the subnet may have no other host.
+            let neighbour = stranger_in(*local, &BTreeSet::new()).unwrap_or(OUTSIDE);
             uplinks.push((interface, neighbour));
         }
     }
@@ -91,9 +94,9 @@ fn route_between_networks(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     for (from, source) in &uplinks {
         for (to, destination) in uplinks.iter().filter(|(to, _)| to.index != from.index) {
             let packet = Packet {
-                onward: sample(Direction::Forward, to, *source, *destination).link,
+                onward: sample_packet(Direction::Forward, to, *source, *destination).link,
                 destination_port: Some(SAMPLE_PORTS[0]),
-                ..sample(Direction::Forward, from, *source, *destination)
+                ..sample_packet(Direction::Forward, from, *source, *destination)
             };
             if evaluate(&host.firewall.get()?.value, &packet) == Outcome::Passes {
                 let summary = format!(
@@ -113,29 +116,30 @@ fn find_openings(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Un
     let comparison = Comparison::new(host, site, outlook)?;
 
     let mut openings = Vec::new();
-    for interface in
-        host.interfaces.get()?.iter().filter(|interface| {
-            interface.up && interface.name != "lo" && !is_docker_bridge(interface)
-        })
+    for interface in host
+        .interfaces
+        .get()?
+        .iter()
+        .filter(|interface| is_uplink(interface))
     {
-        for own in interface
+        for local in interface
             .addresses
             .iter()
-            .filter(|own| is_routable(own.addr))
+            .filter(|local| is_routable(local.addr))
         {
-            openings.extend(comparison.incoming(interface, *own));
-            openings.extend(comparison.outgoing(interface, *own));
+            openings.extend(comparison.opening_to_host(interface, *local));
+            openings.extend(comparison.opening_from_host(interface, *local));
         }
     }
 
     if let Some(forwarding) = Forwarding::of(host)? {
         openings.extend(
             comparison
-                .out_of_containers(&forwarding)
-                .or_else(|| comparison.to_banned_host(&forwarding)),
+                .opening_from_containers(&forwarding)
+                .or_else(|| comparison.opening_to_banned_host(&forwarding)),
         );
         if let Ok(Some((_, subnet))) = gateway_bridge::working(host) {
-            openings.extend(comparison.towards_containers(&forwarding, subnet));
+            openings.extend(comparison.opening_to_containers(&forwarding, subnet));
         }
     }
 
@@ -151,12 +155,14 @@ fn find_openings(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Un
 }
 
 /// The rules of one host before and after the plan.
+///
+/// Each `opening_*` method completes the sentence "the firewall would no longer keep ...".
 struct Comparison<'a> {
     before: &'a Ruleset,
     after: Ruleset,
     /// The ports that the changed rules can concern.
     ports: BTreeSet<u16>,
-    /// The ports before DNAT that they name.
+    /// The ports that the changed rules match before DNAT.
     original_ports: BTreeSet<u16>,
     swarm_ports: BTreeSet<u16>,
     nodes: BTreeSet<IpAddr>,
@@ -189,47 +195,37 @@ impl<'a> Comparison<'a> {
             nodes.extend(named_in::<IpAddr>(table, rule, &Field::Source));
         }
 
-        let mut swarm_ports = BTreeSet::from([
-            MANAGER_PORT,
-            GOSSIP_PORT,
-            DATA_PATH_PORT,
-            host.data_path_port(),
-        ]);
-        swarm_ports.extend(
-            host.remembered_managers
-                .listed()?
-                .iter()
-                .map(|manager| manager.addr.port()),
-        );
-        swarm_ports.extend(
-            outlook
-                .ctx
-                .snapshot
-                .cluster
-                .peek()
-                .map(|cluster| cluster.data_path_port),
-        );
         Ok(Self {
             before,
             after,
             ports,
             original_ports,
-            swarm_ports,
+            swarm_ports: swarm_ports(host, outlook)?,
             nodes,
         })
     }
 
-    /// Whether the packet has a better chance afterwards.
+    /// Whether the packet is more likely to pass after the plan.
     fn opens(&self, packet: &Packet) -> bool {
-        let opens_by_way_of = |port: &u16| {
-            chance(&evaluate_after_dnat(&self.after, packet, *port))
-                > chance(&evaluate_after_dnat(self.before, packet, *port))
-        };
-        chance(&evaluate(&self.after, packet)) > chance(&evaluate(self.before, packet))
-            || packet.redirected && self.original_ports.iter().any(opens_by_way_of)
+        if chance_to_pass(&evaluate(&self.after, packet))
+            > chance_to_pass(&evaluate(self.before, packet))
+        {
+            return true;
+        }
+        packet.redirected
+            && self
+                .original_ports
+                .iter()
+                .any(|port| self.opens_after_dnat(packet, *port))
     }
 
-    /// The ports that open for such a packet, as a list in words. `is_intended` can excuse those of the swarm.
+    fn opens_after_dnat(&self, packet: &Packet, original_port: u16) -> bool {
+        let before = evaluate_after_dnat(self.before, packet, original_port);
+        let after = evaluate_after_dnat(&self.after, packet, original_port);
+        chance_to_pass(&after) > chance_to_pass(&before)
+    }
+
+    /// Lists the ports that open for packets like `sample`. A port of the swarm is left out if `is_intended` accepts its packet.
     fn opened_ports(
         &self,
         sample: &Packet,
@@ -243,9 +239,11 @@ impl<'a> Comparison<'a> {
                     destination_port: Some(port),
                     ..sample.clone()
                 };
-                if self.opens(&packet)
-                    && !(self.swarm_ports.contains(&port) && is_intended(&packet))
-                {
+                if !self.opens(&packet) {
+                    continue;
+                }
+                let is_swarm_traffic = self.swarm_ports.contains(&port) && is_intended(&packet);
+                if !is_swarm_traffic {
                     opened.push(format!("{port}/{protocol}"));
                 }
             }
@@ -253,59 +251,64 @@ impl<'a> Comparison<'a> {
         (!opened.is_empty()).then(|| joined(opened))
     }
 
-    fn incoming(&self, interface: &Interface, own: Address) -> Option<String> {
-        let from = |source| sample(Direction::In, interface, source, own.addr);
-        if !own.covers(outside(own))
-            && let Some(ports) = self.opened_ports(&from(outside(own)), |_| false)
+    fn opening_to_host(&self, interface: &Interface, local: Address) -> Option<String> {
+        let from = |source| sample_packet(Direction::In, interface, source, local.addr);
+        if !local.covers(outside_address(local))
+            && let Some(ports) = self.opened_ports(&from(outside_address(local)), |_| false)
         {
             return Some(format!("strangers from {ports}"));
         }
 
         // The nodes' private subnet may use the ports of the swarm, unless the rules tell its hosts apart.
-        let named = hosts_named(self.before, &Field::Source, own);
-        let neighbour = stranger_in(own, &(&named | &self.nodes))?;
+        let named = hosts_named(self.before, &Field::Source, local);
+        let neighbour = stranger_in(local, &(&named | &self.nodes))?;
         let is_shared = |packet: &Packet| {
-            !is_public(own.addr) && !admits_single_hosts(self.before, packet, own)
+            !is_public(local.addr) && !admits_single_hosts(self.before, packet, local)
         };
         if let Some(ports) = self.opened_ports(&from(neighbour), is_shared) {
             return Some(format!(
                 "the other hosts of {}/{} from {ports}",
-                own.network(),
-                own.prefix
+                local.network(),
+                local.prefix
             ));
         }
 
-        let has_no_ban = |packet: &Packet| {
-            evaluate(self.before, packet)
-                == evaluate(
-                    self.before,
-                    &Packet {
-                        source: neighbour,
-                        ..packet.clone()
-                    },
-                )
-        };
-        let mut others = named
-            .difference(&self.nodes)
-            .filter(|addr| **addr != own.addr);
-        others.find_map(|addr| {
-            Some(format!(
-                "{addr} from {}",
-                self.opened_ports(&from(*addr), has_no_ban)?
-            ))
-        })
+        // A host that the rules name may be banned. It is not, if they treat it like any neighbour.
+        for &addr in named.difference(&self.nodes) {
+            if addr != local.addr
+                && let Some(ports) = self.opened_ports(&from(addr), |packet| {
+                    self.is_treated_like(packet, neighbour)
+                })
+            {
+                return Some(format!("{addr} from {ports}"));
+            }
+        }
+        None
     }
 
-    fn outgoing(&self, interface: &Interface, own: Address) -> Option<String> {
+    fn is_treated_like(&self, packet: &Packet, source: IpAddr) -> bool {
+        let from_other = Packet {
+            source,
+            ..packet.clone()
+        };
+        evaluate(self.before, packet) == evaluate(self.before, &from_other)
+    }
+
+    fn opening_from_host(&self, interface: &Interface, local: Address) -> Option<String> {
         let ports = self.opened_ports(
-            &sample(Direction::Out, interface, own.addr, outside(own)),
+            &sample_packet(
+                Direction::Out,
+                interface,
+                local.addr,
+                outside_address(local),
+            ),
             |_| true,
         )?;
         Some(format!("the host from connecting to {ports} elsewhere"))
     }
 
-    /// Containers reach the outside by default, so only a rule that aims at them is a decision.
-    fn out_of_containers(&self, forwarding: &Forwarding) -> Option<String> {
+    /// Containers reach the outside by default, so lifting a block is a loss only if the block was deliberate.
+    fn opening_from_containers(&self, forwarding: &Forwarding) -> Option<String> {
         let [packet, ..] = forwarding.outward();
         let is_deliberate = match evaluate(self.before, &packet) {
             Outcome::Blocked { location, .. } => {
@@ -314,13 +317,14 @@ impl<'a> Comparison<'a> {
             }
             _ => true,
         };
-        self.opened_ports(&packet, |_| false)
-            .filter(|_| is_deliberate)?;
+        if !is_deliberate || self.opened_ports(&packet, |_| false).is_none() {
+            return None;
+        }
         Some("containers from connecting to any outside host".to_owned())
     }
 
     /// A rule for all containers can overtake one that keeps them from a single destination.
-    fn to_banned_host(&self, forwarding: &Forwarding) -> Option<String> {
+    fn opening_to_banned_host(&self, forwarding: &Forwarding) -> Option<String> {
         let [outgoing, ..] = forwarding.outward();
         let bans = all_rules(self.before).filter(|(table, rule)| turns_away(table, rule));
 
@@ -337,15 +341,9 @@ impl<'a> Comparison<'a> {
                 ..tcp.clone()
             };
 
-            let escapes_ban = |packet: &Packet| {
-                let Outcome::Blocked { location, .. } = evaluate(self.before, packet) else {
-                    return false;
-                };
-                location.rule.is_some_and(|(_, blocking)| blocking == rule) && self.opens(packet)
-            };
             if tcp != outgoing
                 && tcp.destination.is_ipv4()
-                && (escapes_ban(&tcp) || escapes_ban(&udp))
+                && (self.escapes_ban(&tcp, rule) || self.escapes_ban(&udp, rule))
             {
                 return Some(match destination {
                     Some(addr) => format!("containers from {addr}"),
@@ -356,26 +354,49 @@ impl<'a> Comparison<'a> {
         None
     }
 
-    fn towards_containers(&self, forwarding: &Forwarding, subnet: Address) -> Option<String> {
+    fn escapes_ban(&self, packet: &Packet, ban: &Rule) -> bool {
+        let Outcome::Blocked { location, .. } = evaluate(self.before, packet) else {
+            return false;
+        };
+        location.rule.is_some_and(|(_, blocking)| blocking == ban) && self.opens(packet)
+    }
+
+    fn opening_to_containers(&self, forwarding: &Forwarding, subnet: Address) -> Option<String> {
         let to_mesh = forwarding.inward(Protocol::Tcp, 0);
         let mut containers = hosts_named(self.before, &Field::Destination, subnet);
         containers.insert(to_mesh.destination);
 
-        let ports = containers.into_iter().find_map(|destination| {
-            self.opened_ports(
-                &Packet {
-                    destination,
-                    ..to_mesh.clone()
-                },
-                |_| false,
-            )
-        })?;
-        Some(format!("strangers from {ports} of containers"))
+        for destination in containers {
+            let packet = Packet {
+                destination,
+                ..to_mesh.clone()
+            };
+            if let Some(ports) = self.opened_ports(&packet, |_| false) {
+                return Some(format!("strangers from {ports} of containers"));
+            }
+        }
+        None
     }
 }
 
+fn swarm_ports(host: &Host, outlook: &Outlook<'_>) -> Result<BTreeSet<u16>, Gap> {
+    let mut ports = BTreeSet::from([
+        MANAGER_PORT,
+        GOSSIP_PORT,
+        DATA_PATH_PORT,
+        host.data_path_port(),
+    ]);
+    for manager in host.remembered_managers.listed()? {
+        ports.insert(manager.addr.port());
+    }
+    if let Some(cluster) = outlook.ctx.snapshot.cluster.peek() {
+        ports.insert(cluster.data_path_port);
+    }
+    Ok(ports)
+}
+
 /// Ranks outcomes by how likely the packet is to pass.
-fn chance(outcome: &Outcome<'_>) -> u8 {
+fn chance_to_pass(outcome: &Outcome<'_>) -> u8 {
     match outcome {
         Outcome::Blocked { .. } => 0,
         Outcome::Undetermined { .. } => 1,
@@ -398,15 +419,15 @@ fn original_port_in(rule: &Rule) -> Option<u16> {
     })
 }
 
-fn outside(own: Address) -> IpAddr {
-    if own.addr.is_ipv4() {
+fn outside_address(local: Address) -> IpAddr {
+    if local.addr.is_ipv4() {
         OUTSIDE
     } else {
         OUTSIDE_V6
     }
 }
 
-fn sample(
+fn sample_packet(
     direction: Direction,
     interface: &Interface,
     source: IpAddr,

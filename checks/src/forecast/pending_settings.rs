@@ -1,4 +1,4 @@
-//! The settings that somebody has written since dockerd started, and that its next start activates.
+//! Finds settings that were written after dockerd started, and that a restart or a reload would activate as a side effect.
 
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site, Unread};
 use serde_json::{Map, Value};
@@ -35,27 +35,28 @@ const RISKY_AT_RELOAD: [&str; 2] = ["authorization-plugins", "default-runtime"];
 
 pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let kind = LossKind::PendingSetting;
-    for site in outlook.restarted() {
+    for site in outlook.restarted_sites() {
         let name = &site.name;
         let doubt =
             format!("the settings with which dockerd on {name} would start could not be read");
-        forecast.answer(activated_by_restart(site, outlook), kind, name, &doubt);
+        forecast.add_or_doubt(activated_by_restart(site, outlook), kind, name, &doubt);
     }
 
     for (site, impact) in outlook.plan {
         let answer = match impact {
             Impact::ReloadEngine => activated_by_reload(site),
-            Impact::WriteDaemonJson(text) => armed_by_edit(text, site),
+            Impact::WriteDaemonJson(text) => activated_by_rename(text, site),
             _ => continue,
         };
         let name = &site.name;
         let doubt = format!("dockerd on {name} may get settings that it has not used so far");
-        forecast.answer(answer, kind, name, &doubt);
+        forecast.add_or_doubt(answer, kind, name, &doubt);
     }
 }
 
 fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Loss>, Unread> {
-    let (name, host) = (&site.name, site.facts()?);
+    let name = &site.name;
+    let host = site.facts()?;
     let unknown = |summary| Loss::unknown(LossKind::PendingSetting, name, summary);
     let engine = host.engine.get()?;
     let file = &host.daemon_json.get()?.value;
@@ -80,8 +81,8 @@ fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Lo
 
     let written = written_options(host)?;
     let mut unverified = Vec::new();
-    for (key, value) in options_beside_plan(written, process, site, outlook) {
-        match is_active(&key, &value, host.info.peek()) {
+    for (key, value) in options_untouched_by_plan(written, process, site, outlook) {
+        match is_active_or_harmless(&key, &value, host.info.peek()) {
             Some(true) => {}
             Some(false) => {
                 let summary = format!(
@@ -104,17 +105,18 @@ fn activated_by_restart(site: &Site<'_>, outlook: &Outlook<'_>) -> Result<Vec<Lo
 
 /// A reload applies some settings at once. With new labels, swarm stops the tasks whose constraints no longer hold.
 fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
-    let (name, host) = (&site.name, site.facts()?);
+    let name = &site.name;
+    let host = site.facts()?;
     let engine = host.engine.get()?;
     let (Some(process), Some(file)) = (engine.running(), &host.daemon_json.get()?.value) else {
         return Ok(None);
     };
     let written = written_options(host)?;
 
-    // The labels of a flag are not in the file.
+    // Labels from a flag are not in the file, so the two cannot be compared then.
     if let Some(labels) = written.get("labels")
         && process.flag("label").is_none()
-        && is_active("labels", labels, Some(&host.info.get()?.value)) == Some(false)
+        && is_active_or_harmless("labels", labels, Some(&host.info.get()?.value)) == Some(false)
     {
         let summary = format!(
             "a reload of dockerd on {name} would activate \"labels\": {labels}, which differs from the running engine"
@@ -138,7 +140,7 @@ fn activated_by_reload(site: &Site<'_>) -> Result<Option<Loss>, Unread> {
 }
 
 /// Correcting the spelling of a key brings a setting into effect that the engine has never had.
-fn armed_by_edit(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, Unread> {
+fn activated_by_rename(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, Unread> {
     let host = site.facts()?;
     let written = written_options(host)?;
     let planned: Map<String, Value> = serde_json::from_str(planned).unwrap_or_default();
@@ -151,9 +153,10 @@ fn armed_by_edit(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, Unread>
 
         let is_default = WITH_DEFAULT
             .iter()
-            .any(|(own, default)| own == key && value == default);
+            .any(|(option, default)| option == key && value == default);
         let may_hide_state = !is_default && HIDING_STATE.contains(&key.as_str());
-        let is_in_effect = is_active(key, value, host.info.peek()).unwrap_or(!may_hide_state);
+        let is_in_effect =
+            is_active_or_harmless(key, value, host.info.peek()).unwrap_or(!may_hide_state);
         if is_renamed && !is_in_effect {
             let summary = format!(
                 "dockerd on {} would start with \"{key}\": {value}, which it has not used so far",
@@ -169,7 +172,7 @@ fn armed_by_edit(planned: &str, site: &Site<'_>) -> Result<Option<Loss>, Unread>
     Ok(None)
 }
 
-/// A file that is not valid sets no option. That dockerd refuses it is a matter of soundness.
+/// An invalid file sets no option. The `soundness` module reports that dockerd refuses it.
 fn written_options(host: &Host) -> Result<Map<String, Value>, Gap> {
     let file = host.daemon_json.get()?.value.as_ref();
     let options = file.and_then(|file| file.parsed.as_ref().ok());
@@ -177,7 +180,7 @@ fn written_options(host: &Host) -> Result<Map<String, Value>, Gap> {
 }
 
 /// The options of the next start, without those that the plan itself sets or removes.
-fn options_beside_plan(
+fn options_untouched_by_plan(
     written: Map<String, Value>,
     process: &Process,
     site: &Site<'_>,
@@ -200,9 +203,9 @@ fn options_beside_plan(
 }
 
 /// Whether the running engine has this value already, or it does no harm. `None` if the engine does not show it.
-fn is_active(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
+fn is_active_or_harmless(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
     if HARMLESS.contains(&key)
-        || key == "log-driver" && matches!(value.as_str()?, "json-file" | "local" | "journald")
+        || (key == "log-driver" && matches!(value.as_str()?, "json-file" | "local" | "journald"))
     {
         return Some(true);
     }
@@ -222,7 +225,10 @@ fn is_active(key: &str, value: &Value, info: Option<&Info>) -> Option<bool> {
             };
             value.as_str()?.trim_end_matches('/') == root
         }
-        "userns-remap" => value.as_str()?.is_empty() != is_remapped,
+        "userns-remap" => {
+            let wants_remapping = !value.as_str()?.is_empty();
+            wants_remapping == is_remapped
+        }
         "storage-driver" => *value == info.storage_driver,
         "firewall-backend" => info.firewall_backend.as_ref()?.starts_with(value.as_str()?),
         "features" => value["containerd-snapshotter"].as_bool()? == info.containerd_store,

@@ -12,6 +12,7 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
     if service.restart_attempts == 0 {
         return false;
     }
+
     // The first restart after any change of the service, such as scaling it, begins a new count.
     let changed = service
         .update
@@ -22,12 +23,13 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
     } else {
         None
     };
+
     let mut restarts = 0;
     let mut task = current;
     for replaced in slot.before(current) {
-        // A change that has no update status replaced no task, so what came after it is a restart.
-        let is_restart =
-            replaced.template == task.template || service.update.is_none() && count_began.is_some();
+        // A change without an update status replaced no task, so every task after it comes from a restart.
+        let is_restart = replaced.template == task.template
+            || (service.update.is_none() && count_began.is_some());
         if !is_restart || task.created < count_began || is_before_window(service, task, current) {
             break;
         }
@@ -37,7 +39,7 @@ pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) ->
     restarts >= service.restart_attempts
 }
 
-/// The window ends at the last status of the current task, which is its start, and not at the drain.
+/// Swarm measures the restart window back from the last status of the current task, which is its start, and not from the drain.
 fn is_before_window(service: &Service, restarted: &Task, current: &Task) -> bool {
     let (Some(window), Some(restart), Some(end)) =
         (service.restart_window, restarted.created, current.since)

@@ -1,4 +1,4 @@
-//! Makes a change of the firewall in a copy of its rules, whichever program will make the real one.
+//! Simulates a change of iptables, nftables, ufw or firewalld on a copy of the firewall rules.
 
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -31,7 +31,7 @@ enum ChainName {
     Nft([String; 3]),
     /// ufw's chain for the user's rules of `input`, `output` or `forward`.
     Ufw(String),
-    /// The chain of a zone of firewalld that has this ending.
+    /// The chain of a firewalld zone whose name has this ending, such as `_allow`.
     Zone {
         zone: Option<String>,
         ending: String,
@@ -45,61 +45,26 @@ enum Position {
     End,
 }
 
+impl Position {
+    const START: Self = Self::Index(0);
+
+    fn start_or_end(is_first: bool) -> Self {
+        if is_first { Self::START } else { Self::End }
+    }
+}
+
 impl RuleEdit {
     /// Translates a change. `None` if its rule has a match that is not understood.
     pub fn new(change: &FirewallChange) -> Option<Self> {
-        let insert = |chain, position, rule: &str| {
-            Some(Self {
-                chain,
-                position,
-                inserted: Some(parse_rule(rule)?),
-            })
-        };
-        let delete = |chain, position| {
-            Some(Self {
-                chain,
-                position,
-                inserted: None,
-            })
-        };
-        let iptables = |program: &str, table: &str, chain: &str| ChainName::Iptables {
-            program: program.into(),
-            table: table.into(),
-            chain: chain.into(),
-        };
-        let in_ufw = |hook: &str, is_first: bool, rule: &str| {
-            insert(
-                ChainName::Ufw(hook.into()),
-                if is_first {
-                    Position::Index(0)
-                } else {
-                    Position::End
-                },
-                rule,
-            )
-        };
-        let in_zone = |zone: &Option<String>, ending: &str, rule: &str| {
-            insert(
-                ChainName::Zone {
-                    zone: zone.clone(),
-                    ending: ending.into(),
-                },
-                Position::Index(0),
-                rule,
-            )
-        };
-        let hook = |is_outgoing: bool| if is_outgoing { "output" } else { "input" };
-        let to_port = |port: &str| format!("dport {}", port.replace('/', " "));
-
         match change {
             FirewallChange::IptablesInsert {
                 program,
                 table,
                 chain,
                 rule,
-            } => insert(
-                iptables(program, table, chain),
-                Position::Index(0),
+            } => insert_rule(
+                iptables_chain(program, table, chain),
+                Position::START,
                 &rule.join(" "),
             ),
             FirewallChange::IptablesDelete {
@@ -108,48 +73,55 @@ impl RuleEdit {
                 chain,
                 number,
                 ..
-            } => delete(
-                iptables(program, table, chain),
+            } => Some(delete_rule(
+                iptables_chain(program, table, chain),
                 Position::Index(number.checked_sub(1)?),
-            ),
+            )),
             FirewallChange::NftInsert {
                 chain,
                 before,
                 rule,
-            } => insert(
+            } => insert_rule(
                 ChainName::Nft(chain.clone()),
-                before.map_or(Position::Index(0), Position::Handle),
+                before.map_or(Position::START, Position::Handle),
                 &rule.join(" "),
             ),
-            FirewallChange::NftDelete { chain, handle } => {
-                delete(ChainName::Nft(chain.clone()), Position::Handle(*handle))
-            }
+            FirewallChange::NftDelete { chain, handle } => Some(delete_rule(
+                ChainName::Nft(chain.clone()),
+                Position::Handle(*handle),
+            )),
             FirewallChange::UfwAllowFrom { packets, first } => {
-                in_ufw("input", *first, &packets.join(" "))
+                insert_in_ufw("input", Position::start_or_end(*first), &packets.join(" "))
             }
-            FirewallChange::UfwAllow { port, out, first } => {
-                in_ufw(hook(*out), *first, &to_port(port))
-            }
+            FirewallChange::UfwAllow { port, out, first } => insert_in_ufw(
+                ufw_hook(*out),
+                Position::start_or_end(*first),
+                &rule_for_port(port),
+            ),
             FirewallChange::UfwRoute { interface } => {
-                in_ufw("forward", false, &format!("iifname {interface}"))
+                insert_in_ufw("forward", Position::End, &format!("iifname {interface}"))
             }
-            FirewallChange::UfwRoutePort { port } => in_ufw("forward", false, &to_port(port)),
+            FirewallChange::UfwRoutePort { port } => {
+                insert_in_ufw("forward", Position::End, &rule_for_port(port))
+            }
             FirewallChange::FirewalldPort { zone, port, .. } => {
-                in_zone(zone, "_allow", &to_port(port))
+                insert_in_zone(zone.clone(), "_allow", &rule_for_port(port))
             }
-            FirewallChange::FirewalldAccept { zone, rule, .. } => in_zone(
-                zone,
-                if rule.contains("priority=-") {
+            FirewallChange::FirewalldAccept { zone, rule, .. } => {
+                let ending = if rule.contains("priority=-") {
                     "_pre"
                 } else {
                     "_allow"
-                },
-                rule,
-            ),
-            // Deleting a rule opens no more than accepting its packets in its place.
-            FirewallChange::UfwDelete { port, out, .. } => in_ufw(hook(*out), true, &to_port(port)),
+                };
+                insert_in_zone(zone.clone(), ending, rule)
+            }
+            // Deleting a rule opens no more than accepting its packets would, so these two are simulated as an accept.
+            FirewallChange::UfwDelete { port, out, .. } => {
+                insert_in_ufw(ufw_hook(*out), Position::START, &rule_for_port(port))
+            }
             FirewallChange::FirewalldRichRule { zone, rule, .. } => {
-                in_zone(zone, "_deny", rule.rsplit_once(' ')?.0)
+                let (without_verdict, _) = rule.rsplit_once(' ')?;
+                insert_in_zone(zone.clone(), "_deny", without_verdict)
             }
             FirewallChange::FirewalldInterface { .. } => None,
         }
@@ -179,9 +151,10 @@ impl RuleEdit {
             Position::Handle(handle) => Some(old.rules.iter().find(|rule| rule.handle == handle)?),
             Position::End => None,
         };
-        let index = anchor.map_or(Some(rules.len()), |anchor| {
-            rules.iter().position(|rule| rule == anchor)
-        });
+        let index = match anchor {
+            Some(anchor) => rules.iter().position(|rule| rule == anchor),
+            None => Some(rules.len()),
+        };
 
         if let Some(rule) = &self.inserted {
             rules.insert(index.unwrap_or(0), rule.clone());
@@ -191,6 +164,54 @@ impl RuleEdit {
         rules.remove(index?);
         Some(deleted)
     }
+}
+
+fn insert_rule(chain: ChainName, position: Position, rule: &str) -> Option<RuleEdit> {
+    Some(RuleEdit {
+        chain,
+        position,
+        inserted: Some(parse_rule(rule)?),
+    })
+}
+
+fn delete_rule(chain: ChainName, position: Position) -> RuleEdit {
+    RuleEdit {
+        chain,
+        position,
+        inserted: None,
+    }
+}
+
+fn insert_in_ufw(hook: &str, position: Position, rule: &str) -> Option<RuleEdit> {
+    insert_rule(ChainName::Ufw(hook.into()), position, rule)
+}
+
+fn insert_in_zone(zone: Option<String>, ending: &str, rule: &str) -> Option<RuleEdit> {
+    let ending = ending.into();
+    insert_rule(ChainName::Zone { zone, ending }, Position::START, rule)
+}
+
+fn iptables_chain(program: &str, table: &str, chain: &str) -> ChainName {
+    ChainName::Iptables {
+        program: program.into(),
+        table: table.into(),
+        chain: chain.into(),
+    }
+}
+
+fn ufw_hook(is_outgoing: bool) -> &'static str {
+    if is_outgoing { "output" } else { "input" }
+}
+
+/// Turns `80/tcp` into `dport 80 tcp`.
+fn rule_for_port(port: &str) -> String {
+    format!("dport {}", port.replace('/', " "))
+}
+
+/// Returns `public` for `filter_IN_public_allow` and the ending `_allow`.
+fn zone_of_chain<'a>(chain: &'a str, ending: &str) -> Option<&'a str> {
+    let rest = chain.trim_start_matches("filter_").strip_prefix("IN_")?;
+    Some(rest.strip_suffix(ending)?.trim_end_matches("_to_HOST"))
 }
 
 impl ChainName {
@@ -224,13 +245,8 @@ impl ChainName {
                 name.strip_suffix(hook.as_str()),
                 Some("ufw-user-" | "ufw6-user-")
             ),
-            Self::Zone { zone, ending } => {
-                let rest = name.trim_start_matches("filter_").strip_prefix("IN_");
-                let own_zone = rest
-                    .and_then(|rest| rest.strip_suffix(ending.as_str()))
-                    .map(|own| own.trim_end_matches("_to_HOST"));
-                own_zone.is_some_and(|own| zone.as_ref().is_none_or(|zone| zone == own))
-            }
+            Self::Zone { zone, ending } => zone_of_chain(name, ending)
+                .is_some_and(|found| zone.as_ref().is_none_or(|wanted| wanted == found)),
         }
     }
 }
@@ -273,6 +289,7 @@ fn parse_rule(text: &str) -> Option<Rule> {
                 verdict = Verdict::Return;
                 continue;
             }
+            // The values of these keywords do not matter here.
             "-m" | "family" | "priority" => {
                 words.next()?;
                 continue;
@@ -308,12 +325,11 @@ fn parse_network(text: &str) -> Option<Net> {
     } else {
         prefix.parse().ok()?
     };
-    Some(Net {
-        addr,
-        mask: Address {
-            addr: all_ones,
-            prefix,
-        }
-        .network(),
-    })
+
+    let mask = Address {
+        addr: all_ones,
+        prefix,
+    }
+    .network();
+    Some(Net { addr, mask })
 }

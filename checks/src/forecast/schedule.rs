@@ -1,4 +1,4 @@
-//! Where the scheduler puts the tasks that a plan stops.
+//! Simulates the scheduler, to predict where the tasks go that a plan stops.
 //!
 //! Source: swarmkit `manager/scheduler/filter.go`, `scheduler.go` (`scheduleTaskGroup`).
 
@@ -7,17 +7,14 @@ use super::outlook::{Outlook, Stop};
 use super::restarts;
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::host::Protocol;
-use swarm_facts::service::Task;
-use swarm_facts::service::{Resources, RestartCondition, Service};
+use swarm_facts::service::{Resources, RestartCondition, Service, Task};
 use swarm_facts::swarm::Node;
 use swarm_facts::{NodeId, TaskState};
 use swarm_model::phrase::join_names;
-use swarm_model::placement::has_to_run;
-use swarm_model::placement::{fits_platform, is_open, satisfies};
-use swarm_model::tasks::task_slots::Slot;
-use swarm_model::tasks::task_slots::slots;
+use swarm_model::placement::{fits_platform, has_to_run, is_open, satisfies};
+use swarm_model::tasks::task_slots::{Slot, slots};
 
-/// Why a task gets no other node; of the nodes that fail for different reasons, the one that comes closest counts.
+/// Why a task gets no other node. If nodes fail for different reasons, the later variant counts, because that node came closer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Obstacle {
     NoOtherNode,
@@ -45,9 +42,9 @@ pub(crate) struct Fate<'a> {
     pub(crate) elsewhere: usize,
     /// The new node of each task that gets one.
     pub(crate) moved: Vec<&'a Node>,
-    /// The reason for each other task.
+    /// The reason for each task that gets no node.
     pub(crate) stranded: Vec<Obstacle>,
-    /// A new node that may be unable to get the image, where no node that has it would take over.
+    /// A new node that may be unable to get the image, unless a node that has the image would take over.
     pub(crate) may_lack_image: Option<&'a Node>,
 }
 
@@ -57,19 +54,19 @@ type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 /// The fate of each service of which the plan stops a task.
 pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
     let mut leaving: Vec<_> = outlook
-        .services_in_reach()
+        .affected_services()
         .filter_map(|service| stop_tasks(service, outlook))
         .collect();
     if leaving.is_empty() {
         return Vec::new();
     }
 
-    let mut candidates = candidates(outlook, |task, service| {
+    let mut candidates = candidate_nodes(outlook, |task, service| {
         service.replicas.is_none() || outlook.stop_of(task, service).is_none()
     });
     let images = Images::from_tasks(outlook.ctx.snapshot.tasks.items());
     for (fate, count) in &mut leaving {
-        place(fate, *count, &mut candidates, &images);
+        place_tasks(fate, *count, &mut candidates, &images);
         if fate
             .stopped
             .iter()
@@ -83,7 +80,7 @@ pub(crate) fn fates<'a>(outlook: &'a Outlook<'a>) -> Vec<Fate<'a>> {
 
 /// Sorts the tasks of a service into those that stay and those that stop. Also returns how many need a new node.
 fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fate<'a>, usize)> {
-    let service = outlook.after(present);
+    let service = outlook.service_after(present);
     let mut fate = Fate {
         service,
         stopped: Vec::new(),
@@ -108,23 +105,16 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
         };
         fate.stopped.push(task);
 
-        let own_node = task
-            .node
-            .as_ref()
-            .and_then(|id| outlook.node_after(id))
-            .filter(|node| has_to_run(service, node));
-        match (
-            service.replicas,
-            own_node,
-            restart_obstacle(present, &slot, task, stop),
-        ) {
-            (None, None, _) if stop != Stop::Eviction && is_on_paused_node(task, outlook) => {
-                fate.stranded.push(Obstacle::Paused)
-            }
-            (None, None, _) => fate.stranded.push(Obstacle::Global),
-            (_, _, Some(obstacle)) => fate.stranded.push(obstacle),
-            (None, Some(node), None) => fate.moved.push(node),
-            (Some(wanted), _, None) => replaced += usize::from((replaced as u64) < wanted),
+        let obstacle = restart_obstacle(present, &slot, task, stop);
+        match (service.replicas, obstacle) {
+            (None, _) => match (node_of_global_task(task, service, stop, outlook), obstacle) {
+                (Ok(node), None) => fate.moved.push(node),
+                (Err(obstacle), _) | (Ok(_), Some(obstacle)) => fate.stranded.push(obstacle),
+            },
+            (Some(_), Some(obstacle)) => fate.stranded.push(obstacle),
+            (Some(wanted), None) if (replaced as u64) < wanted => replaced += 1,
+            // The service wants no more replicas.
+            (Some(_), None) => {}
         }
     }
 
@@ -134,6 +124,20 @@ fn stop_tasks<'a>(present: &'a Service, outlook: &'a Outlook<'a>) -> Option<(Fat
             .retain(|obstacle| *obstacle != Obstacle::Global);
     }
     (!fate.stopped.is_empty()).then_some((fate, replaced))
+}
+
+/// The task of a global service can come back only on its own node.
+fn node_of_global_task<'a>(
+    task: &Task,
+    service: &Service,
+    stop: Stop,
+    outlook: &'a Outlook<'a>,
+) -> Result<&'a Node, Obstacle> {
+    match task.node.as_ref().and_then(|id| outlook.node_after(id)) {
+        Some(node) if has_to_run(service, node) => Ok(node),
+        _ if stop != Stop::Eviction && is_on_paused_node(task, outlook) => Err(Obstacle::Paused),
+        _ => Err(Obstacle::Global),
+    }
 }
 
 fn is_on_paused_node(task: &Task, outlook: &Outlook<'_>) -> bool {
@@ -152,7 +156,6 @@ fn restart_obstacle(
         (Stop::Update, _) => None,
         (_, RestartCondition::None) => Some(Obstacle::NotRestarted),
         _ if restarts::are_used_up(service, slot, task) => Some(Obstacle::AttemptsUsedUp),
-
         _ => None,
     }
 }
@@ -160,20 +163,20 @@ fn restart_obstacle(
 /// Whether an update starts its first new task before the old one stops, and no node has room for both.
 pub(super) fn blocks_its_own_update(fate: &Fate<'_>, outlook: &Outlook<'_>) -> bool {
     let service = fate.service;
-    let is_running = |task: &Task| task.state == TaskState::Running;
     if !service.update_config.start_first
         || !outlook.replaces_tasks_of(&service.name)
         || fate.moved.is_empty()
     {
         return false;
     }
-    candidates(outlook, |task, _| is_running(task))
+
+    candidate_nodes(outlook, |task, _| task.state == TaskState::Running)
         .values()
         .all(|candidate| candidate.obstacle(service).is_some())
 }
 
 /// The nodes that accept tasks afterwards, with the tasks that stay on them.
-fn candidates<'a>(
+fn candidate_nodes<'a>(
     outlook: &'a Outlook<'a>,
     stays: impl Fn(&Task, &Service) -> bool,
 ) -> Candidates<'a> {
@@ -223,7 +226,7 @@ impl Obstacle {
 }
 
 /// Gives each of `count` new tasks the best node that fits.
-fn place<'a>(
+fn place_tasks<'a>(
     fate: &mut Fate<'a>,
     count: usize,
     candidates: &mut Candidates<'a>,
@@ -234,6 +237,7 @@ fn place<'a>(
         .values_mut()
         .map(|candidate| (candidate.rank(service), candidate))
         .collect();
+
     let mut closest = Obstacle::NoOtherNode;
     while fate.moved.len() < count
         && let Some((_, best)) = queue.pop_first()
@@ -252,17 +256,16 @@ fn place<'a>(
         closest,
         count.saturating_sub(fate.moved.len()),
     ));
+
     let has_image = |node: &Node| images.is_available(&service.image, &node.id);
     // After five rejections the scheduler prefers another node, but each rejection uses a restart attempt.
     let is_taken_over = service.restart_attempts == 0
         && queue
             .values()
             .any(|other| has_image(other.node) && other.obstacle(service).is_none());
-    fate.may_lack_image = fate
-        .moved
-        .iter()
-        .copied()
-        .find(|node| !is_taken_over && !has_image(node));
+    if !is_taken_over {
+        fate.may_lack_image = fate.moved.iter().copied().find(|node| !has_image(node));
+    }
 }
 
 /// A node that accepts tasks, with the sums of what its tasks use.
@@ -276,13 +279,12 @@ struct Candidate<'a> {
 
 impl<'a> Candidate<'a> {
     fn new(node: &'a Node) -> Self {
-        let (tasks_by_service, reserved, host_ports) = Default::default();
         Self {
             node,
             tasks: 0,
-            tasks_by_service,
-            reserved,
-            host_ports,
+            tasks_by_service: BTreeMap::new(),
+            reserved: Resources::default(),
+            host_ports: BTreeSet::new(),
         }
     }
 
@@ -308,7 +310,7 @@ impl<'a> Candidate<'a> {
         (self.replicas(service), self.tasks, &self.node.id)
     }
 
-    /// What keeps a further task of the service from this node.
+    /// Why this node cannot take another task of the service.
     fn obstacle(&self, service: &Service) -> Option<Obstacle> {
         let placement = &service.placement;
         if !satisfies(&placement.constraints, self.node) {
@@ -323,7 +325,9 @@ impl<'a> Candidate<'a> {
         if let Some((port, _)) = host_ports(service).find(|port| self.host_ports.contains(port)) {
             return Some(Obstacle::HostPort(port));
         }
-        let (wanted, capacity) = (service.reserved, self.node.resources);
+
+        let wanted = service.reserved;
+        let capacity = self.node.resources;
         let total = self.reserved.saturating_add(wanted);
         let lacks_memory = wanted.memory_bytes > 0 && total.memory_bytes > capacity.memory_bytes;
         let lacks_cpu = wanted.nano_cpus > 0 && total.nano_cpus > capacity.nano_cpus;

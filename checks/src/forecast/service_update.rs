@@ -24,27 +24,13 @@ pub struct ServiceUpdate {
 pub enum SpecEdit {
     /// The whole new specification, without its secrets.
     Whole(Value),
-    /// Single settings. None of them, if only something changes that no forecast reads.
+    /// Single settings. The list is empty if the update changes nothing that a forecast reads.
     Settings(Vec<ServiceChange>),
 }
 
 impl ServiceUpdate {
     /// The update that makes these changes.
     pub fn with_changes(service: &str, changes: Vec<ServiceChange>) -> Self {
-        let keeps_tasks = |change: &ServiceChange| {
-            use ServiceChange::{
-                Constraint, ConstraintGone, Label, LabelGone, Replicas, StopFirst,
-            };
-            matches!(
-                change,
-                Constraint(_)
-                    | ConstraintGone(_)
-                    | Label(..)
-                    | LabelGone(_)
-                    | Replicas(1..)
-                    | StopFirst
-            )
-        };
         Self {
             service: service.to_owned(),
             replaces_tasks: !changes.iter().all(keeps_tasks),
@@ -57,6 +43,7 @@ impl ServiceUpdate {
     pub fn applied_to(&self, service: &Service) -> Option<Service> {
         match &self.edit {
             SpecEdit::Whole(spec) => {
+                // Parse the specification as if the engine had listed it as the only service.
                 let list = json!([{"ID": service.id, "Spec": spec}])
                     .to_string()
                     .into_bytes();
@@ -82,11 +69,20 @@ impl ServiceUpdate {
     }
 }
 
+fn keeps_tasks(change: &ServiceChange) -> bool {
+    use ServiceChange::{Constraint, ConstraintGone, Label, LabelGone, Replicas, StopFirst};
+
+    matches!(
+        change,
+        Constraint(_) | ConstraintGone(_) | Label(..) | LabelGone(_) | Replicas(1..) | StopFirst
+    )
+}
+
 fn apply_change(change: &ServiceChange, service: &mut Service) {
     match change {
         ServiceChange::Hostname(name) => service.hostname = Some(name.clone()),
         ServiceChange::Environment { name, value } => {
-            drop(service.env.insert(name.clone(), value.clone()))
+            service.env.insert(name.clone(), value.clone());
         }
         ServiceChange::HostEntry(name, addr) => service.hosts.push(format!("{addr} {name}")),
         ServiceChange::HostEntryGone { name, .. } => service
@@ -104,9 +100,11 @@ fn apply_change(change: &ServiceChange, service: &mut Service) {
             service.placement.constraints.retain(|kept| kept != old)
         }
         ServiceChange::Label(name, value) => {
-            drop(service.labels.insert(name.clone(), value.clone()))
+            service.labels.insert(name.clone(), value.clone());
         }
-        ServiceChange::LabelGone(name) => drop(service.labels.remove(name)),
+        ServiceChange::LabelGone(name) => {
+            service.labels.remove(name);
+        }
         ServiceChange::Network(name) => service.networks.push(name.clone()),
         ServiceChange::MemoryLimit(mib) => service.limits.memory_bytes = mib << 20,
         ServiceChange::MemoryReservation(mib) => service.reserved.memory_bytes = mib << 20,

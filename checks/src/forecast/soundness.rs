@@ -1,4 +1,4 @@
-//! Is the result sound? The checks of settings run again, on a copy of the facts with the change applied.
+//! Predicts new errors. The checks of settings run again, on a copy of the facts with the change applied.
 
 use super::{Forecast, Impact, Loss, LossKind, Outlook, Site};
 use crate::built_in;
@@ -18,7 +18,7 @@ use swarm_model::{
 /// What dockerd needs in order to start.
 const TO_START: [Condition; 4] = [Unit, ConfigSyntax, ConfigOptions, SwarmOptions];
 
-/// What it needs in order to return to its swarm.
+/// What dockerd needs in order to return to its swarm.
 const TO_REJOIN: [Condition; 2] = [StateFiles, Address];
 
 /// The facts that say how a swarm is set up, and not how it behaves.
@@ -31,12 +31,12 @@ const SETTINGS: [FactGroup; 6] = [
     FactGroup::Info,
 ];
 
-pub(super) fn whether_the_result_is_sound(outlook: &Outlook<'_>, forecast: &mut Forecast) {
+pub(super) fn add_losses(outlook: &Outlook<'_>, forecast: &mut Forecast) {
     for site in outlook
         .sites_with(|impact| matches!(impact, Impact::RestartEngine | Impact::WriteDaemonJson(_)))
     {
         if let Some(host) = site.host {
-            add_next_start(host, site, outlook, forecast);
+            add_start_errors(host, site, outlook, forecast);
         }
     }
 
@@ -50,20 +50,13 @@ pub(super) fn whether_the_result_is_sound(outlook: &Outlook<'_>, forecast: &mut 
     }
 }
 
-fn add_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast: &mut Forecast) {
+fn add_start_errors(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast: &mut Forecast) {
     let name = &site.name;
-    let boots = outlook.does(site, &Impact::Boot);
-    let is_stopped = boots || outlook.does(site, &Impact::RestartEngine) && !site.is_engine_down();
-    let mends_membership = outlook.impacts_on(site).any(|impact| {
-        matches!(
-            impact,
-            Impact::Leave
-                | Impact::Move
-                | Impact::ChangeAddress
-                | Impact::ReplaceState
-                | Impact::ForceCluster(_)
-        )
-    });
+    let boots = outlook.has_impact_on(site, &Impact::Boot);
+    let is_stopped =
+        boots || (outlook.has_impact_on(site, &Impact::RestartEngine) && !site.is_engine_down());
+    let is_membership_repaired = outlook.impacts_on(site).any(repairs_membership);
+    // If the plan stops a running engine, even an existing error becomes its loss.
     let present = if is_stopped {
         Vec::new()
     } else {
@@ -72,22 +65,26 @@ fn add_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast:
 
     for finding in start_findings(at_next_start(host, site, outlook), outlook) {
         // A unit that is not enabled is only a warning until the host boots.
-        if finding.severity < Severity::Error && !boots
-            || present.iter().any(|old| old.check == finding.check)
-        {
+        let is_serious = finding.severity >= Severity::Error || boots;
+        let is_new = present.iter().all(|old| old.check != finding.check);
+        if !is_serious || !is_new {
             continue;
         }
-        let (kind, lead) = match (is_stopped, breaks_any(&finding.role, &TO_START)) {
-            (false, _) => (LossKind::NewError, format!("{name} would have a new error")),
-            (true, true) => (
+
+        let (kind, lead) = if !is_stopped {
+            (LossKind::NewError, format!("{name} would have a new error"))
+        } else if breaks_any(&finding.role, &TO_START) {
+            (
                 LossKind::EngineStaysDown,
                 format!("dockerd would not start again on {name}"),
-            ),
-            (true, false) if mends_membership => continue,
-            (true, false) => (
+            )
+        } else if is_membership_repaired {
+            continue;
+        } else {
+            (
                 LossKind::Membership,
                 format!("{name} would not return to the swarm"),
-            ),
+            )
         };
         let mut loss = Loss::new(
             kind,
@@ -99,7 +96,18 @@ fn add_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>, forecast:
     }
 }
 
-/// The host with the daemon.json of the plan, and without what only the running engine remembers.
+fn repairs_membership(impact: &Impact) -> bool {
+    matches!(
+        impact,
+        Impact::Leave
+            | Impact::Move
+            | Impact::ChangeAddress
+            | Impact::ReplaceState
+            | Impact::ForceCluster(_)
+    )
+}
+
+/// The host as its next dockerd will find it: with the plan's daemon.json, and without the state of the running engine.
 fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
     let mut next = host.clone();
     if let Fact::Seen(info) = &mut next.info {
@@ -114,7 +122,7 @@ fn at_next_start(host: &Host, site: &Site<'_>, outlook: &Outlook<'_>) -> Host {
     next
 }
 
-/// What is wrong with the things that the engine of a host reads when it starts.
+/// Runs the checks of everything that dockerd reads when it starts.
 fn start_findings(host: Host, outlook: &Outlook<'_>) -> Vec<Finding> {
     let subject = Subject::Node(host.name.clone());
     let snapshot = Snapshot {
@@ -158,7 +166,7 @@ fn add_service_errors(
             .iter()
             .all(|old| old.check != error.check)
         {
-            // The summary of the finding may quote a secret.
+            // The summary of the finding may quote a secret, so name only the check.
             forecast.add(Loss::new(
                 LossKind::NewError,
                 name,

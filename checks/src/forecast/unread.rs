@@ -1,4 +1,4 @@
-//! A question that could not be answered. Its answer is an unknown loss, and never "nothing is lost".
+//! If the facts for a part of the forecast are missing, that part reports an unknown loss instead of none.
 
 use super::{Forecast, Loss, LossKind, Site};
 use swarm_facts::{Gap, Host};
@@ -23,8 +23,8 @@ impl<'a> Site<'a> {
 }
 
 impl Forecast {
-    /// Adds the losses that a question has found. Without an answer, `doubt` says what may happen to the object.
-    pub(super) fn answer(
+    /// Adds the losses in `answer`. If facts were missing, adds an unknown loss, for which `doubt` says what may happen.
+    pub(super) fn add_or_doubt(
         &mut self,
         answer: Result<impl IntoIterator<Item = Loss>, Unread>,
         kind: LossKind,
@@ -32,7 +32,7 @@ impl Forecast {
         doubt: &str,
     ) {
         let why = match answer {
-            Ok(losses) => return losses.into_iter().for_each(|loss| self.add(loss)),
+            Ok(losses) => return self.add_all(losses),
             Err(Unread::NotExamined) => "the node was not examined".to_owned(),
             Err(Unread::Fact(gap)) => gap.why.to_string(),
         };

@@ -1,4 +1,4 @@
-//! What stops, and does it come back?
+//! Predicts which tasks and plain containers stop, and whether they come back.
 
 use super::data::with_pin;
 use super::outlook::Stop;
@@ -9,11 +9,11 @@ use swarm_model::ServiceChange;
 use swarm_model::phrase::join_names;
 use swarm_model::service_change::update_command;
 
-pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
+pub(super) fn add_losses(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecast: &mut Forecast) {
     for fate in fates {
         add_lost_tasks(fate, forecast);
-        // The pin for its data keeps its port in place too.
-        if !forecast.pins(&fate.service.name)
+        // If the service is pinned for its data, its port stays in place too.
+        if !forecast.suggests_pin_for(&fate.service.name)
             && let Some(loss) = moved_host_port(fate, outlook)
         {
             forecast.add(loss);
@@ -25,38 +25,47 @@ pub(super) fn what_stays_down(outlook: &Outlook<'_>, fates: &[Fate<'_>], forecas
 
     super::next_task::add_obstacles(outlook, fates, forecast);
 
-    for site in outlook.restarted() {
+    for site in outlook.restarted_sites() {
         let answer = plain_containers_lost(site, outlook, &mut forecast.notes);
         let name = &site.name;
         let doubt = format!(
             "the containers on {name} could not be listed, so some may stay down or lose data"
         );
-        forecast.answer(answer, LossKind::Container, name, &doubt);
+        forecast.add_or_doubt(answer, LossKind::Container, name, &doubt);
     }
 
     for (site, impact) in outlook.plan {
-        if let Some(summary) = why_unknown(impact, outlook) {
-            forecast.add(Loss::unknown(LossKind::Task, &site.name, summary));
-        }
-        // With the lists of a manager, the scheduler's part of the forecast knows better.
-        if let Impact::LimitedRestart(service) = impact
-            && outlook.ctx.snapshot.tasks.peek().is_none()
-        {
-            let summary = format!(
-                "the restart policy of {service} may keep swarm from replacing its task. With --all-nodes, --fix checks that"
-            );
-            forecast.add(Loss::unknown(LossKind::Task, service, summary));
-        }
-        if let Some(loss) = other_image(impact, outlook) {
-            forecast.add(loss);
-        }
-        if let Impact::StopContainer(name) = impact {
-            forecast.add(Loss::new(
-                LossKind::Task,
-                name,
-                format!("the container {name} stops"),
-            ));
-        }
+        add_direct_losses(impact, site, outlook, forecast);
+    }
+}
+
+fn add_direct_losses(
+    impact: &Impact,
+    site: &Site<'_>,
+    outlook: &Outlook<'_>,
+    forecast: &mut Forecast,
+) {
+    if let Some(summary) = why_unknown(impact, outlook) {
+        forecast.add(Loss::unknown(LossKind::Task, &site.name, summary));
+    }
+
+    // With a manager's list of tasks, the simulated scheduler gives a definite answer instead.
+    if let Impact::LimitedRestart(service) = impact
+        && outlook.ctx.snapshot.tasks.peek().is_none()
+    {
+        let summary = format!(
+            "the restart policy of {service} may keep swarm from replacing its task. With --all-nodes, --fix checks that"
+        );
+        forecast.add(Loss::unknown(LossKind::Task, service, summary));
+    }
+
+    forecast.add_all(other_image(impact, outlook));
+    if let Impact::StopContainer(name) = impact {
+        forecast.add(Loss::new(
+            LossKind::Task,
+            name,
+            format!("the container {name} stops"),
+        ));
     }
 }
 
@@ -79,7 +88,8 @@ fn other_image(impact: &Impact, outlook: &Outlook<'_>) -> Option<Loss> {
     };
 
     let present = outlook.present_service(&loss.object);
-    let keeps_tag = present.is_none_or(|present| outlook.after(present).image == present.image);
+    let keeps_tag =
+        present.is_none_or(|present| outlook.service_after(present).image == present.image);
     keeps_tag.then_some(loss)
 }
 
@@ -133,21 +143,20 @@ fn moved_host_port(fate: &Fate<'_>, outlook: &Outlook<'_>) -> Option<Loss> {
     let [task] = fate.stopped[..] else {
         return None;
     };
+
     let is_free_to_stay = match outlook.stop_of(task, outlook.present_service(&service.name)?)? {
         Stop::EngineRestart => true,
         // An update that starts first needs another node, so its owner expects the move.
         Stop::Update => !service.update_config.start_first,
         Stop::Eviction => false,
     };
-    if !is_free_to_stay
-        || service.replicas != Some(1)
-        || service.job
-        || task.state != TaskState::Running
-    {
+    let is_only_task =
+        service.replicas == Some(1) && !service.job && task.state == TaskState::Running;
+    if !is_free_to_stay || !is_only_task {
         return None;
     }
 
-    let node = outlook.ctx.node(task.node.as_ref()?).ok()??;
+    let node = outlook.node_of(task)?;
     let eligible = outlook.eligible_nodes(service);
     if eligible.len() < 2 || eligible.iter().all(|other| other.id != node.id) {
         return None;
@@ -179,7 +188,7 @@ fn add_lost_tasks(fate: &Fate<'_>, forecast: &mut Forecast) {
         task.state == TaskState::Running
             && name_and_tag(&task.image) == name_and_tag(&fate.service.image)
     });
-    if let Some(node) = fate.may_lack_image.filter(|_| ran_this_image) {
+    if ran_this_image && let Some(node) = fate.may_lack_image {
         let image = fate.service.image.split('@').next().unwrap_or_default();
         let summary = format!(
             "{name} would move to {}, which may be unable to get its image {image}",
@@ -216,7 +225,7 @@ fn plain_containers_lost(
             "has files in an anonymous volume, and the program that runs it may create it anew without them"
         } else if container.starts_with_engine {
             continue;
-        } else if outlook.does(site, &Impact::StartContainers) {
+        } else if outlook.has_impact_on(site, &Impact::StartContainers) {
             started_again.push(name);
             continue;
         } else {

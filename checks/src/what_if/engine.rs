@@ -1,10 +1,10 @@
-//! What happens to the managers and to an engine that stops and starts again, in the same version or another one.
+//! Predicts what a reboot or an upgrade does to the quorum and to the engine.
 
-use super::{Change, Hazard, Prediction, meta};
+use super::{Change, Hazard, Prediction, examined_host, meta};
 use crate::built_in;
+use crate::forecast::{Loss, LossKind, Votes};
 use swarm_catalogue::engine_version::EngineVersion;
-
-use crate::forecast::{LossKind, Votes};
+use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
 use swarm_model::phrase::join_names;
 use swarm_model::{
@@ -23,7 +23,7 @@ pub(super) static QUORUM: Hazard = Hazard {
              command about the swarm works.",
         ],
     ),
-    run: quorum,
+    run: check_quorum,
 };
 
 pub(super) static STAYS_DOWN: Hazard = Hazard {
@@ -37,7 +37,7 @@ pub(super) static STAYS_DOWN: Hazard = Hazard {
              effect until then. With autolock a manager also waits for the unlock key.",
         ],
     ),
-    run: stays_down,
+    run: check_next_start,
 };
 
 pub(super) static BREAKS: Hazard = Hazard {
@@ -51,10 +51,10 @@ pub(super) static BREAKS: Hazard = Hazard {
              what they find only then.",
         ],
     ),
-    run: breaks,
+    run: check_new_version,
 };
 
-fn quorum(
+fn check_quorum(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -64,14 +64,15 @@ fn quorum(
         .change
         .nodes(ctx)?
         .into_iter()
-        .find(|node| Votes::counts(node))
+        .find(|node| Votes::can_vote(node))
     else {
         return Ok(());
     };
+
     let Votes { all, reachable } = Votes::among(&nodes.value);
     let down: Vec<_> = nodes
         .iter()
-        .filter(|node| node.manager.is_some() && !Votes::counts(node))
+        .filter(|node| node.manager.is_some() && !Votes::can_vote(node))
         .map(|node| &node.name)
         .collect();
 
@@ -116,26 +117,22 @@ fn quorum(
     Ok(())
 }
 
-fn stays_down(
+fn check_next_start(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let (nodes, cluster) = (ctx.snapshot.nodes.get()?, ctx.snapshot.cluster.get()?);
+    let nodes = ctx.snapshot.nodes.get()?;
+    ctx.snapshot.cluster.get()?;
+
     for node in prediction.change.nodes(ctx)? {
-        let subject = Subject::Node(node.name.clone());
-        let host = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .find(|host| host.own_id().as_ref() == Some(&node.id));
-        if host.is_none() {
+        if examined_host(node, ctx).is_none() {
             let what = format!(
                 "{} was not examined: save `collect --all-nodes`, and pass it with --bundle",
                 node.name
             );
             out.inconclusive(
-                subject.clone(),
+                Subject::Node(node.name.clone()),
                 Gap {
                     source: nodes.source.clone(),
                     why: GapReason::Undecidable { what },
@@ -144,68 +141,65 @@ fn stays_down(
         }
 
         for loss in prediction.change.losses(node, ctx) {
-            match (loss.kind, &loss.finding) {
-                (_, Some(finding)) => {
-                    if let Some(again) =
-                        repeat(finding, &format!("{} would not come back", node.name), out)
-                    {
-                        again.severity(Severity::Error);
-                    }
-                }
-                (LossKind::Locked, None) => {
-                    out.report(
-                        subject.clone(),
-                        loss.summary,
-                        Evidence::value(cluster, "AutoLockManagers: true"),
-                    )
-                    .severity(Severity::Warning)
-                    .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
-                }
-                (LossKind::PendingSetting, None) => {
-                    if let Some(host) = host
-                        && let Ok(engine) = host.engine.get()
-                        && host.daemon_json.get().is_ok()
-                    {
-                        out.report(
-                            subject.clone(),
-                            loss.summary,
-                            Evidence::value(
-                                engine,
-                                "the settings are newer than the running dockerd",
-                            ),
-                        )
-                        .severity(Severity::Warning)
-                        .remedy(remedy!("what-if/review-settings", host));
-                    }
-                }
-                _ => {}
-            }
+            report_start_loss(loss, node, ctx, out)?;
         }
     }
     Ok(())
 }
 
-/// Reports the finding of another check, with its evidence and its remedy.
-fn repeat<'f>(finding: &Finding, lead: &str, out: &'f mut Findings<'_>) -> Option<&'f mut Finding> {
-    let (first, more) = finding.evidence().split_first()?;
-    let again = out.report(
-        finding.subject.clone(),
-        format!("{lead}: {}", finding.summary),
-        first.clone(),
-    );
-    for evidence in more {
-        again.with(evidence.clone());
+fn report_start_loss(
+    loss: Loss,
+    node: &Node,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    if let Some(finding) = &loss.finding {
+        let lead = format!("{} would not come back", node.name);
+        if let Some(copy) = report_copy(finding, &lead, out) {
+            copy.severity(Severity::Error);
+        }
+        return Ok(());
     }
-    again.remedy.clone_from(&finding.remedy);
-    Some(
-        again
-            .severity(finding.severity)
-            .confidence(finding.confidence),
-    )
+
+    let subject = Subject::Node(node.name.clone());
+    if loss.kind == LossKind::Locked {
+        let evidence = Evidence::value(ctx.snapshot.cluster.get()?, "AutoLockManagers: true");
+        out.report(subject, loss.summary, evidence)
+            .severity(Severity::Warning)
+            .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
+    } else if loss.kind == LossKind::PendingSetting
+        && let Some(host) = examined_host(node, ctx)
+        && let Ok(engine) = host.engine.get()
+        && host.daemon_json.get().is_ok()
+    {
+        let evidence = Evidence::value(engine, "the settings are newer than the running dockerd");
+        out.report(subject, loss.summary, evidence)
+            .severity(Severity::Warning)
+            .remedy(remedy!("what-if/review-settings", host));
+    }
+    Ok(())
 }
 
-/// Runs the checks that read the version on the same facts with the new one. What they find then and not now is its effect.
-fn breaks(
+/// Reports the finding of another check, with its evidence and its remedy.
+fn report_copy<'f>(
+    finding: &Finding,
+    lead: &str,
+    out: &'f mut Findings<'_>,
+) -> Option<&'f mut Finding> {
+    let summary = format!("{lead}: {}", finding.summary);
+    let copy = out.report_all(
+        finding.subject.clone(),
+        summary,
+        finding.evidence().to_vec(),
+    )?;
+    copy.remedy.clone_from(&finding.remedy);
+    copy.severity(finding.severity)
+        .confidence(finding.confidence);
+    Some(copy)
+}
+
+/// Runs each check that reads the engine's version with the old and the new one, and reports the findings that are new.
+fn check_new_version(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -214,31 +208,35 @@ fn breaks(
         return Ok(());
     };
     ctx.snapshot.services.get()?;
-    ctx.snapshot
-        .hosts
-        .iter()
-        .try_for_each(|host| host.version.get().map(drop))?;
-    let upgraded = upgraded(ctx.snapshot, version);
-    let then = CheckContext {
+    for host in &ctx.snapshot.hosts {
+        host.version.get()?;
+    }
+
+    let upgraded = with_engine_version(ctx.snapshot, version);
+    let upgraded_ctx = CheckContext {
         thresholds: ctx.thresholds,
         ..CheckContext::new(&upgraded)
     };
+
     for check in built_in()
         .filter(|check| check.meta.needs.contains(&FactGroup::Version) && !check.meta.remaining)
     {
-        let [before, after] = [ctx, &then].map(|ctx| {
-            let mut found = Findings::new(&check.meta);
-            check.judge(ctx, &mut found);
-            found.found
-        });
+        let before = findings_of(check, ctx);
+        let after = findings_of(check, &upgraded_ctx);
         for finding in after
             .iter()
-            .filter(|it| before.iter().all(|old| old.subject != it.subject))
+            .filter(|new| before.iter().all(|old| old.subject != new.subject))
         {
-            repeat(finding, &format!("after the upgrade to {version}"), out);
+            report_copy(finding, &format!("after the upgrade to {version}"), out);
         }
     }
     Ok(())
+}
+
+fn findings_of(check: &impl Check, ctx: &CheckContext<'_>) -> Vec<Finding> {
+    let mut findings = Findings::new(check.meta());
+    check.judge(ctx, &mut findings);
+    findings.found
 }
 
 /// The oldest API version that an engine accepts by default.
@@ -261,22 +259,18 @@ fn chosen_min_api(host: &Host) -> Option<String> {
         .ok()
         .and_then(|file| file.value.as_ref());
     let is_in_file = file.is_some_and(|file| file.text.0.contains("\"min-api-version\""));
-    // From 25.0 the answer of the engine shows a choice, also where its environment cannot be read.
+    // From 25.0 on, the engine's answer shows such a choice even if its environment cannot be read.
     let is_in_effect = EngineVersion::parse(&version.engine) >= Some(EngineVersion(25, 0, 0))
         && version.min_api != default_min_api(&version.engine);
     if is_in_file || is_in_effect {
         return Some(version.min_api.clone());
     }
-    host.engine
-        .get()
-        .ok()?
-        .process
-        .as_ref()?
-        .min_api_variable
-        .clone()
+
+    let process = host.engine.get().ok()?.process.as_ref()?;
+    process.min_api_variable.clone()
 }
 
-fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
+fn with_engine_version(snapshot: &Snapshot, version: &str) -> Snapshot {
     let mut upgraded = snapshot.clone();
     for host in &mut upgraded.hosts {
         let min_api = chosen_min_api(host).unwrap_or_else(|| default_min_api(version).to_owned());
@@ -289,10 +283,9 @@ fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
         }
     }
     if let Fact::Seen(nodes) = &mut upgraded.nodes {
-        nodes
-            .value
-            .iter_mut()
-            .for_each(|node| version.clone_into(&mut node.engine));
+        for node in &mut nodes.value {
+            version.clone_into(&mut node.engine);
+        }
     }
     upgraded
 }

@@ -8,7 +8,7 @@ use crate::forecast::{Forecast, Impact, Loss, Site};
 use std::borrow::Cow;
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::swarm::Node;
-use swarm_facts::{FactGroup, Gap, GapReason, NodeId};
+use swarm_facts::{FactGroup, Gap, GapReason, Host, NodeId};
 use swarm_model::{
     Check, CheckContext, CheckResult, Findings, Meta, Role, Severity, Step, Subject,
 };
@@ -25,7 +25,7 @@ pub enum Change {
 }
 
 impl Change {
-    /// The upgrade to a version such as `29.1`; `None` if the text is no version.
+    /// Parses the upgrade to a version such as `29.1`. Returns `None` if the text is not a version.
     pub fn upgrade(version: &str) -> Option<Self> {
         let whole = if version.contains('.') {
             version.to_owned()
@@ -37,9 +37,9 @@ impl Change {
         Some(Self::Upgrade(format!("{major}.{minor}.{patch}")))
     }
 
-    /// The checks of what it would break.
+    /// The checks that predict what this change would break.
     pub fn predictions(&self) -> Vec<Prediction<'_>> {
-        let kinds: &[&'static Hazard] = match self {
+        let hazards: &[&'static Hazard] = match self {
             Self::Drain(_) => &[
                 &services::NO_NODE,
                 &services::DATA,
@@ -57,18 +57,21 @@ impl Change {
             ],
             Self::Upgrade(_) => &[&engine::QUORUM, &engine::STAYS_DOWN, &engine::BREAKS],
         };
-        kinds
+        hazards
             .iter()
-            .map(|kind| Prediction { kind, change: self })
+            .map(|hazard| Prediction {
+                hazard,
+                change: self,
+            })
             .collect()
     }
 
-    /// The steps that carry it out, in the safe order.
+    /// The steps that carry out the change, in a safe order.
     pub fn steps(&self, ctx: &CheckContext<'_>) -> Vec<Step> {
         order::steps(self, ctx).unwrap_or_default()
     }
 
-    /// What it does to one of its nodes. A reboot begins with a drain.
+    /// The impacts on one node. A reboot begins with a drain.
     fn plan<'a>(&self, node: &'a Node, ctx: &CheckContext<'a>) -> Vec<(Site<'a>, Impact)> {
         let drain = Impact::SetAvailability {
             node: node.id.clone(),
@@ -85,26 +88,26 @@ impl Change {
             .collect()
     }
 
-    /// What the forecast says that it costs on one of its nodes.
     fn losses(&self, node: &Node, ctx: &CheckContext<'_>) -> Vec<Loss> {
         Forecast::new(&self.plan(node, ctx), ctx).losses
     }
 
-    /// The nodes that it takes away for a while.
+    /// The nodes that the change takes out of service for a while.
     fn nodes<'a>(&self, ctx: &CheckContext<'a>) -> Result<Vec<&'a Node>, Gap> {
-        let is_meant = |node: &&Node| match self {
+        let is_affected = |node: &&Node| match self {
             Self::Drain(id) | Self::Reboot(id) => node.id == *id,
             Self::Upgrade(_) => true,
         };
-        Ok(ctx
-            .snapshot
-            .nodes
-            .get()?
-            .value
-            .iter()
-            .filter(is_meant)
-            .collect())
+        let nodes = ctx.snapshot.nodes.get()?;
+        Ok(nodes.iter().filter(is_affected).collect())
     }
+}
+
+fn examined_host<'a>(node: &Node, ctx: &CheckContext<'a>) -> Option<&'a Host> {
+    ctx.snapshot
+        .hosts
+        .iter()
+        .find(|host| host.own_id().as_ref() == Some(&node.id))
 }
 
 type Run = fn(&Prediction<'_>, &CheckContext<'_>, &mut Findings<'_>) -> CheckResult;
@@ -115,7 +118,7 @@ struct Hazard {
     run: Run,
 }
 
-/// Describes a kind: the problem, what holds without it, and the text of `explain`.
+/// Describes a hazard as a check. The three texts are its title, its message when it passes, and its explanation.
 const fn meta(
     id: &'static str,
     severity: Severity,
@@ -147,23 +150,23 @@ pub fn metas() -> impl Iterator<Item = &'static Meta> {
         &engine::BREAKS,
     ]
     .into_iter()
-    .map(|kind| &kind.meta)
+    .map(|hazard| &hazard.meta)
 }
 
 /// A check of one change.
 pub struct Prediction<'a> {
-    kind: &'static Hazard,
+    hazard: &'static Hazard,
     change: &'a Change,
 }
 
 impl Check for Prediction<'_> {
     fn meta(&self) -> &Meta {
-        &self.kind.meta
+        &self.hazard.meta
     }
 
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
-        if let Err(Gap { source, why }) = (self.kind.run)(self, ctx, out) {
-            // What does not apply to a worker is still not known.
+        if let Err(Gap { source, why }) = (self.hazard.run)(self, ctx, out) {
+            // Other checks are skipped if a fact does not apply, as on a worker. A prediction has to be inconclusive instead.
             let why = if why.is_inconclusive() {
                 why
             } else {

@@ -10,31 +10,26 @@ use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 
 pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(ctx)?;
-    // Managers before workers, and the leader last of them, so that there is one election.
-    nodes.sort_by_cached_key(|node| {
-        (
-            node.manager
-                .as_ref()
-                .map_or(2, |manager| u8::from(manager.leader)),
-            &node.name,
-        )
-    });
+    nodes.sort_by_key(|node| (upgrade_rank(node), &node.name));
     let Some(node) = nodes.first() else {
         return Ok(Vec::new());
     };
+
     Ok(match change {
-        Change::Drain(_) => vec![drain(node, ctx)?],
+        Change::Drain(_) => vec![step_to_drain(node, ctx)?],
         Change::Reboot(_) => {
             let is_locked = node.manager.is_some() && ctx.snapshot.cluster.get()?.autolock;
-            let reboot = step!("what-if/reboot", &node.name);
-            let unlock = is_locked.then(|| Step::Unlock {
-                node: (&node.name).into(),
-            });
-            [drain(node, ctx)?, reboot]
-                .into_iter()
-                .chain(unlock)
-                .chain(restore_availability(node))
-                .collect()
+            let mut steps = vec![
+                step_to_drain(node, ctx)?,
+                step!("what-if/reboot", &node.name),
+            ];
+            if is_locked {
+                steps.push(Step::Unlock {
+                    node: (&node.name).into(),
+                });
+            }
+            steps.extend(restore_availability(node));
+            steps
         }
         Change::Upgrade(version) => {
             let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
@@ -52,9 +47,19 @@ pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>
     })
 }
 
+/// Managers go before workers. The leader is the last manager, so that there is only one election.
+fn upgrade_rank(node: &Node) -> u8 {
+    match &node.manager {
+        Some(manager) if !manager.leader => 0,
+        Some(_) => 1,
+        None => 2,
+    }
+}
+
 /// Gives the node the availability that it has now. One that is drained on purpose stays drained.
 fn restore_availability(node: &Node) -> Option<Step> {
-    let (name, id) = (node.name.clone(), node.id.to_string());
+    let name = node.name.clone();
+    let id = node.id.to_string();
     match node.availability {
         Availability::Active => Some(Step::ActivateNode {
             node: Target::AnyManager,
@@ -66,12 +71,13 @@ fn restore_availability(node: &Node) -> Option<Step> {
     }
 }
 
-fn drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
+fn step_to_drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
     let runs_here =
         |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
     let services = ctx.snapshot.services.get()?.iter();
     let jobs = services.filter(|service| service.job && ctx.tasks_of(service).any(runs_here));
     let jobs: Vec<_> = jobs.map(|job| &job.name).collect();
+
     let mut text = format!("drain {}, and wait until its tasks have stopped", node.name);
     if !jobs.is_empty() {
         text += &format!(
@@ -79,6 +85,7 @@ fn drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
             join_names(&jobs)
         );
     }
+
     let id = shell_quote(node.id.as_str());
     Ok(Step::manual(
         Target::AnyManager,

@@ -1,10 +1,9 @@
-//! What the services lose with a node.
+//! Predicts what the services lose when a node is drained or rebooted.
 
-use super::{Hazard, Prediction, meta};
+use super::{Hazard, Prediction, examined_host, meta};
 use crate::forecast::{Fate, Loss, LossKind, Obstacle, Outlook, fates};
 use swarm_facts::swarm::Node;
 use swarm_model::tasks::local_data::LocalData;
-
 use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
     shell_quote,
@@ -23,7 +22,15 @@ pub(super) static NO_NODE: Hazard = Hazard {
              task, even when the node is back.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, Some(LossKind::Task), no_node),
+    run: |prediction, ctx, out| {
+        report_services(
+            prediction,
+            ctx,
+            out,
+            Some(LossKind::Task),
+            advise_on_placement,
+        )
+    },
 };
 
 pub(super) static DATA: Hazard = Hazard {
@@ -38,7 +45,13 @@ pub(super) static DATA: Hazard = Hazard {
         ],
     ),
     run: |prediction, ctx, out| {
-        each(prediction, ctx, out, Some(LossKind::LocalData), data)?;
+        report_services(
+            prediction,
+            ctx,
+            out,
+            Some(LossKind::LocalData),
+            advise_on_data,
+        )?;
         report_inventory(prediction, ctx, out, LossKind::AnonymousVolume, name_volume)
     },
 };
@@ -55,7 +68,9 @@ pub(super) static IMAGE: Hazard = Hazard {
              to pull it. An image that was copied there and has not been used yet is not seen.",
         ],
     ),
-    run: |prediction, ctx, out| each(prediction, ctx, out, Some(LossKind::Image), image),
+    run: |prediction, ctx, out| {
+        report_services(prediction, ctx, out, Some(LossKind::Image), advise_on_image)
+    },
 };
 
 pub(super) static GAP: Hazard = Hazard {
@@ -70,7 +85,7 @@ pub(super) static GAP: Hazard = Hazard {
         ],
     ),
     run: |prediction, ctx, out| {
-        each(prediction, ctx, out, None, gap)?;
+        report_services(prediction, ctx, out, None, advise_on_interruption)?;
         report_inventory(prediction, ctx, out, LossKind::Start, check_start)
     },
 };
@@ -100,11 +115,7 @@ fn report_inventory(
     remedy: fn(&Loss, &Node) -> Remedy,
 ) -> CheckResult {
     for node in prediction.change.nodes(ctx)? {
-        let host = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .find(|host| host.own_id().as_ref() == Some(&node.id));
+        let host = examined_host(node, ctx);
         let Some(Ok(inventory)) = host.map(|host| host.inventory.get()) else {
             continue;
         };
@@ -148,7 +159,7 @@ struct Advice {
 }
 
 /// Reports each service whose tasks stop. With a `kind`, only those for which the forecast has such a loss.
-fn each(
+fn report_services(
     prediction: &Prediction<'_>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
@@ -157,15 +168,18 @@ fn each(
 ) -> CheckResult {
     let tasks = ctx.snapshot.tasks.get()?;
     ctx.snapshot.services.get()?;
+
     for node in prediction.change.nodes(ctx)? {
         let plan = prediction.change.plan(node, ctx);
         let losses = prediction.change.losses(node, ctx);
         for fate in fates(&Outlook::new(&plan, ctx)) {
-            if kind.is_some()
-                && !losses
+            let name = &fate.service.name;
+            let has_loss = kind.is_none_or(|kind| {
+                losses
                     .iter()
-                    .any(|loss| Some(loss.kind) == kind && loss.object == fate.service.name)
-            {
+                    .any(|loss| loss.kind == kind && loss.object == *name)
+            });
+            if !has_loss {
                 continue;
             }
             let Some(Advice {
@@ -176,7 +190,8 @@ fn each(
             else {
                 continue;
             };
-            let (name, here) = (&fate.service.name, fate.moved.len() + fate.stranded.len());
+
+            let here = fate.moved.len() + fate.stranded.len();
             let shown = format!(
                 "tasks of {name}: {here} on {}, {} on other nodes",
                 node.name, fate.elsewhere
@@ -195,11 +210,11 @@ fn each(
     Ok(())
 }
 
-fn update(fate: &Fate<'_>, text: &str, options: Option<String>) -> Step {
+fn update_step(fate: &Fate<'_>, text: &str, options: Option<String>) -> Step {
     Step::update_by_hand(&fate.service.name, text, options)
 }
 
-fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+fn advise_on_placement(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     let service = fate.service;
     let obstacle = fate.stranded.first()?;
     let make_room = |text, options| {
@@ -208,7 +223,7 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
             Target::AnyManager,
             service = service.name
         )
-        .then([update(fate, text, options)])
+        .then([update_step(fate, text, options)])
     };
 
     let remedy = match obstacle {
@@ -240,7 +255,8 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
 }
 
 fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Advice {
-    let (name, left) = (&fate.service.name, fate.elsewhere + fate.moved.len());
+    let name = &fate.service.name;
+    let left = fate.elsewhere + fate.moved.len();
     let all = left + fate.stranded.len();
     let summary = format!(
         "without {}, {name} would run {left} of {all} tasks because {reason}",
@@ -253,9 +269,9 @@ fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Ad
     }
 }
 
-/// Changes the restart policy by this option. That replaces the tasks, which must not lose their data by it.
+/// Changing the restart policy replaces the tasks, so a service with local data has to be pinned in the same update.
 fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
-    let (text, options) = match (LocalData::used_by(fate.service), pin(fate, node)) {
+    let (text, options) = match (LocalData::used_by(fate.service), pin_option(fate, node)) {
         (None, _) => (
             "change the restart policy before the drain",
             Some(option.to_owned()),
@@ -269,24 +285,27 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
             None,
         ),
     };
+
     remedy!(
         "what-if/allow-replacement",
         Target::AnyManager,
         service = fate.service.name,
         node_name = node.name
     )
-    .then([update(fate, text, options)])
+    .then([update_step(fate, text, options)])
 }
 
-/// The option that ties a service to the node. A constraint holds for all replicas, so all have to be there already.
-fn pin(fate: &Fate<'_>, node: &Node) -> Option<String> {
+/// A constraint holds for all replicas, so a pin is offered only if all of them are on the node already.
+fn pin_option(fate: &Fate<'_>, node: &Node) -> Option<String> {
     let here = (fate.moved.len() + fate.stranded.len()) as u64;
     let constraint = shell_quote(&format!("node.hostname=={}", node.name));
     (fate.service.replicas == Some(here)).then(|| format!("--constraint-add {constraint}"))
 }
 
-fn data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
-    let (name, from, to) = (&fate.service.name, &node.name, &fate.moved.first()?.name);
+fn advise_on_data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+    let name = &fate.service.name;
+    let from = &node.name;
+    let to = &fate.moved.first()?.name;
     let data = LocalData::used_by(fate.service)?;
     let summary = match data {
         LocalData::Volume(volume) => {
@@ -296,7 +315,8 @@ fn data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
             format!("{name} would move to {to}, which needs the same content in {path} as {from}")
         }
     };
-    let pin = pin(fate, node);
+
+    let pin = pin_option(fate, node);
     let (remedy, text) = match pin {
         Some(_) => (
             remedy!("what-if/pin-to-data", Target::AnyManager, name, from),
@@ -312,12 +332,13 @@ fn data(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
         summary,
         // A path may be shared storage, and replicas copy their data from each other.
         is_certain: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
-        remedy: remedy.then([update(fate, &text, pin)]),
+        remedy: remedy.then([update_step(fate, &text, pin)]),
     })
 }
 
-fn image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
-    let (service, to) = (fate.service, &fate.may_lack_image?.name);
+fn advise_on_image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+    let service = fate.service;
+    let to = &fate.may_lack_image?.name;
     let image = service.image.split('@').next().unwrap_or_default();
     Some(Advice {
         summary: format!(
@@ -335,14 +356,17 @@ fn image(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
     })
 }
 
-fn gap(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
-    let (name, from, to) = (&fate.service.name, &node.name, &fate.moved.first()?.name);
+fn advise_on_interruption(fate: &Fate<'_>, node: &Node) -> Option<Advice> {
+    let name = &fate.service.name;
+    let from = &node.name;
+    let to = &fate.moved.first()?.name;
     // A second task of a database would not share the data of the first.
     if fate.elsewhere > 0 || LocalData::used_by(fate.service).is_some() {
         return None;
     }
+
     let not_here = shell_quote(&format!("node.id!={}", node.id));
-    let step = update(
+    let step = update_step(
         fate,
         "if two of its tasks may run at once, start the new one first; remove the constraint afterwards",
         Some(format!(

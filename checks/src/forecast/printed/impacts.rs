@@ -1,4 +1,4 @@
-//! The impacts of a step that a person carries out.
+//! Translates the step of a printed remedy into its impacts.
 
 use crate::forecast::{Impact, RuleEdit, ServiceUpdate, Site};
 use serde_json::Value;
@@ -8,7 +8,7 @@ use swarm_facts::{NodeId, only};
 use swarm_model::{CheckContext, Command, Effect, Instruction, Repair, ServiceChange, Step};
 
 /// `earlier` are the impacts of the steps before this one.
-pub(super) fn of_step(
+pub(super) fn impacts_of_step(
     step: &Step,
     site: &Site<'_>,
     earlier: &[&Impact],
@@ -38,10 +38,10 @@ pub(super) fn of_step(
         Step::Unlock { .. } => vec![Impact::Unlock],
         Step::UpdateService {
             service, changes, ..
-        } => vec![update(service, changes.clone())],
+        } => vec![service_update(service, changes.clone())],
         Step::RecreateIngress { published, .. } => published
             .iter()
-            .map(|(service, _)| update(service, vec![ServiceChange::Force]))
+            .map(|(service, _)| service_update(service, vec![ServiceChange::Force]))
             .collect(),
         Step::ActivateNode { id, .. } => vec![Impact::SetAvailability {
             node: id.as_str().into(),
@@ -55,16 +55,16 @@ pub(super) fn of_step(
             Vec::from_iter(node_id(id.as_deref().unwrap_or(name.as_str()), ctx).map(Impact::Demote))
         }
         Step::Leave { .. } => vec![Impact::Leave],
-        Step::Join { .. } => of_change(SwarmChange::Join, ctx),
+        Step::Join { .. } => impacts_of_change(SwarmChange::Join, ctx),
         Step::ForceNewCluster { .. } => vec![Impact::ForceCluster(Vec::new())],
         Step::RenewCertificate { .. } => vec![Impact::RestartEngine, Impact::ReplaceState],
         Step::Manual(instruction) | Step::Alternative(instruction) => {
-            of_instruction(instruction, ctx)
+            impacts_of_instruction(instruction, ctx)
         }
     }
 }
 
-fn update(service: &str, changes: Vec<ServiceChange>) -> Impact {
+fn service_update(service: &str, changes: Vec<ServiceChange>) -> Impact {
     Impact::UpdateService(ServiceUpdate::with_changes(service, changes))
 }
 
@@ -74,13 +74,8 @@ fn edit_daemon_json(
     site: &Site<'_>,
     earlier: &[&Impact],
 ) -> Option<Impact> {
-    let mut options = Value::Object(
-        site.host?
-            .daemon_options()
-            .ok()?
-            .cloned()
-            .unwrap_or_default(),
-    );
+    let present = site.host?.daemon_options().ok()?;
+    let mut options = Value::Object(present.cloned().unwrap_or_default());
     for impact in earlier {
         if let Impact::WriteDaemonJson(text) = impact {
             options = serde_json::from_str(text).ok()?;
@@ -96,23 +91,14 @@ fn edit_daemon_json(
     Some(Impact::WriteDaemonJson(options.to_string()))
 }
 
-fn of_instruction(instruction: &Instruction, ctx: &CheckContext<'_>) -> Vec<Impact> {
+fn impacts_of_instruction(instruction: &Instruction, ctx: &CheckContext<'_>) -> Vec<Impact> {
     if instruction.commands.is_empty() {
         return Vec::new();
     }
     if let [Repair::Update { service, changes }] = instruction.repairs.as_slice() {
-        return vec![update(service, changes.clone())];
+        return vec![service_update(service, changes.clone())];
     }
 
-    let stops_engine = |command: &Command| {
-        matches!(
-            command,
-            Command::Engine {
-                action: EngineAction::Restart | EngineAction::Stop,
-                ..
-            }
-        )
-    };
     let mut impacts = Vec::new();
     if instruction.effect == Effect::RestartsEngine || instruction.commands.iter().any(stops_engine)
     {
@@ -123,22 +109,34 @@ fn of_instruction(instruction: &Instruction, ctx: &CheckContext<'_>) -> Vec<Impa
         .iter()
         .flat_map(|command| SwarmChange::in_line(&command.line()))
     {
-        // What follows depends on a node that the user has yet to choose.
+        // `NODE` is a placeholder that the user has yet to fill in, so the rest cannot be predicted.
         if matches!(&change, SwarmChange::UpdateNode { node, .. } if node == "NODE") {
             break;
         }
-        impacts.extend(of_change(change, ctx));
+        impacts.extend(impacts_of_change(change, ctx));
     }
     impacts
 }
 
-fn of_change(change: SwarmChange, ctx: &CheckContext<'_>) -> Vec<Impact> {
+fn stops_engine(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Engine {
+            action: EngineAction::Restart | EngineAction::Stop,
+            ..
+        }
+    )
+}
+
+fn impacts_of_change(change: SwarmChange, ctx: &CheckContext<'_>) -> Vec<Impact> {
     let impact = match change {
         SwarmChange::UpdateService { service, options } => {
             let changes: Option<Vec<_>> = options.into_iter().map(service_changes).collect();
-            changes.map(|changes| update(&service, changes.concat()))
+            changes.map(|changes| service_update(&service, changes.concat()))
         }
-        SwarmChange::EndTasks { service } => Some(update(&service, vec![ServiceChange::Force])),
+        SwarmChange::EndTasks { service } => {
+            Some(service_update(&service, vec![ServiceChange::Force]))
+        }
         SwarmChange::UpdateNode { node, options } => {
             return options
                 .into_iter()
@@ -159,7 +157,7 @@ fn of_change(change: SwarmChange, ctx: &CheckContext<'_>) -> Vec<Impact> {
 
 /// What an option of `docker service update` changes. `None` if the user has yet to choose the node.
 fn service_changes((option, value): (String, String)) -> Option<Vec<ServiceChange>> {
-    Some(vec![match option.as_str() {
+    let change = match option.as_str() {
         "--constraint-add" if value.ends_with("==NODE") => return None,
         "--constraint-add" => ServiceChange::Constraint(value),
         "--constraint-rm" => ServiceChange::ConstraintGone(value),
@@ -174,7 +172,8 @@ fn service_changes((option, value): (String, String)) -> Option<Vec<ServiceChang
         | "--update-order"
         | "--replicas-max-per-node" => return Some(Vec::new()),
         _ => ServiceChange::Force,
-    }])
+    };
+    Some(vec![change])
 }
 
 fn node_change(node: NodeId, (option, value): (String, String)) -> Option<Impact> {
@@ -199,11 +198,7 @@ fn node_change(node: NodeId, (option, value): (String, String)) -> Option<Impact
 
 fn node_id(name_or_id: &str, ctx: &CheckContext<'_>) -> Option<NodeId> {
     let nodes = ctx.snapshot.nodes.items().iter();
-    Some(
-        only(
-            nodes.filter(|node| node.id.as_str() == name_or_id || node.name.as_str() == name_or_id),
-        )?
-        .id
-        .clone(),
-    )
+    let matching =
+        nodes.filter(|node| node.id.as_str() == name_or_id || node.name.as_str() == name_or_id);
+    Some(only(matching)?.id.clone())
 }

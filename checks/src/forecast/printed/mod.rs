@@ -7,7 +7,7 @@ use swarm_facts::NodeName;
 use swarm_model::remedy::StatedLoss;
 use swarm_model::{CheckContext, Finding, Remedy, Step, Target};
 
-/// States the losses of each remedy, and takes the commands from a way that would make a new error.
+/// Adds the losses to each remedy, and removes the commands of any steps that would cause a new error.
 pub fn review_remedies(found: &mut [Finding], ctx: &CheckContext<'_>) {
     for finding in found {
         if let Some(remedy) = &mut finding.remedy {
@@ -22,7 +22,7 @@ fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
             .iter()
             .all(|index| remedy.steps[*index].is_alternative());
         let mut losses = forecast_steps(way.iter().map(|index| &remedy.steps[*index]), ctx).losses;
-        // A step by hand may cure the remedy's own finding, which no forecast can see.
+        // A manual step may resolve the remedy's own finding in a way that the forecast cannot see, so ignore that finding.
         losses.retain(|loss| {
             loss.finding
                 .as_ref()
@@ -65,7 +65,7 @@ fn review_remedy(remedy: &mut Remedy, check: &str, ctx: &CheckContext<'_>) {
     }
 }
 
-/// The positions of the steps of each way: the main one first, and then each alternative.
+/// A remedy offers one main way, and each alternative step is another. Returns the step indexes of each, the main way first.
 pub fn ways(remedy: &Remedy) -> Vec<Vec<usize>> {
     let (alternatives, main): (Vec<usize>, _) =
         (0..remedy.steps.len()).partition(|index| remedy.steps[*index].is_alternative());
@@ -90,10 +90,11 @@ pub fn forecast_steps<'s>(
             },
         };
         let earlier: Vec<&Impact> = plan.iter().map(|(_, impact)| impact).collect();
-        for impact in impacts::of_step(step, &site, &earlier, ctx) {
+        for impact in impacts::impacts_of_step(step, &site, &earlier, ctx) {
             plan.push((site.clone(), impact));
         }
     }
+
     if plan.is_empty() {
         Forecast::default()
     } else {
