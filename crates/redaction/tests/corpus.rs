@@ -3,12 +3,14 @@
 use swarm_fuzz::{Mutator, fuzz};
 use swarm_redaction::redact;
 
-const SECRETS: &str = include_str!("../../corpus/secrets.txt");
-const HARMLESS: &str = include_str!("../../corpus/harmless.txt");
+const SECRETS: &str = include_str!("../corpus/secrets.txt");
+const HARMLESS: &str = include_str!("../corpus/harmless.txt");
 
 fn samples(text: &str) -> impl Iterator<Item = String> {
     let is_sample = |line: &&str| !line.is_empty() && !line.starts_with("## ");
-    text.lines().filter(is_sample).map(|line| line.replace('⏎', "\n"))
+    text.lines()
+        .filter(is_sample)
+        .map(|line| line.replace('⏎', "\n"))
 }
 
 /// A secret as a placeholder describes it. No sample has one of its own, so none can be a real one.
@@ -22,7 +24,10 @@ fn made_up(kind: &str, dice: &mut Mutator) -> String {
         Some('p') => "abcdefghijkmnopqrstuvwxyzABCDEFGHIJKLMN0123456789!*+-_.%^",
         _ => "abcdefghijkmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789",
     };
-    let length = kind.get(1..).and_then(|length| length.parse().ok()).unwrap_or(9);
+    let length = kind
+        .get(1..)
+        .and_then(|length| length.parse().ok())
+        .unwrap_or(9);
     // A letter first, where the kind has any: it is no flag, and no number.
     let first = letters.chars().find(char::is_ascii_alphabetic);
     let rest = (1..length).map(|_| char::from(letters.as_bytes()[dice.below(letters.len())]));
@@ -60,14 +65,29 @@ fn takes_out_every_secret_of_the_corpus() {
         }
     }
     assert!(shapes >= 300);
-    assert!(kept.is_empty(), "{} of {shapes} shapes keep their secret:\n{}", kept.len(), kept.join("\n"));
+    assert!(
+        kept.is_empty(),
+        "{} of {shapes} shapes keep their secret:\n{}",
+        kept.len(),
+        kept.join("\n")
+    );
 }
 
 #[test]
 fn leaves_every_harmless_text_of_the_corpus() {
-    let changed: Vec<_> = samples(HARMLESS).filter(|text| redact(text) != *text).collect();
-    let shown: Vec<_> = changed.iter().map(|text| format!("{text}\n  -> {}", redact(text))).collect();
-    assert!(changed.is_empty(), "{} are changed:\n{}", changed.len(), shown.join("\n"));
+    let changed: Vec<_> = samples(HARMLESS)
+        .filter(|text| redact(text) != *text)
+        .collect();
+    let shown: Vec<_> = changed
+        .iter()
+        .map(|text| format!("{text}\n  -> {}", redact(text)))
+        .collect();
+    assert!(
+        changed.is_empty(),
+        "{} are changed:\n{}",
+        changed.len(),
+        shown.join("\n")
+    );
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use swarm_fuzz::fuzz;
 use swarm_redaction::{Harmless, redact};
 
-const VALUES: &str = include_str!("../../corpus/values.txt");
-const NEEDED: &str = include_str!("../../corpus/needed.txt");
+const VALUES: &str = include_str!("../corpus/values.txt");
+const NEEDED: &str = include_str!("../corpus/needed.txt");
 /// Secrets as people and programs make them.
 const SECRETS: [&str; 9] = [
     "hunter2",
@@ -19,7 +19,9 @@ const SECRETS: [&str; 9] = [
 ];
 
 fn samples(text: &str) -> impl Iterator<Item = String> {
-    text.lines().filter(|line| !line.starts_with("## ")).map(|line| line.replace('⏎', "\n"))
+    text.lines()
+        .filter(|line| !line.starts_with("## "))
+        .map(|line| line.replace('⏎', "\n"))
 }
 
 fn harmless() -> Harmless {
@@ -61,19 +63,35 @@ fn what_checks_need_stays() {
 fn a_url_keeps_its_server() {
     let json = r#"["AUTH_DB=postgres://bob:hunter2@auth:5432/x"]"#;
     assert_eq!(redact(json), r#"["AUTH_DB=postgres://***@auth:5432/***"]"#);
-    assert_eq!(harmless().entry("X=amqp://bob:hunter2@mq:5672/"), "X=amqp://****@mq:5672/");
+    assert_eq!(
+        harmless().entry("X=amqp://bob:hunter2@mq:5672/"),
+        "X=amqp://****@mq:5672/"
+    );
 }
 
 #[test]
 fn output_loses_the_words_that_were_withheld() {
     let mut harmless = harmless();
     harmless.command("tool hunter2");
-    assert_eq!(harmless.output("exec tool\\nhunter2: not found"), "exec tool\\n****: not found");
+    assert_eq!(
+        harmless.output("exec tool\\nhunter2: not found"),
+        "exec tool\\n****: not found"
+    );
 }
 
 #[test]
 fn the_work_grows_with_the_length_of_a_value() {
-    for shape in ["\u{fffd}=", "- = ", "a=", "a://b,", "{ ", "${A:-", "a/", "a:", "user="] {
+    for shape in [
+        "\u{fffd}=",
+        "- = ",
+        "a=",
+        "a://b,",
+        "{ ",
+        "${A:-",
+        "a/",
+        "a:",
+        "user=",
+    ] {
         swarm_fuzz::assert_linear(shape, |text| {
             harmless().value("X", text);
             harmless().file(text);
@@ -83,7 +101,11 @@ fn the_work_grows_with_the_length_of_a_value() {
 
 #[test]
 fn the_account_of_a_server_stays_and_a_login_does_not() {
-    for line in ["daemon off; user nobody nogroup; pid /tmp/nginx.pid;", "user  nginx;", "user www-data;"] {
+    for line in [
+        "daemon off; user nobody nogroup; pid /tmp/nginx.pid;",
+        "user  nginx;",
+        "user www-data;",
+    ] {
         assert_eq!(harmless().file(&redact(line)), line);
     }
     assert_eq!(harmless().file("user alice;"), "user ****;");
@@ -97,6 +119,10 @@ fn fuzz_withholding() {
         let text = String::from_utf8_lossy(bytes);
         harmless().entry(&text);
         harmless().command(&text);
-        assert_eq!(harmless().file(&text).matches('\n').count(), text.matches('\n').count(), "{text}");
+        assert_eq!(
+            harmless().file(&text).matches('\n').count(),
+            text.matches('\n').count(),
+            "{text}"
+        );
     });
 }
