@@ -1,6 +1,6 @@
 use std::iter;
 use std::net::IpAddr;
-use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_facts::app::{App, Endpoint, HostSetting};
 use swarm_model::apps::app_member::{Member, first_per_service, members};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
 use swarm_model::remedies::app_naming::own_name;
@@ -31,30 +31,41 @@ check! {
     for each Cluster: run
 }
 
+/// An advertised address that does not lead to the member.
+struct ForeignAddress<'m> {
+    endpoint: &'m Endpoint,
+    host_setting: &'m HostSetting,
+    destination: Destination,
+}
+
+/// Where a peer ends up when it connects to an advertised host.
+struct Destination {
+    description: String,
+    confidence: Confidence,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, (endpoint, host_setting, first), rest) in
-        first_per_service(&all, |member| astray(member, ctx))
-    {
+    let members = members(ctx, out);
+    let affected = first_per_service(&members, |member| find_foreign_addresses(member, ctx));
+
+    for (member, first, rest) in affected {
+        let setting = &first.host_setting.setting;
         let summary = format!(
             "{} in {} advertises {} as its {} ({}), which is {}",
             member.program.title,
             member.name(),
-            super::at(&host_setting.host, endpoint.port),
-            endpoint.what,
-            host_setting.setting,
-            first.what
+            super::host_and_port(&first.host_setting.host, first.endpoint.port),
+            first.endpoint.what,
+            setting,
+            first.destination.description
         );
-        let host_settings: Vec<&HostSetting> = iter::once(host_setting)
-            .chain(rest.map(|(_, host_setting, _)| host_setting))
+        let host_settings: Vec<&HostSetting> = iter::once(first.host_setting)
+            .chain(rest.map(|address| address.host_setting))
             .collect();
+
         let finding = out
-            .report(
-                member.subject(),
-                summary,
-                member.evidence(&host_setting.setting),
-            )
-            .confidence(first.confidence)
+            .report(member.subject(), summary, member.evidence(setting))
+            .confidence(first.destination.confidence)
             .remedy(own_name(member, &host_settings, ctx));
         if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
             finding.with(member.addresses(app));
@@ -63,119 +74,126 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// What a member advertises that leads to another task or to none.
-fn astray<'m>(
+fn find_foreign_addresses<'m>(
     member: &'m Member<'_>,
     ctx: &CheckContext<'_>,
-) -> Vec<(&'m Endpoint, &'m HostSetting, Wrong)> {
+) -> Vec<ForeignAddress<'m>> {
     // A ZooKeeper server lists its peers; no server reads its own entry.
     if !member.is_clustered() || member.program.name == "zookeeper" {
         return Vec::new();
     }
-    let all: Vec<_> = member
-        .advertised()
-        .map(|(it, host_setting)| (it, host_setting, wrong(host_setting, member, ctx)))
-        .collect();
-    // Beside an address that leads here, another is for other callers.
-    let here: Vec<&str> = all
-        .iter()
-        .filter(|it| it.2.is_none())
-        .map(|(it, ..)| it.what.as_str())
-        .collect();
-    all.iter()
-        .filter(|(it, ..)| !here.contains(&it.what.as_str()))
-        .filter_map(|(it, host_setting, wrong)| Some((*it, *host_setting, wrong.clone()?)))
-        .collect()
+
+    let mut foreign = Vec::new();
+    let mut reachable_endpoints = Vec::new();
+    for (endpoint, host_setting) in member.advertised() {
+        match find_wrong_destination(&host_setting.host, member, ctx) {
+            Some(destination) => foreign.push(ForeignAddress {
+                endpoint,
+                host_setting,
+                destination,
+            }),
+            None => reachable_endpoints.push(&endpoint.what),
+        }
+    }
+
+    // If one address of an endpoint leads to the member, the others are meant for other callers.
+    foreign.retain(|address| !reachable_endpoints.contains(&&address.endpoint.what));
+    foreign
 }
 
-/// Where an advertised host leads.
-#[derive(Clone)]
-struct Wrong {
-    what: String,
-    confidence: Confidence,
-}
-
-fn wrong(host_setting: &HostSetting, member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<Wrong> {
-    if let Some(what) = shared(&host_setting.host, member) {
-        return Some(Wrong {
-            what,
+fn find_wrong_destination(
+    host: &str,
+    member: &Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<Destination> {
+    if let Some(description) = describe_shared_name(host, member) {
+        return Some(Destination {
+            description,
             confidence: Confidence::High,
         });
     }
-    let (what, confidence) = match scope_inside(&host_setting.host, member, ctx) {
-        // A single task is reachable at its VIP; of several, any answers.
+
+    let (description, confidence) = match scope_inside(host, member, ctx) {
+        // The service's own VIP is only a problem if there are several tasks behind it.
         HostScope::Vip { what, own: true } if member.has_twins() => (
             format!("{what}, which reaches any of its tasks"),
             Confidence::High,
         ),
         HostScope::Vip { what, own: false } => (what, Confidence::Medium),
         HostScope::Foreign { what, addrs }
-            if is_among(&addrs, member) || leads_nowhere(host_setting, &addrs) =>
+            if are_in_own_subnets(&addrs, member) || is_unresolved_short_name(host, &addrs) =>
         {
             (what, Confidence::High)
         }
         _ => return None,
     };
-    Some(Wrong { what, confidence })
+    Some(Destination {
+        description,
+        confidence,
+    })
 }
 
-/// What a name resolves to that every task of the service advertises as its own.
-fn shared(host: &str, member: &Member<'_>) -> Option<String> {
-    let spec = member.spec;
-    let bare = host.strip_prefix("tasks.").unwrap_or(host);
-    let round_robin = bare != host || spec.is_some_and(|spec| spec.dnsrr);
-    // A hostname with a template is another one in each task.
-    let fixed = spec
-        .and_then(|spec| spec.hostname.as_deref())
-        .is_some_and(|name| name.eq_ignore_ascii_case(host) && !name.contains("{{"));
+/// Describes `host` if that name also leads to other tasks of the member's service.
+fn describe_shared_name(host: &str, member: &Member<'_>) -> Option<String> {
     if !member.has_twins() {
         return None;
     }
-    // The engine's DNS server answers with the other tasks as well.
-    let resolved = member.app.into_iter().flat_map(|app| &app.names);
-    let addrs: Vec<IpAddr> = resolved
-        .clone()
-        .filter(|name| name.name.eq_ignore_ascii_case(host))
-        .flat_map(|name| name.dns.clone().unwrap_or_default())
-        .collect();
-    let virtuals: Vec<IpAddr> = resolved.flat_map(|name| name.vips()).collect();
-    let held = |addr: &IpAddr| {
-        member
-            .app
-            .is_some_and(|app| app.addresses.iter().any(|address| address.addr == *addr))
-    };
-    let twins: Vec<String> = addrs
-        .iter()
-        .filter(|addr| !held(addr) && !virtuals.contains(addr))
-        .map(ToString::to_string)
-        .collect();
-    let own = addrs.iter().any(held);
-    match (
-        own && !twins.is_empty(),
-        (round_robin && member.goes_by(bare)) || fixed,
-    ) {
-        (true, _) => Some(format!(
-            "also {}, another task of the service",
-            twins.join(", ")
-        )),
-        (false, true) => Some("a name that can reach any of its tasks".to_owned()),
-        (false, false) => None,
+
+    if let Some(app) = member.app {
+        let other_tasks = other_addresses_of_own_name(host, app);
+        if !other_tasks.is_empty() {
+            return Some(format!(
+                "also {}, another task of the service",
+                other_tasks.join(", ")
+            ));
+        }
     }
+
+    let service_name = host.strip_prefix("tasks.").unwrap_or(host);
+    let resolves_to_tasks = service_name != host || member.spec.is_some_and(|spec| spec.dnsrr);
+    let is_round_robin = resolves_to_tasks && member.goes_by(service_name);
+    // A hostname without a template is the same in every task.
+    let is_common_hostname = member
+        .spec
+        .and_then(|spec| spec.hostname.as_deref())
+        .is_some_and(|name| name.eq_ignore_ascii_case(host) && !name.contains("{{"));
+
+    (is_round_robin || is_common_hostname)
+        .then(|| "a name that can reach any of its tasks".to_owned())
 }
 
-/// Whether the addresses are in the networks of the container, so that another task holds them or none.
-fn is_among(addrs: &[IpAddr], member: &Member<'_>) -> bool {
-    let held = member
-        .app
-        .map(|app| app.addresses.as_slice())
-        .unwrap_or_default();
+/// If Docker's DNS resolves `host` to this container, returns the other task addresses in its answer.
+fn other_addresses_of_own_name(host: &str, app: &App) -> Vec<String> {
+    let (own, others): (Vec<IpAddr>, Vec<IpAddr>) = app
+        .names
+        .iter()
+        .filter(|name| name.name.eq_ignore_ascii_case(host))
+        .flat_map(|name| name.dns.clone().unwrap_or_default())
+        .partition(|addr| app.addresses.iter().any(|address| address.addr == *addr));
+    if own.is_empty() {
+        return Vec::new();
+    }
+
+    let vips: Vec<IpAddr> = app.names.iter().flat_map(|name| name.vips()).collect();
+    others
+        .iter()
+        .filter(|addr| !vips.contains(addr))
+        .map(ToString::to_string)
+        .collect()
+}
+
+/// A foreign address in one of the container's subnets belongs to another task, or to none.
+fn are_in_own_subnets(addrs: &[IpAddr], member: &Member<'_>) -> bool {
+    let Some(app) = member.app else {
+        return false;
+    };
     !addrs.is_empty()
         && addrs
             .iter()
-            .all(|addr| held.iter().any(|own| own.covers(*addr)))
+            .all(|addr| app.addresses.iter().any(|address| address.covers(*addr)))
 }
 
-/// Whether it is a plain name that does not resolve. A name with dots may be for callers from outside.
-fn leads_nowhere(host_setting: &HostSetting, addrs: &[IpAddr]) -> bool {
-    addrs.is_empty() && !host_setting.host.contains(['.', ':'])
+/// A name with dots need not resolve here, because it may be meant for callers outside the swarm.
+fn is_unresolved_short_name(host: &str, addrs: &[IpAddr]) -> bool {
+    addrs.is_empty() && !host.contains(['.', ':'])
 }

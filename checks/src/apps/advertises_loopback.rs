@@ -29,39 +29,44 @@ check! {
     for each Cluster: run
 }
 
-/// What it advertises at loopback, unless it only serves its own host.
-fn astray<'m>(
+/// Finds the endpoints advertised at loopback, unless all of them only serve the member's own host.
+fn find_loopback_endpoints<'m>(
     member: &'m Member<'_>,
     ctx: &CheckContext<'_>,
 ) -> Vec<(&'m Endpoint, &'m HostSetting)> {
     let found = advertised_with(member, &HostScope::Loopback);
-    let own = found
+    let serves_only_own_host = found
         .iter()
         .all(|(endpoint, _)| member.is_for_its_host(endpoint.port, ctx));
-    if own { Vec::new() } else { found }
+    if serves_only_own_host {
+        Vec::new()
+    } else {
+        found
+    }
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, (first, host_setting), rest) in first_per_service(&all, |it| astray(it, ctx)) {
-        let (setting, at) = (
-            &host_setting.setting,
-            super::at(&host_setting.host, first.port),
-        );
+    let members = members(ctx, out);
+    let affected = first_per_service(&members, |member| find_loopback_endpoints(member, ctx));
+
+    for (member, (endpoint, host_setting), rest) in affected {
+        let setting = &host_setting.setting;
+        let address = super::host_and_port(&host_setting.host, endpoint.port);
         let why = if setting.value.is_empty() {
             format!(", because {} is blank", setting.name)
         } else {
             format!(" ({setting})")
         };
         let summary = format!(
-            "{} in {} advertises {at} as its {}{why}",
+            "{} in {} advertises {address} as its {}{why}",
             member.program.title,
             member.name(),
-            first.what
+            endpoint.what
         );
         let host_settings: Vec<_> = iter::once(host_setting)
             .chain(rest.map(|(_, host_setting)| host_setting))
             .collect();
+
         let finding = out.report(
             member.subject(),
             summary,

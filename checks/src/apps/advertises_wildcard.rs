@@ -1,5 +1,6 @@
 use std::iter;
-use swarm_model::apps::app_member::{first_per_service, members};
+use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
 use swarm_model::apps::host_scope::{HostScope, advertised_with, listed_with};
 use swarm_model::remedies::app_naming::{own_name, own_number};
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -8,13 +9,13 @@ check! {
     /// A clustered application advertises `0.0.0.0`.
     ///
     /// ## Why it matters
-    /// `0.0.0.0` means every interface to the program that binds it, and itself to a program that connects to it. An
+    /// Binding `0.0.0.0` means listening on every interface, but a program that connects to `0.0.0.0` reaches itself. An
     /// application that advertises what it binds, as NiFi does with `nifi.web.http.host`, sends every peer back to itself.
-    /// In a ZooKeeper ensemble only a server's own entry may be 0.0.0.0. Where the entry of another server is, mostly
-    /// because `ZOO_MY_ID` is another number, that server is never found.
+    /// In a ZooKeeper ensemble, only a server's own entry may be 0.0.0.0. If another server's entry is 0.0.0.0, usually
+    /// because `ZOO_MY_ID` has the wrong number, that server is never found.
     ///
     /// ## How to fix it
-    /// Give each task a unique hostname that is not the name of a service, and configure that name. Where the program must
+    /// Give each task a unique hostname that is not the name of a service, and configure that name. If the program must
     /// listen on all interfaces, use the setting that only binds.
     ///
     /// ## When it is wrong
@@ -30,66 +31,63 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, (first, host_setting), rest) in
-        first_per_service(&all, |it| advertised_with(it, &HostScope::AnyAddress))
-    {
-        let host = if host_setting.host.is_empty() {
-            "every interface"
-        } else {
-            &host_setting.host
-        };
-        let zookeeper = member.program.name == "zookeeper";
-        let identity = member.config.identity.as_ref();
-        let (title, name, what, setting) = (
-            member.program.title,
-            member.name(),
-            &first.what,
-            &host_setting.setting,
-        );
-        let summary = if zookeeper {
-            let number = identity.map_or_else(
-                || "has no server number".to_owned(),
-                |id| format!("is server {}", id.value),
-            );
-            format!("ZooKeeper in {name} {number} and has {what} at {host} ({setting})")
-        } else {
-            format!(
-                "{title} in {name} advertises {} as its {what} ({setting})",
-                super::at(host, first.port)
-            )
-        };
-        let host_settings: Vec<_> = iter::once(host_setting)
+    let members = members(ctx, out);
+    let affected = first_per_service(&members, |member| {
+        advertised_with(member, &HostScope::AnyAddress)
+    });
+
+    for (member, (endpoint, first), rest) in affected {
+        let summary = summarize(member, endpoint, first);
+        let host_settings: Vec<_> = iter::once(first)
             .chain(rest.map(|(_, host_setting)| host_setting))
             .collect();
-        let finding = out.report(
-            member.subject(),
-            summary,
-            member.evidence(&host_setting.setting),
-        );
-        for setting in host_settings
-            .iter()
-            .skip(1)
-            .map(|host_setting| &host_setting.setting)
-            .chain(identity)
-        {
-            finding.with(member.evidence(setting));
+
+        let finding = out.report(member.subject(), summary, member.evidence(&first.setting));
+        for host_setting in &host_settings[1..] {
+            finding.with(member.evidence(&host_setting.setting));
+        }
+        if let Some(identity) = &member.config.identity {
+            finding.with(member.evidence(identity));
         }
         finding.with_all(listed_with(member, &HostScope::AnyAddress));
-        for line in member
-            .app
-            .iter()
-            .flat_map(|app| &app.log)
-            .filter(|line| line.contains("0.0.0.0"))
-            .take(1)
+        if let Some(app) = member.app
+            && let Some(line) = app.log.iter().find(|line| line.contains("0.0.0.0"))
         {
             finding.with(member.shown(format!("its log: {line}")));
         }
-        finding.remedy(if zookeeper {
-            own_number(member, first.what.trim_start_matches("server."))
+
+        finding.remedy(if is_zookeeper(member) {
+            own_number(member, endpoint.what.trim_start_matches("server."))
         } else {
             own_name(member, &host_settings, ctx)
         });
     }
     Ok(())
+}
+
+fn summarize(member: &Member<'_>, endpoint: &Endpoint, host_setting: &HostSetting) -> String {
+    let name = member.name();
+    let purpose = &endpoint.what;
+    let setting = &host_setting.setting;
+    let host = if host_setting.host.is_empty() {
+        "every interface"
+    } else {
+        &host_setting.host
+    };
+
+    if is_zookeeper(member) {
+        let number = match &member.config.identity {
+            Some(id) => format!("is server {}", id.value),
+            None => "has no server number".to_owned(),
+        };
+        return format!("ZooKeeper in {name} {number} and has {purpose} at {host} ({setting})");
+    }
+
+    let title = member.program.title;
+    let address = super::host_and_port(host, endpoint.port);
+    format!("{title} in {name} advertises {address} as its {purpose} ({setting})")
+}
+
+fn is_zookeeper(member: &Member<'_>) -> bool {
+    member.program.name == "zookeeper"
 }

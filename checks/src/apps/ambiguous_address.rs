@@ -36,21 +36,22 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for member in &members(ctx, out) {
         let Some(spec) = member.spec else { continue };
         for requirement in &member.config.requirements {
-            let Some(Choice {
+            let Some(AddressChoice {
                 setting,
-                story,
+                problem,
                 fix,
                 variables,
                 certain,
-            }) = choice(requirement, spec)
+            }) = find_address_choice(requirement, spec)
             else {
                 continue;
             };
-            if reported.contains(&member.service) || !is_several(member) {
+            if reported.contains(&member.service) || !has_peers(member) {
                 continue;
             }
             reported.push(member.service);
-            let summary = format!("{} in {} {story}", member.program.title, member.name());
+
+            let summary = format!("{} in {} {problem}", member.program.title, member.name());
             let finding = out.report(member.subject(), summary, member.evidence(setting));
             finding.confidence(Confidence::Medium);
             if !certain {
@@ -59,8 +60,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
                 finding.with(member.addresses(app));
             }
+
             let mut remedy = configure(member.service, "advertises", fix, variables);
-            if let Some(option) = with_argument(requirement, member, spec) {
+            if let Some(option) = option_to_add_argument(requirement, member, spec) {
                 remedy.steps = vec![Step::update_by_hand(
                     member.service,
                     format!("set {fix}"),
@@ -73,8 +75,14 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The option that adds an argument which a shell computes: to the script of the service, else in a new one around its program.
-fn with_argument(requirement: &Requirement, member: &Member<'_>, spec: &Service) -> Option<String> {
+/// Builds the `docker service update` option that passes the address as an argument.
+///
+/// A shell must compute the argument, so it goes into the service's script, or into a new script that wraps the program.
+fn option_to_add_argument(
+    requirement: &Requirement,
+    member: &Member<'_>,
+    spec: &Service,
+) -> Option<String> {
     let Requirement::OwnInterface {
         setting,
         argument: Some(argument),
@@ -83,11 +91,13 @@ fn with_argument(requirement: &Requirement, member: &Member<'_>, spec: &Service)
     else {
         return None;
     };
+
     let written = setting.to_string();
     let is_script = |word: &String| word.contains(' ') && word.contains(&written);
     if spec.command.iter().chain(&spec.args).any(is_script) {
         return edit_command(spec, &[(written.clone(), format!("{written} {argument}"))]);
     }
+
     let script = shell_quote(&format!("exec {} \"$@\" {argument}", member.program.name));
     let has_options =
         spec.command.is_empty() && spec.args.first().is_some_and(|word| word.starts_with('-'));
@@ -99,17 +109,20 @@ fn with_argument(requirement: &Requirement, member: &Member<'_>, spec: &Service)
     })
 }
 
-/// How it chooses the address that it advertises.
-struct Choice<'a> {
+/// How an application picks the address that it advertises.
+struct AddressChoice<'a> {
     setting: &'a Setting,
-    story: String,
+    problem: String,
     fix: &'static str,
     variables: &'static [(&'static str, &'static str)],
-    /// Whether the address is wrong wherever it chooses one.
+    /// Whether the application always picks a wrong address.
     certain: bool,
 }
 
-fn choice<'a>(requirement: &'a Requirement, spec: &Service) -> Option<Choice<'a>> {
+fn find_address_choice<'a>(
+    requirement: &'a Requirement,
+    spec: &Service,
+) -> Option<AddressChoice<'a>> {
     match requirement {
         Requirement::OneNetwork {
             setting,
@@ -128,21 +141,21 @@ fn choice<'a>(requirement: &'a Requirement, spec: &Service) -> Option<Choice<'a>
                 }
                 None => return None,
             };
-            Some(Choice {
+            Some(AddressChoice {
                 setting,
-                story: format!("{how} ({setting}), and {why}"),
+                problem: format!("{how} ({setting}), and {why}"),
                 fix,
                 variables,
                 certain: *certain,
             })
         }
         Requirement::OwnInterface { setting, fix, .. } if !spec.networks.is_empty() => {
-            let story = format!(
+            let problem = format!(
                 "advertises its docker_gwbridge address, which has the default route ({setting}): other nodes cannot reach it"
             );
-            Some(Choice {
+            Some(AddressChoice {
                 setting,
-                story,
+                problem,
                 fix,
                 variables: &[],
                 certain: true,
@@ -152,7 +165,6 @@ fn choice<'a>(requirement: &'a Requirement, spec: &Service) -> Option<Choice<'a>
     }
 }
 
-/// Whether other tasks have to reach it.
-fn is_several(member: &Member<'_>) -> bool {
+fn has_peers(member: &Member<'_>) -> bool {
     member.has_twins() || !member.config.peers.is_empty()
 }

@@ -28,12 +28,13 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    let Some(sentinel) = all.iter().find(|member| member.config.is_sentinel) else {
+    let members = members(ctx, out);
+    let Some(sentinel) = members.iter().find(|member| member.config.is_sentinel) else {
         return Ok(());
     };
+
     let mut reported = Vec::new();
-    for member in all
+    for member in members
         .iter()
         .filter(|member| member.service != sentinel.service)
     {
@@ -45,6 +46,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             if reported.contains(&member.service) {
                 continue;
             }
+
             let services = ctx.snapshot.services.get()?;
             let primary = services.iter().find(|other| {
                 other.stack() == spec.stack()
@@ -54,6 +56,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             });
             let Some(primary) = primary else { continue };
             reported.push(member.service);
+
             let summary = format!(
                 "{} connects to {} through its VIP ({setting}), and {} reports the load balancer's address to clients",
                 member.service, primary.name, sentinel.service

@@ -1,24 +1,22 @@
-use std::iter;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::app::{Endpoint, HostSetting};
 use swarm_model::apps::app_member::{Member, first_per_service, members};
 use swarm_model::apps::host_scope::{HostScope, scope_inside};
 use swarm_model::remedies::app_naming::{number, own_name, own_number};
-use swarm_model::{CheckContext, CheckResult, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
 
 check! {
     /// A clustered application is configured to listen at an address that its container does not hold.
     ///
     /// ## Why it matters
-    /// A program can only bind an address of its own container. No container holds the VIP of a service: the kernel of the
-    /// node distributes its connections over the tasks. An application that is configured with the name of its service as
-    /// the listening host, without a `hostname:` of that name, fails with `Cannot assign requested address`, and its task
-    /// restarts again and again. The same happens with a fixed IP address of an earlier task, and with a name that does not
-    /// resolve.
+    /// A program can only bind an address of its own container. No container holds the VIP of a service, because the node's
+    /// kernel distributes connections to the VIP over the tasks. So an application that listens on the name of its service,
+    /// without a `hostname:` of that name, fails with `Cannot assign requested address`, and its task keeps restarting.
+    /// The same happens with the fixed IP address of an earlier task, and with a name that does not resolve.
     ///
     /// ## How to fix it
-    /// Give each task a unique hostname that is not the name of a service, and configure that name: inside the container
-    /// it resolves to the task's address, and for all others on the overlay network to the same.
+    /// Give each task a unique hostname that is not the name of a service, and configure that name. It resolves to the
+    /// task's address, both inside the container and for the other containers on the overlay network.
     ///
     /// ## When it is wrong
     /// Before Docker 17.06, containers held the VIPs of their services and could bind them.
@@ -32,113 +30,144 @@ check! {
     for each Cluster: run
 }
 
+const MAX_LOG_LINES: usize = 2;
+
+/// An endpoint that is configured to listen at an address outside its container.
+struct ForeignBind<'m> {
+    endpoint: &'m Endpoint,
+    host_setting: &'m HostSetting,
+    /// What the configured host really is, such as "the VIP of its service".
+    reason: String,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, (endpoint, host_setting, reason), rest) in
-        first_per_service(&all, |it| foreign(it, ctx))
-    {
-        let summary = format!(
-            "{} in {} binds its {} to {} ({}), which is {reason}",
-            member.program.title,
-            member.name(),
-            endpoint.what,
-            super::at(&host_setting.host, endpoint.port),
-            host_setting.setting
-        );
-        let mut host_settings: Vec<&HostSetting> = Vec::new();
-        for host_setting in iter::once(host_setting)
-            .chain(rest.map(|(_, host_setting, _)| host_setting))
-            .chain(advertised_too(member, host_setting))
-        {
-            if host_settings
-                .iter()
-                .all(|other| other.setting != host_setting.setting)
-            {
-                host_settings.push(host_setting);
-            }
-        }
-        let finding = out.report(
-            member.subject(),
-            summary,
-            member.evidence(&host_setting.setting),
-        );
-        if let Some(hostname) = member.hostname() {
-            finding.with(member.shown(format!("{}: its hostname is {hostname}", member.name())));
-        }
-        let lines: Vec<_> = unbound(member).take(2).collect();
-        finding.with_all(
-            lines
-                .iter()
-                .map(|line| member.shown(format!("its log: {line}"))),
-        );
-        if let Some(app) = member.app.filter(|app| !app.running) {
-            finding.with(member.shown(format!("{}: exited with {}", app.name, app.exit_code)));
-        }
-        finding.remedy(match number(member) {
-            Some(number) => own_number(member, number),
-            None => own_name(member, &host_settings, ctx),
-        });
+    let members = members(ctx, out);
+    let affected = first_per_service(&members, |member| find_foreign_binds(member, ctx));
+
+    // The finding describes a member's first foreign bind, and the remedy corrects all of them.
+    for (member, bind, other_binds) in affected {
+        let summary = summarize(member, &bind);
+        let evidence = member.evidence(&bind.host_setting.setting);
+        let settings = settings_to_correct(member, &bind, other_binds);
+
+        let finding = out.report(member.subject(), summary, evidence);
+        finding.with_all(container_evidence(member));
+        finding.remedy(choose_remedy(member, &settings, ctx));
     }
     Ok(())
 }
 
-/// What a member cannot bind, and why.
-fn foreign<'m>(
-    member: &'m Member<'_>,
-    ctx: &CheckContext<'_>,
-) -> Vec<(&'m Endpoint, &'m HostSetting, String)> {
-    member
-        .bound()
-        .filter_map(|(it, host_setting)| {
-            Some((it, host_setting, reason(host_setting, member, ctx)?))
-        })
-        .collect()
+fn find_foreign_binds<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<ForeignBind<'m>> {
+    let mut binds = Vec::new();
+    for (endpoint, host_setting) in member.bound() {
+        if let Some(reason) = describe_foreign_host(&host_setting.host, member, ctx) {
+            binds.push(ForeignBind {
+                endpoint,
+                host_setting,
+                reason,
+            });
+        }
+    }
+    binds
 }
 
-/// Why the host cannot be bound, where it cannot.
-fn reason(
-    host_setting: &HostSetting,
+/// Says why the member cannot bind `host`. Returns `None` if nothing shows that the bind fails.
+fn describe_foreign_host(
+    host: &str,
     member: &Member<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<String> {
-    match scope_inside(&host_setting.host, member, ctx) {
-        HostScope::Vip { what, .. } | HostScope::Foreign { what, .. } => Some(what),
-        // Between two tasks the name does not resolve.
-        HostScope::Unknown if member.is_behind_vip(&host_setting.host) => {
-            Some("the VIP of its service".into())
-        }
-        // Where the name cannot be resolved from here, the program's own log counts.
-        HostScope::Unknown => {
-            let line = unbound(member).find(|line| line.contains(&host_setting.host))?;
-            Some(match line.split_once(&format!("{}/", host_setting.host)) {
-                Some((_, rest)) if rest.starts_with('<') => "a name that does not resolve".into(),
-                Some((_, rest)) => {
-                    format!(
-                        "{} and cannot be bound",
-                        rest.split([':', ' ']).next().unwrap_or_default()
-                    )
-                }
-                None => "not an address that can be bound".into(),
-            })
-        }
+    match scope_inside(host, member, ctx) {
         HostScope::AnyAddress | HostScope::Loopback | HostScope::Own => None,
+        HostScope::Vip { what, .. } | HostScope::Foreign { what, .. } => Some(what),
+        // A service's name does not resolve while its task is being replaced, so rely on the spec.
+        HostScope::Unknown if member.is_behind_vip(host) => Some("the VIP of its service".into()),
+        // We could not resolve the name, but the application may have logged what it resolved to.
+        HostScope::Unknown => {
+            let line = logged_bind_errors(member).find(|line| line.contains(host))?;
+            Some(describe_host_in_bind_error(host, line))
+        }
     }
 }
 
-/// The lines of its log about a failed bind.
-fn unbound<'a>(member: &Member<'a>) -> impl Iterator<Item = &'a String> {
+/// Java logs a socket address as `host/10.0.1.2:8080`, or as `host/<unresolved>:8080`.
+fn describe_host_in_bind_error(host: &str, line: &str) -> String {
+    let Some((_, after_host)) = line.split_once(&format!("{host}/")) else {
+        return "not an address that can be bound".into();
+    };
+    if after_host.starts_with('<') {
+        return "a name that does not resolve".into();
+    }
+
+    let address = after_host.split([':', ' ']).next().unwrap_or_default();
+    format!("{address} and cannot be bound")
+}
+
+fn logged_bind_errors<'a>(member: &Member<'a>) -> impl Iterator<Item = &'a String> {
     let lines = member.app.into_iter().flat_map(|app| &app.log);
     lines.filter(|line| shows(Kind::BindFailed, line))
 }
 
-/// Other settings with the same host: all of them have to be corrected together.
-fn advertised_too<'m>(
+fn summarize(member: &Member<'_>, bind: &ForeignBind<'_>) -> String {
+    format!(
+        "{program} in {name} binds its {purpose} to {address} ({setting}), which is {reason}",
+        program = member.program.title,
+        name = member.name(),
+        purpose = bind.endpoint.what,
+        address = super::host_and_port(&bind.host_setting.host, bind.endpoint.port),
+        setting = bind.host_setting.setting,
+        reason = bind.reason
+    )
+}
+
+/// Quotes the container's hostname, its bind errors and its exit code.
+fn container_evidence(member: &Member<'_>) -> Vec<Evidence> {
+    let mut evidence = Vec::new();
+    if let Some(hostname) = member.hostname() {
+        evidence.push(member.shown(format!("{}: its hostname is {hostname}", member.name())));
+    }
+    for line in logged_bind_errors(member).take(MAX_LOG_LINES) {
+        evidence.push(member.shown(format!("its log: {line}")));
+    }
+    if let Some(app) = member.app
+        && !app.running
+    {
+        evidence.push(member.shown(format!("{}: exited with {}", app.name, app.exit_code)));
+    }
+    evidence
+}
+
+/// Lists the settings that must change together: those of the foreign binds, and those that advertise the same host as `bind`.
+fn settings_to_correct<'m>(
     member: &'m Member<'_>,
-    wrong: &'m HostSetting,
-) -> impl Iterator<Item = &'m HostSetting> {
-    let same = move |(_, host_setting): (&'m Endpoint, &'m HostSetting)| {
-        (host_setting.host == wrong.host && host_setting.setting.name != wrong.setting.name)
-            .then_some(host_setting)
-    };
-    member.advertised().filter_map(same)
+    bind: &ForeignBind<'m>,
+    other_binds: impl Iterator<Item = ForeignBind<'m>>,
+) -> Vec<&'m HostSetting> {
+    let bound = bind.host_setting;
+    let mut related: Vec<&HostSetting> = other_binds.map(|other| other.host_setting).collect();
+    for (_, advertised) in member.advertised() {
+        if advertised.host == bound.host && advertised.setting.name != bound.setting.name {
+            related.push(advertised);
+        }
+    }
+
+    // Several endpoints can share a setting, so list each setting only once.
+    let mut settings = vec![bound];
+    for candidate in related {
+        let is_listed = settings
+            .iter()
+            .any(|listed| listed.setting == candidate.setting);
+        if !is_listed {
+            settings.push(candidate);
+        }
+    }
+    settings
+}
+
+fn choose_remedy(member: &Member<'_>, settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Remedy {
+    // A ZooKeeper server binds the entry that its server number selects, so the number may be what is wrong.
+    match number(member) {
+        Some(server_number) => own_number(member, server_number),
+        None => own_name(member, settings, ctx),
+    }
 }

@@ -1,6 +1,6 @@
 use std::iter;
 use swarm_facts::app::{Endpoint, HostSetting};
-use swarm_facts::container::{Container, Netns};
+use swarm_facts::container::Netns;
 use swarm_facts::host::Listener;
 use swarm_facts::{Gap, Sourced};
 use swarm_model::apps::app_member::{Member, first_per_service, members};
@@ -31,25 +31,28 @@ check! {
     for each Cluster: run
 }
 
+const MAX_PROBES_SHOWN: usize = 6;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, (endpoint, host_setting), rest) in
-        first_per_service(&all, |member| loopback_only(member, ctx))
-    {
-        let sockets = sockets(member, ctx, out);
+    let members = members(ctx, out);
+    let affected = first_per_service(&members, |member| find_loopback_endpoints(member, ctx));
+
+    for (member, (endpoint, host_setting), rest) in affected {
+        let sockets = listening_sockets(member, ctx, out);
         let on_port: Vec<_> = sockets
             .iter()
-            .filter(|(_, it)| Some(it.port) == endpoint.port)
+            .filter(|(_, listener)| Some(listener.port) == endpoint.port)
             .collect();
-        let at = match (scope_of_literal(&host_setting.host), on_port.first()) {
-            (Some(HostScope::Loopback), _) | (_, None) => {
-                super::at(&host_setting.host, endpoint.port)
-            }
-            // The setting names a host, and the name resolves to loopback in the container.
-            (_, Some((_, listener))) => super::at(&listener.addr.to_string(), endpoint.port),
+        let is_literal = scope_of_literal(&host_setting.host) == Some(HostScope::Loopback);
+        let host = match on_port.first() {
+            // The setting is a name that resolves to loopback, so show the socket's address.
+            Some((_, listener)) if !is_literal => listener.addr.to_string(),
+            _ => host_setting.host.clone(),
         };
+
+        let address = super::host_and_port(&host, endpoint.port);
         let summary = format!(
-            "the {} of {} in {} listens only on {at} ({})",
+            "the {} of {} in {} listens only on {address} ({})",
             endpoint.what,
             member.program.title,
             member.name(),
@@ -58,73 +61,89 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let host_settings: Vec<&HostSetting> = iter::once(host_setting)
             .chain(rest.map(|(_, host_setting)| host_setting))
             .collect();
+
         let finding = out.report(
             member.subject(),
             summary,
             member.evidence(&host_setting.setting),
         );
-        for (netns, it) in on_port {
+        for (netns, listener) in on_port {
             let shown = format!(
                 "a socket listens at {}:{}/{}",
-                it.addr, it.port, it.protocol
+                listener.addr, listener.port, listener.protocol
             );
             finding.with(Evidence::value(netns, shown));
         }
-        for probe in member
-            .app
-            .iter()
-            .flat_map(|app| &app.http_probes)
-            .filter(|probe| probe.host.is_none())
-            .take(6)
-        {
-            let what = match &probe.result {
-                Ok(reply) => reply.status.to_string(),
-                Err(error) => error.clone(),
-            };
-            finding.with(member.shown(format!("GET {} ({}): {what}", probe.url, probe.target)));
-        }
+        finding.with_all(probe_evidence(member));
         finding.remedy(own_name(member, &host_settings, ctx));
     }
     Ok(())
 }
 
-/// What others need to reach and only the member itself can.
-fn loopback_only<'m>(
+fn probe_evidence(member: &Member<'_>) -> Vec<Evidence> {
+    let probes = member
+        .app
+        .iter()
+        .flat_map(|app| &app.http_probes)
+        .filter(|probe| probe.host.is_none());
+
+    let mut evidence = Vec::new();
+    for probe in probes.take(MAX_PROBES_SHOWN) {
+        let result = match &probe.result {
+            Ok(reply) => reply.status.to_string(),
+            Err(error) => error.clone(),
+        };
+        evidence.push(member.shown(format!("GET {} ({}): {result}", probe.url, probe.target)));
+    }
+    evidence
+}
+
+/// Finds the endpoints that peers or clients need, but that only the member itself can reach.
+fn find_loopback_endpoints<'m>(
     member: &'m Member<'_>,
     ctx: &CheckContext<'_>,
 ) -> Vec<(&'m Endpoint, &'m HostSetting)> {
-    let is_sought = member.config.clustered || member.is_published();
-    let bound = is_sought.then(|| member.bound()).into_iter().flatten();
-    let listeners: Vec<&Listener> = namespaces(member, ctx)
+    let listeners: Vec<&Listener> = find_namespaces(member, ctx)
         .filter_map(Result::ok)
         .flat_map(|netns| &netns.listeners)
         .collect();
-    bound
-        .filter(|(endpoint, _)| only_loopback(member, endpoint, &listeners))
+    let has_callers = member.config.clustered || member.is_published();
+    if !has_callers {
+        return Vec::new();
+    }
+
+    member
+        .bound()
+        .filter(|(endpoint, _)| listens_only_on_loopback(member, endpoint, &listeners))
         .collect()
 }
 
-/// Whether all that is bound for the same purpose is loopback. The sockets decide where the program listens, otherwise the
-/// settings: a name in them may resolve to loopback, and a setting may be overridden.
-fn only_loopback(member: &Member<'_>, endpoint: &Endpoint, listeners: &[&Listener]) -> bool {
-    let mut same = member
+/// Whether every endpoint with the same purpose as `endpoint` is bound to loopback.
+fn listens_only_on_loopback(
+    member: &Member<'_>,
+    endpoint: &Endpoint,
+    listeners: &[&Listener],
+) -> bool {
+    member
         .bound()
-        .filter(|(other, _)| other.what == endpoint.what);
-    same.all(|(other, host_setting)| {
-        let mut on_port = listeners
-            .iter()
-            .filter(|listener| Some(listener.port) == other.port)
-            .peekable();
-        if on_port.peek().is_some() {
-            on_port.all(|it| it.addr.is_loopback())
-        } else {
-            scope_of_literal(&host_setting.host) == Some(HostScope::Loopback)
-        }
-    })
+        .filter(|(other, _)| other.what == endpoint.what)
+        .all(|(other, setting)| is_bound_to_loopback(&setting.host, other.port, listeners))
 }
 
-/// The namespace of the member's container, or why it was not examined.
-fn namespaces<'v>(
+/// Trusts the sockets over the setting, which may be overridden or may be a name that resolves to loopback.
+fn is_bound_to_loopback(host: &str, port: Option<u16>, listeners: &[&Listener]) -> bool {
+    let on_port: Vec<_> = listeners
+        .iter()
+        .filter(|listener| Some(listener.port) == port)
+        .collect();
+    if on_port.is_empty() {
+        return scope_of_literal(host) == Some(HostScope::Loopback);
+    }
+    on_port.iter().all(|listener| listener.addr.is_loopback())
+}
+
+/// Looks on every host for the network namespace of the member's container. Yields a gap for whatever could not be read.
+fn find_namespaces<'v>(
     member: &Member<'_>,
     ctx: &CheckContext<'v>,
 ) -> impl Iterator<Item = Result<&'v Sourced<Netns>, Gap>> {
@@ -134,22 +153,21 @@ fn namespaces<'v>(
             Ok(containers) => containers,
             Err(gap) => return container.map(|_| Err(gap)),
         };
-        let own = containers
-            .value
+        let container = containers
             .iter()
-            .find(|it: &&Container| Some(&it.id) == container)?;
-        Some(own.netns.get())
+            .find(|candidate| Some(&candidate.id) == container)?;
+        Some(container.netns.get())
     })
 }
 
 /// The sockets that listen in the container, as the kernel lists them.
-fn sockets<'v>(
+fn listening_sockets<'v>(
     member: &Member<'_>,
     ctx: &CheckContext<'v>,
     out: &mut Findings<'_>,
 ) -> Vec<(&'v Sourced<Netns>, &'v Listener)> {
     let mut sockets = Vec::new();
-    for netns in namespaces(member, ctx) {
+    for netns in find_namespaces(member, ctx) {
         match netns {
             Ok(netns) => sockets.extend(netns.listeners.iter().map(|listener| (netns, listener))),
             Err(gap) => out.inconclusive(member.subject(), gap),

@@ -45,7 +45,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(host) = member.host(ctx) else {
             continue;
         };
-        match unshared(member, app, host) {
+
+        match find_unreachable_socket(member, app, host) {
             Ok(None) => {}
             Ok(Some((summary, socket))) => {
                 reported.push(member.service);
@@ -66,8 +67,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The summary and the socket of the first port that no peer reaches.
-fn unshared(
+/// Returns the summary and evidence for the first port that no peer can reach.
+fn find_unreachable_socket(
     member: &Member<'_>,
     app: &App,
     host: &Host,
@@ -80,7 +81,9 @@ fn unshared(
         return Ok(None);
     };
     let netns = container.netns.get()?;
+
     for Endpoint { what, port, .. } in &member.config.endpoints {
+        // Only a port that is bound to exactly one specific address can be on the wrong network.
         let mut sockets = netns
             .listeners
             .iter()
@@ -91,20 +94,22 @@ fn unshared(
         if sockets.any(|other| other.addr != socket.addr) {
             continue;
         }
+
         // A port that is published with mode: host arrives over docker_gwbridge. A worker does not list the other published ports.
         let is_unpublished = member
             .spec
             .is_some_and(|spec| spec.ports.iter().all(|port| port.target != socket.port));
-        let network = match network_of(socket.addr, container, host)? {
-            Some(Unshared::Bridge) if is_unpublished || app.published.is_empty() => {
+        let network = match find_unshared_network(socket.addr, container, host)? {
+            Some(UnsharedNetwork::Bridge) if is_unpublished || app.published.is_empty() => {
                 "docker_gwbridge, which is local to each node"
             }
-            Some(Unshared::Ingress) if is_unpublished => {
+            Some(UnsharedNetwork::Ingress) if is_unpublished => {
                 "the ingress network, where a task accepts only its published ports"
             }
             _ => continue,
         };
-        let at = super::at(&socket.addr.to_string(), *port);
+
+        let at = super::host_and_port(&socket.addr.to_string(), *port);
         let summary = format!(
             "the {what} of {} in {} listens only at {at} on {network}",
             member.program.title, app.name
@@ -121,13 +126,18 @@ fn unshared(
 }
 
 /// A network that the engine adds to a task.
-enum Unshared {
+enum UnsharedNetwork {
     Bridge,
     Ingress,
 }
 
-fn network_of(addr: IpAddr, container: &Container, host: &Host) -> Result<Option<Unshared>, Gap> {
+fn find_unshared_network(
+    addr: IpAddr,
+    container: &Container,
+    host: &Host,
+) -> Result<Option<UnsharedNetwork>, Gap> {
     let networks = host.networks.get()?;
+
     // The engine does not list docker_gwbridge among the networks of a container.
     if let Some(attachment) = container
         .attachments
@@ -137,13 +147,14 @@ fn network_of(addr: IpAddr, container: &Container, host: &Host) -> Result<Option
         let is_ingress = networks
             .iter()
             .any(|network| network.ingress && network.id == attachment.network);
-        return Ok(is_ingress.then_some(Unshared::Ingress));
+        return Ok(is_ingress.then_some(UnsharedNetwork::Ingress));
     }
+
     // A task on the network host may listen at the bridge on purpose, for the tasks of its node.
     let is_attached = container
         .attachments
         .iter()
         .any(|attachment| attachment.addr.is_some());
     let is_on_bridge = gateway_subnet_of(addr, networks).is_some();
-    Ok((is_attached && is_on_bridge).then_some(Unshared::Bridge))
+    Ok((is_attached && is_on_bridge).then_some(UnsharedNetwork::Bridge))
 }

@@ -1,5 +1,5 @@
 use swarm_facts::app::Requirement;
-use swarm_model::apps::app_member::members;
+use swarm_model::apps::app_member::{Member, members};
 use swarm_model::remedies::app_naming;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 
@@ -27,15 +27,7 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let folder = member
-            .config
-            .requirements
-            .iter()
-            .find_map(|requirement| match requirement {
-                Requirement::StableHostname { data } => Some(*data),
-                _ => None,
-            });
-        let Some((data, spec)) = folder.zip(member.spec) else {
+        let (Some(data), Some(spec)) = (data_folder_named_by_hostname(member), member.spec) else {
             continue;
         };
         let mount = spec
@@ -49,6 +41,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         reported.push(member.service);
+
         let summary = format!(
             "{} in {} stores its data in {} under its hostname, which is the id of each new container",
             member.program.title, member.service, mount.target
@@ -58,19 +51,31 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{}: no hostname; {} is mounted at {}",
             spec.name, mount.source, mount.target
         );
+
         let hostname = ServiceChange::Hostname(app_naming::name(member));
-        out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(
-            remedy!("apps/fixed-hostname", Target::AnyManager, service = member.service).then([
-                Step::update(
-                    member.service,
-                    format!(
-                        "set a hostname; {} has a folder for each earlier one, whose name keeps its data",
-                        mount.target
-                    ),
-                    vec![hostname],
-                ),
-            ]),
+        let description = format!(
+            "set a hostname; {} has a folder for each earlier one, whose name keeps its data",
+            mount.target
         );
+        let remedy = remedy!(
+            "apps/fixed-hostname",
+            Target::AnyManager,
+            service = member.service
+        )
+        .then([Step::update(member.service, description, vec![hostname])]);
+        out.report(member.subject(), summary, Evidence::value(services, shown))
+            .remedy(remedy);
     }
     Ok(())
+}
+
+fn data_folder_named_by_hostname(member: &Member<'_>) -> Option<&'static str> {
+    member
+        .config
+        .requirements
+        .iter()
+        .find_map(|requirement| match requirement {
+            Requirement::StableHostname { data } => Some(*data),
+            _ => None,
+        })
 }

@@ -11,12 +11,12 @@ check! {
     /// rejects them, or works alone with data of its own.
     ///
     /// ## How to fix it
-    /// Configure the names by which the members call each other, as the remedy says. In a swarm a name that stays is a
-    /// `hostname:`, such as `db-{{.Task.Slot}}`: the addresses of tasks change with every restart, and the name of a service
+    /// Configure the names that the members use for each other, as the remedy says. For a stable name in a swarm, set a
+    /// `hostname:` such as `db-{{.Task.Slot}}`. Task addresses change with every restart, and the name of a service
     /// resolves to its VIP.
     ///
     /// ## When it is wrong
-    /// While another member restarts. In the first minute after its own start, it counts as starting.
+    /// Another member may be restarting. In the first minute after its own start, a member counts as still starting.
     ///
     /// Source: `ClusterFormationFailureHelper` of Elasticsearch; `replication_coordinator_impl.cpp` of MongoDB;
     /// `QuorumCnxManager` of ZooKeeper; hashicorp/raft `raft.go`; `RemoteTransport` of Akka; `rabbit_table.erl` of RabbitMQ;
@@ -38,17 +38,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(Sign::Alone(sign, line)) = last_sign(member.program.name, &app.log) else {
             continue;
         };
-        if standing(member, app, ctx) != (Standing::NotJoined { is_late: true }) {
-            member
-                .gap(ctx)
-                .into_iter()
-                .for_each(|gap| out.inconclusive(member.subject(), gap));
+
+        let is_overdue = standing(member, app, ctx) == Standing::NotJoined { is_late: true };
+        if !is_overdue {
+            if let Some(gap) = member.gap(ctx) {
+                out.inconclusive(member.subject(), gap);
+            }
             continue;
         }
         if reported.contains(&member.service) {
             continue;
         }
         reported.push(member.service);
+
         let summary = format!("{} in {} {}", member.program.title, app.name, sign.cause());
         out.report(
             member.subject(),

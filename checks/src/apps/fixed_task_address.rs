@@ -1,6 +1,7 @@
 use std::net::IpAddr;
 use swarm_facts::TaskState;
 use swarm_facts::app::{HostSetting, Origin};
+use swarm_facts::service::Service;
 use swarm_model::apps::app_member::{Member, first_per_service, members};
 use swarm_model::remedies::app_naming::own_name;
 use swarm_model::{CheckContext, CheckResult, Findings};
@@ -27,13 +28,15 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    if all.is_empty() {
+    let members = members(ctx, out);
+    if members.is_empty() {
         return Ok(());
     }
     ctx.snapshot.tasks.listed()?;
 
-    for (member, first, rest) in first_per_service(&all, |member| fixed_addresses(member, ctx)) {
+    for (member, first, rest) in
+        first_per_service(&members, |member| find_fixed_addresses(member, ctx))
+    {
         let summary = format!(
             "{} in {} will fail after its next restart, because {} is the address of its present task ({})",
             member.program.title, member.service, first.host, first.setting
@@ -45,15 +48,37 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn fixed_addresses<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<&'m HostSetting> {
+fn find_fixed_addresses<'m>(
+    member: &'m Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Vec<&'m HostSetting> {
     let Some(spec) = member.spec else {
         return Vec::new();
     };
-    let is_of_task = |addr: IpAddr| {
-        let mut tasks = ctx.tasks_of(spec);
-        tasks.any(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
+
+    let mut fixed: Vec<&HostSetting> = Vec::new();
+    for (_, host) in member.bound().chain(member.advertised()) {
+        if is_running_task_address(&host.host, spec, ctx)
+            && outlasts_task(host, member, spec)
+            && !fixed.contains(&host)
+        {
+            fixed.push(host);
+        }
+    }
+    fixed
+}
+
+fn is_running_task_address(host: &str, spec: &Service, ctx: &CheckContext<'_>) -> bool {
+    let Ok(addr) = host.parse::<IpAddr>() else {
+        return false;
     };
-    let outlasts_task = |host: &HostSetting| match &host.setting.origin {
+    ctx.tasks_of(spec)
+        .any(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
+}
+
+/// Whether the next task gets the same setting, because it comes from the service or from a mounted file.
+fn outlasts_task(host: &HostSetting, member: &Member<'_>, spec: &Service) -> bool {
+    match &host.setting.origin {
         Origin::File { path, .. } => {
             spec.mounts.iter().any(|mount| mount.target == *path)
                 || spec.configs.iter().any(|config| config.path == *path)
@@ -61,14 +86,5 @@ fn fixed_addresses<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<&'
         _ => member
             .written(&host.setting.name)
             .is_some_and(|value| value.contains(&host.host)),
-    };
-
-    let mut fixed: Vec<&HostSetting> = Vec::new();
-    for (_, host) in member.bound().chain(member.advertised()) {
-        if host.host.parse().is_ok_and(is_of_task) && outlasts_task(host) && !fixed.contains(&host)
-        {
-            fixed.push(host);
-        }
     }
-    fixed
 }

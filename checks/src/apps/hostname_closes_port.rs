@@ -28,8 +28,8 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for (member, port, _) in first_per_service(&all, |member| closed_port(member, ctx)) {
+    let members = members(ctx, out);
+    for (member, port, _) in first_per_service(&members, |member| find_closed_port(member, ctx)) {
         let summary = format!(
             "the published port {} of {} is probably closed, because NiFi listens only at the address of its hostname",
             port.published, member.service
@@ -45,8 +45,9 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-fn closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&'a PublishedPort> {
-    let (web, spec) = (web_server(member)?, member.spec?);
+fn find_closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&'a PublishedPort> {
+    let web = web_server(member)?;
+    let spec = member.spec?;
 
     // A command or a mounted file may list the interfaces.
     let is_mounted = |path: &&str| {
@@ -64,10 +65,11 @@ fn closed_port<'a>(member: &Member<'a>, ctx: &CheckContext<'_>) -> Option<&'a Pu
     let binds_hostname = match (&web.bind, &web.advertise) {
         (Some(host), _) => scope_inside(&host.host, member, ctx) == HostScope::Own,
         (None, None) => spec.image.contains("apache/nifi"),
-        // It lists its interfaces.
+        // NiFi is configured with a list of interfaces.
         (None, Some(_)) => false,
     };
-    spec.ports
-        .iter()
-        .find(|port| binds_hostname && Some(port.target) == web.port)
+    if !binds_hostname {
+        return None;
+    }
+    spec.ports.iter().find(|port| Some(port.target) == web.port)
 }

@@ -25,8 +25,8 @@ mod unshared_peer_address;
 
 use swarm_model::BuiltIn;
 
-/// A host with its port, where that is known.
-fn at(host: &str, port: Option<u16>) -> String {
+/// Formats `host:port`, or only the host if the port is unknown.
+fn host_and_port(host: &str, port: Option<u16>) -> String {
     match port {
         Some(port) if host.contains(':') => format!("[{host}]:{port}"),
         Some(port) => format!("{host}:{port}"),
@@ -34,7 +34,6 @@ fn at(host: &str, port: Option<u16>) -> String {
     }
 }
 
-/// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &setting_malformed::CHECK,
     &binds_foreign_address::CHECK,

@@ -41,6 +41,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 continue;
             }
             reported.push(member.service);
+
             let summary = format!(
                 "{} in {} looks for its peers by multicast ({setting}), which overlay networks do not carry",
                 member.program.title, member.service

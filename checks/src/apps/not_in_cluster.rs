@@ -15,10 +15,10 @@ check! {
     /// A NiFi node is not connected to its cluster, or lists nodes that are not.
     ///
     /// ## Why it matters
-    /// Without a coordinator, and on a disconnected node, nothing can be changed and work is not distributed. The user
-    /// interface may answer all the while. Over HTTPS the API wants a login, so the node's output decides: a connected node
-    /// logs a heartbeat every five seconds. A node has ten minutes to start, vote on the flow and join. Until it has, the
-    /// run says "Starting". A certificate that lacks the name which the node gives its peers is an error at once.
+    /// Without a coordinator, or on a disconnected node, the flow cannot be changed and work is not distributed, although the user
+    /// interface may still answer. Over HTTPS the API requires a login, so the check reads the node's output: a connected node
+    /// logs a heartbeat every five seconds. A node has ten minutes to start, vote on the flow and join. Until then, the
+    /// run says "Starting". A certificate that lacks the name that the node advertises is reported immediately.
     ///
     /// ## How to fix it
     /// The remedy follows the cause in the output. A coordinator is elected in ZooKeeper: check that
@@ -36,73 +36,110 @@ check! {
     for each Cluster: run
 }
 
+const MAX_QUOTED_CHARS: usize = 160;
+
+/// A sign that the cluster is incomplete.
+struct Symptom {
+    /// Completes the sentence "NiFi in NAME ...".
+    problem: String,
+    evidence: String,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let all = members(ctx, out);
-    for member in all.iter().filter(|member| member.is_nifi()) {
+    let members = members(ctx, out);
+    for member in members.iter().filter(|member| member.is_nifi()) {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
-        member
-            .gap(ctx)
-            .into_iter()
-            .for_each(|gap| out.inconclusive(member.subject(), gap));
-        if report_start(member, app, ctx, out) || !member.config.clustered {
-            continue;
+        if let Some(gap) = member.gap(ctx) {
+            out.inconclusive(member.subject(), gap);
         }
-        let is_new = is_new(app);
-        let logged = logged_by_nifi(&app.log);
-        let is_normal = |(row, _): &&(ErrorMatch, _)| {
-            row.is(Kind::Connected) || is_new && row.is(Kind::Joining)
-        };
-        let cause = logged.as_ref().filter(|it| !is_normal(it));
-        let answered = answered(member, app, &all);
-        // What its API says is newer than its log.
-        let is_connected = app
-            .answer(NODE_LIST)
-            .is_some_and(|(_, reply)| reply.status == 200);
-        let cause = if is_connected { None } else { cause };
-        let line = cause.map(|(_, line)| {
-            (
-                "is not connected to its cluster".into(),
-                format!("its log: {line}"),
-            )
-        });
-        let mut proofs = answered.into_iter().chain(line);
-        let Some((what, shown)) = proofs.next() else {
-            if !is_connected && !is_new && logged.is_none() {
-                let what = "NiFi does not list its cluster without a login, and the last lines of its output have no heartbeat";
-                out.inconclusive(member.subject(), member.undecidable(what));
-            }
-            continue;
-        };
-        let cause = cause.map(|(cause, _)| cause.clone().with("service", member.service));
-        let why = cause
-            .as_ref()
-            .map(|cause| because(&cause.cause()))
-            .unwrap_or_default();
-        let summary = format!("NiFi in {} {what}{why}", app.name);
-        let finding = out
-            .report(member.subject(), summary, member.shown(shown))
-            .known_error(&cause);
-        finding.with_all(proofs.map(|(_, shown)| member.shown(shown)));
-        if cause.as_ref().is_some_and(|cause| cause.row.ambiguous) {
-            finding.severity(Severity::Warning);
+
+        let is_reported = report_failed_start(member, app, ctx, out);
+        if !is_reported && member.config.clustered {
+            check_membership(member, app, &members, out);
         }
-        finding.remedy(remedy(member, cause.as_ref()));
     }
     Ok(())
 }
 
+fn check_membership(
+    member: &Member<'_>,
+    app: &App,
+    members: &[Member<'_>],
+    out: &mut Findings<'_>,
+) {
+    let logged = logged_by_nifi(&app.log);
+    let is_connected = app
+        .answer(NODE_LIST)
+        .is_some_and(|(_, reply)| reply.status == 200);
+
+    let mut symptoms = Vec::new();
+    symptoms.extend(find_absent_nodes(member, app, members).or_else(|| find_api_error(app)));
+
+    // The API's answer is newer than the log, so ignore the log of a connected node.
+    let mut cause = None;
+    if !is_connected
+        && let Some((message, line)) = &logged
+        && !is_normal_message(message, app)
+    {
+        cause = Some(message.clone().with("service", member.service));
+        symptoms.push(Symptom {
+            problem: "is not connected to its cluster".into(),
+            evidence: format!("its log: {line}"),
+        });
+    }
+
+    if !symptoms.is_empty() {
+        report(member, app, symptoms, cause, out);
+    } else if !is_connected && !is_new(app) && logged.is_none() {
+        let reason = "NiFi does not list its cluster without a login, and the last lines of its output have no heartbeat";
+        out.inconclusive(member.subject(), member.undecidable(reason));
+    }
+}
+
+fn is_normal_message(message: &ErrorMatch, app: &App) -> bool {
+    message.is(Kind::Connected) || (is_new(app) && message.is(Kind::Joining))
+}
+
+fn report(
+    member: &Member<'_>,
+    app: &App,
+    symptoms: Vec<Symptom>,
+    cause: Option<ErrorMatch>,
+    out: &mut Findings<'_>,
+) {
+    let mut symptoms = symptoms.into_iter();
+    let Some(Symptom { problem, evidence }) = symptoms.next() else {
+        return;
+    };
+    let why = cause
+        .as_ref()
+        .map(|cause| because(&cause.cause()))
+        .unwrap_or_default();
+    let summary = format!("NiFi in {} {problem}{why}", app.name);
+
+    let finding = out
+        .report(member.subject(), summary, member.shown(evidence))
+        .known_error(&cause);
+    finding.with_all(symptoms.map(|symptom| member.shown(symptom.evidence)));
+    if cause.as_ref().is_some_and(|cause| cause.row.ambiguous) {
+        finding.severity(Severity::Warning);
+    }
+    finding.remedy(reconnect(member, cause.as_ref()));
+}
+
 /// Reports a NiFi that cannot serve its peers at all. Returns whether it did.
-fn report_start(
+fn report_failed_start(
     member: &Member<'_>,
     app: &App,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let (service, minutes) = (member.service, app.running_seconds.unwrap_or_default() / 60);
+    let service = member.service;
     if let Some(probe) = uncertified(member, app) {
-        let (name, listed) = (probe.name(), join_names(&probe.certified_instead));
+        let name = probe.name();
+        let listed = join_names(&probe.certified_instead);
         let summary = format!(
             "the peers of NiFi in {service} call it {name}, but its certificate lists only {listed}"
         );
@@ -114,8 +151,10 @@ fn report_start(
             .remedy(match_certificate(member, name));
         return true;
     }
+
     let has_not_started = standing(member, app, ctx) == Standing::NotStarted { is_late: true };
     if has_not_started {
+        let minutes = app.running_seconds.unwrap_or_default() / 60;
         let summary = format!(
             "NiFi in {service} has not opened its web port {minutes} minutes after its start"
         );
@@ -136,9 +175,11 @@ fn match_certificate(member: &Member<'_>, name: &str) -> Remedy {
     let is_configured = member
         .spec
         .is_some_and(|spec| spec.env.values().any(|value| value == name));
+
     match certified_name(member) {
         Some(listed) if member.hostname() == Some(name) && !is_configured => {
-            let (service, change) = (member.service, ServiceChange::Hostname(listed.to_owned()));
+            let service = member.service;
+            let change = ServiceChange::Hostname(listed.to_owned());
             let rename = Step::update(service, format!("set the hostname {listed}"), [change]);
             remedy!(
                 "apps/use-certified-name",
@@ -152,53 +193,69 @@ fn match_certificate(member: &Member<'_>, name: &str) -> Remedy {
     }
 }
 
-/// The problem that its API shows, and the proof.
-fn answered(member: &Member<'_>, app: &App, all: &[Member<'_>]) -> Option<(String, String)> {
-    // A node that was examined has a verdict of its own. One that starts may still be listed under its former name.
-    let examined = || {
-        all.iter()
-            .filter_map(|it| it.app)
-            .filter(|it| it.running && it.program == app.program)
-    };
-    let is_examined =
-        |address: &str| examined().any(|it| it.names.iter().any(|name| name.name == address));
-    let nodes = member
-        .nodes()
-        .into_iter()
-        .filter(|node| !is_examined(&node.address));
-    let away = nodes.filter(|node| ["DISCONNECTED", "OFFLOADED"].contains(&node.status.as_str()));
-    let away: Vec<String> = away
-        .map(|it| format!("{}:{} {}", it.address, it.api_port, it.status))
+/// Finds the nodes that the member's API lists as disconnected or offloaded.
+fn find_absent_nodes(member: &Member<'_>, app: &App, members: &[Member<'_>]) -> Option<Symptom> {
+    let examined: Vec<&App> = members
+        .iter()
+        .filter_map(|other| other.app)
+        .filter(|other| other.running && other.program == app.program)
         .collect();
-    let starts = |it: &App| is_new(it) && it.membership().is_none_or(|it| !it.connected_to_cluster);
-    if !away.is_empty() && !examined().any(starts) {
-        let away = away.join(", ");
-        return Some((format!("lists {away}"), format!("GET {NODE_LIST}: {away}")));
-    }
-    let (probe, reply) = app.answer(NODE_LIST)?;
-    let what = match reply.status {
-        503 if !is_new(app) => "finds no cluster coordinator",
-        // A node that has not joined yet answers the same as one that was disconnected.
-        404 | 409 if !is_new(app) && app.membership()?.clustered => {
-            "is not connected to its cluster"
+
+    let mut absent = Vec::new();
+    for node in member.nodes() {
+        // An examined node gets a finding of its own.
+        let is_examined = examined
+            .iter()
+            .flat_map(|other| &other.names)
+            .any(|name| name.name == node.address);
+        if !is_examined && matches!(node.status.as_str(), "DISCONNECTED" | "OFFLOADED") {
+            absent.push(format!(
+                "{}:{} {}",
+                node.address, node.api_port, node.status
+            ));
         }
-        _ => return None,
-    };
-    let text: String = reply
-        .body
-        .lines()
-        .next()
-        .unwrap_or_default()
-        .chars()
-        .take(160)
-        .collect();
-    Some((
-        what.into(),
-        format!("GET {}: {} {text}", probe.url, reply.status),
-    ))
+    }
+
+    // A starting node may still be listed under its former name, so wait until it has joined.
+    if absent.is_empty() || examined.into_iter().any(is_starting) {
+        return None;
+    }
+    let absent = absent.join(", ");
+    Some(Symptom {
+        problem: format!("lists {absent}"),
+        evidence: format!("GET {NODE_LIST}: {absent}"),
+    })
 }
 
-fn remedy(member: &Member<'_>, cause: Option<&ErrorMatch>) -> Remedy {
+fn is_starting(app: &App) -> bool {
+    is_new(app)
+        && app
+            .membership()
+            .is_none_or(|membership| !membership.connected_to_cluster)
+}
+
+fn find_api_error(app: &App) -> Option<Symptom> {
+    // A node that has not joined yet gives the same errors as one that was disconnected.
+    if is_new(app) {
+        return None;
+    }
+
+    let (probe, reply) = app.answer(NODE_LIST)?;
+    let problem = match reply.status {
+        503 => "finds no cluster coordinator",
+        404 | 409 if app.membership()?.clustered => "is not connected to its cluster",
+        _ => return None,
+    };
+
+    let first_line = reply.body.lines().next().unwrap_or_default();
+    let text: String = first_line.chars().take(MAX_QUOTED_CHARS).collect();
+    Some(Symptom {
+        problem: problem.into(),
+        evidence: format!("GET {}: {} {text}", probe.url, reply.status),
+    })
+}
+
+fn reconnect(member: &Member<'_>, cause: Option<&ErrorMatch>) -> Remedy {
     if let Some(cause) = cause.filter(|cause| !cause.row.commands.is_empty()) {
         return remedy!(
             "apps/reconnect-member",
@@ -207,8 +264,9 @@ fn remedy(member: &Member<'_>, cause: Option<&ErrorMatch>) -> Remedy {
         )
         .then([cause.step(Target::AnyManager)]);
     }
-    let otherwise = "check that ZooKeeper answers at nifi.zookeeper.connect.string, and why the node was disconnected";
-    let text = cause.map_or_else(|| otherwise.into(), ErrorMatch::remedy);
+
+    let general_advice = "check that ZooKeeper answers at nifi.zookeeper.connect.string, and why the node was disconnected";
+    let text = cause.map_or_else(|| general_advice.into(), ErrorMatch::remedy);
     let step = step!(
         "apps/read-member-log",
         Target::Described("the node of the task"),

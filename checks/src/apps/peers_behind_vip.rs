@@ -28,6 +28,14 @@ check! {
     for each Cluster: run
 }
 
+/// A list of members that does not work behind a VIP.
+struct BrokenList<'m> {
+    setting: &'m Setting,
+    summary: String,
+    /// The fix, if one change to the service is enough.
+    change: Option<ServiceChange>,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
@@ -37,38 +45,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if !behind_vip || reported.contains(&member.service) {
             continue;
         }
-        let wrong = member
-            .config
-            .requirements
-            .iter()
-            .find_map(|it| wrong(member, it));
-        let Some((setting, summary, change)) = wrong else {
+        let mut requirements = member.config.requirements.iter();
+        let Some(list) = requirements.find_map(|requirement| find_broken_list(member, requirement))
+        else {
             continue;
         };
         reported.push(member.service);
-        let step = match change {
-            Some(ServiceChange::Hostname(name)) if member.has_twins() => step!(
-                "apps/list-unique-hostnames",
-                Target::AnyManager,
-                hostname = app_naming::name(member),
-                name
-            ),
-            Some(change) => {
-                let text = match change {
-                    ServiceChange::Hostname(_) => {
-                        "set the hostname that the list has, which resolves to the task itself"
-                    }
-                    _ => "list the name that resolves to every task",
-                };
-                Step::update(member.service, text, vec![change])
-            }
-            None => step!(
-                "apps/list-tasks-name",
-                Target::AnyManager,
-                service = member.service
-            ),
-        };
-        let finding = out.report(member.subject(), summary, member.evidence(setting));
+
+        let step = step_to_fix(member, list.change);
+        let finding = out.report(
+            member.subject(),
+            list.summary,
+            member.evidence(list.setting),
+        );
         if let Some(spec) = member.spec {
             let vips = joined(spec.vips.iter().map(|(_, vip)| vip));
             finding.with(member.shown(format!("{}: VIP {vips}", member.service)));
@@ -85,11 +74,35 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// A list that does not work behind a VIP: the setting, the summary, and the change where one setting is enough.
-fn wrong<'m>(
+fn step_to_fix(member: &Member<'_>, change: Option<ServiceChange>) -> Step {
+    let text = match &change {
+        None => {
+            return step!(
+                "apps/list-tasks-name",
+                Target::AnyManager,
+                service = member.service
+            );
+        }
+        Some(ServiceChange::Hostname(name)) if member.has_twins() => {
+            return step!(
+                "apps/list-unique-hostnames",
+                Target::AnyManager,
+                hostname = app_naming::name(member),
+                name
+            );
+        }
+        Some(ServiceChange::Hostname(_)) => {
+            "set the hostname that the list has, which resolves to the task itself"
+        }
+        Some(_) => "list the name that resolves to every task",
+    };
+    Step::update(member.service, text, Vec::from_iter(change))
+}
+
+fn find_broken_list<'m>(
     member: &Member<'_>,
     requirement: &'m Requirement,
-) -> Option<(&'m Setting, String, Option<ServiceChange>)> {
+) -> Option<BrokenList<'m>> {
     let title = member.program.title;
     match requirement {
         Requirement::EachPeer { setting, host } if member.has_twins() && member.goes_by(host) => {
@@ -102,26 +115,31 @@ fn wrong<'m>(
                 name: setting.name.clone(),
                 value,
             };
-            Some((
+            Some(BrokenList {
                 setting,
                 summary,
-                (setting.origin == Origin::Environment).then_some(change),
-            ))
+                change: (setting.origin == Origin::Environment).then_some(change),
+            })
         }
         Requirement::OwnEntry { setting, hosts } => {
             let own = hosts.iter().find(|host| member.goes_by(host))?;
-            if member
+            let lists_hostname = member
                 .hostname()
-                .is_some_and(|hostname| hosts.iter().any(|host| host == hostname))
-            {
+                .is_some_and(|hostname| hosts.iter().any(|host| host == hostname));
+            if lists_hostname {
                 return None;
             }
+
             let summary = format!(
                 "{title} in {} lists itself as {own}, which resolves to the VIP of its service and not to its \
                  address",
                 member.name()
             );
-            Some((setting, summary, Some(ServiceChange::Hostname(own.clone()))))
+            Some(BrokenList {
+                setting,
+                summary,
+                change: Some(ServiceChange::Hostname(own.clone())),
+            })
         }
         _ => None,
     }

@@ -1,5 +1,5 @@
 use std::net::{IpAddr, Ipv4Addr};
-use swarm_facts::container::{Container, Netns};
+use swarm_facts::container::Netns;
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 use swarm_facts::{Gap, Sourced};
@@ -29,10 +29,13 @@ check! {
     for each Cluster: run
 }
 
+const EMBEDDED_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
+const MAX_SOCKETS_SHOWN: usize = 6;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        let Some((endpoint, own)) = member
+        let Some((endpoint, app_port)) = member
             .config
             .endpoints
             .iter()
@@ -40,99 +43,113 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         else {
             continue;
         };
-        let published = member
-            .spec
-            .iter()
-            .flat_map(|spec| &spec.ports)
-            .filter(|it| it.protocol == Some(Protocol::Tcp));
-        let Some(netns) = out.known(member.subject(), netns(member, ctx)) else {
+        let Some(netns) = out.known(member.subject(), find_netns(member, ctx)) else {
             continue;
         };
-        let closed: Vec<&PublishedPort> = match netns {
-            // A program that is still starting listens on no port yet.
-            Some(netns) if listens(netns, own) => {
-                published.filter(|it| !listens(netns, it.target)).collect()
-            }
-            Some(_) => continue,
-            None if member.app.is_some() || member.program.name != "nifi" => continue,
-            None => {
-                let ports: Vec<_> = published.collect();
-                if ports.iter().any(|port| port.target == own) {
-                    continue;
-                } else {
-                    ports
-                }
-            }
+        let Some(port) = find_closed_port(member, app_port, netns) else {
+            continue;
         };
-        let Some(port) = closed.first() else { continue };
         if reported.contains(&member.service) {
             continue;
         }
         reported.push(member.service);
-        let (published, target) = (port.published, port.target);
+
+        let PublishedPort {
+            published, target, ..
+        } = port;
         let summary = format!(
-            "{} forwards published port {published} to port {target}, but the {} of {} in {} listens on {own}",
+            "{} forwards published port {published} to port {target}, but the {} of {} in {} listens on {app_port}",
             member.service,
             endpoint.what,
             member.program.title,
             member.name()
         );
-        let first = member.shown(format!(
-            "{}: its {} has the port {own}",
+        let evidence = member.shown(format!(
+            "{}: its {} has the port {app_port}",
             member.name(),
             endpoint.what
         ));
-        let finding = out.report(member.subject(), summary, first);
-        finding.with_all(netns.iter().flat_map(|netns| sockets(netns)));
+
+        let finding = out.report(member.subject(), summary, evidence);
+        finding.with_all(netns.iter().flat_map(|netns| socket_evidence(netns)));
         finding.remedy(
             remedy!(
                 "apps/publish-own-port",
                 Target::AnyManager,
-                own,
+                own = app_port,
                 service = member.service
             )
-            .then([publish(member, port, own)]),
+            .then([retarget_port(member, port, app_port)]),
         );
     }
     Ok(())
 }
 
-fn publish(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
-    let (published, all) = (
-        port.published,
-        member.spec.map_or(&[][..], |spec| &spec.ports),
-    );
+/// Finds the first published TCP port whose target the application does not listen on.
+fn find_closed_port<'a>(
+    member: &Member<'a>,
+    app_port: u16,
+    netns: Option<&Sourced<Netns>>,
+) -> Option<&'a PublishedPort> {
+    let mut published = member
+        .spec?
+        .ports
+        .iter()
+        .filter(|port| port.protocol == Some(Protocol::Tcp));
+
+    if let Some(netns) = netns {
+        // A program that is still starting listens on no port yet.
+        if !listens_on(netns, app_port) {
+            return None;
+        }
+        return published.find(|port| !listens_on(netns, port.target));
+    }
+
+    // Without sockets to look at, only NiFi is judged, by its settings.
+    let is_unexamined_nifi = member.app.is_none() && member.program.name == "nifi";
+    let publishes_app_port = published.clone().any(|port| port.target == app_port);
+    if is_unexamined_nifi && !publishes_app_port {
+        published.next()
+    } else {
+        None
+    }
+}
+
+fn retarget_port(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
+    let published = port.published;
+    let all_ports = member.spec.map_or(&[][..], |spec| &spec.ports);
     let text = format!("publish {published} to port {to}");
     if !member.needs_session_affinity() {
         return Step::update(
             member.service,
             text,
-            vec![ServiceChange::retarget(port, to, all)],
+            vec![ServiceChange::retarget(port, to, all_ports)],
         );
     }
+
     step!("apps/publish-in-host-mode", Target::AnyManager, text).running(publish_in_host_mode(
         member.service,
         port,
         published,
         to,
-        all,
+        all_ports,
     ))
 }
 
-/// The network namespace of its container, where that runs on a node that was examined.
-fn netns<'a>(
+/// Finds the network namespace of the member's container, if it runs on an examined node.
+fn find_netns<'a>(
     member: &Member<'_>,
     ctx: &CheckContext<'a>,
 ) -> Result<Option<&'a Sourced<Netns>>, Gap> {
     let Some(app) = member.app.filter(|app| app.running) else {
         return Ok(None);
     };
+
     for host in &ctx.snapshot.hosts {
         let containers = host.containers.get()?;
         if let Some(container) = containers
-            .value
             .iter()
-            .find(|container: &&Container| container.id == app.container)
+            .find(|container| container.id == app.container)
         {
             return container.netns.get().map(Some);
         }
@@ -140,7 +157,7 @@ fn netns<'a>(
     Ok(None)
 }
 
-fn listens(netns: &Netns, port: u16) -> bool {
+fn listens_on(netns: &Netns, port: u16) -> bool {
     netns
         .listeners
         .iter()
@@ -148,17 +165,19 @@ fn listens(netns: &Netns, port: u16) -> bool {
 }
 
 /// The listening sockets, without the engine's DNS server.
-fn sockets(netns: &Sourced<Netns>) -> impl Iterator<Item = Evidence> {
-    let own = |addr: IpAddr| addr != IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
+fn socket_evidence(netns: &Sourced<Netns>) -> impl Iterator<Item = Evidence> {
     let tcp = netns
         .listeners
         .iter()
-        .filter(move |listener| listener.protocol == Protocol::Tcp && own(listener.addr))
-        .take(6);
-    tcp.map(|it| {
+        .filter(|listener| listener.protocol == Protocol::Tcp && listener.addr != EMBEDDED_DNS)
+        .take(MAX_SOCKETS_SHOWN);
+    tcp.map(|listener| {
         Evidence::value(
             netns,
-            format!("a socket listens at {}:{}/tcp", it.addr, it.port),
+            format!(
+                "a socket listens at {}:{}/tcp",
+                listener.addr, listener.port
+            ),
         )
     })
 }

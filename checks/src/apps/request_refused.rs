@@ -7,10 +7,10 @@ check! {
     /// NiFi refuses requests for the name or port with which it is called.
     ///
     /// ## Why it matters
-    /// NiFi checks the `Host` header of a request. An unknown host gets an error page, with status 200 by versions up to 2.2,
-    /// so a health check on the status alone does not notice. From 2.3 on a port that is published under another number is
-    /// refused with 421, and from 2.0 on a name that the certificate does not list with 400. Where it is the name that a
-    /// node advertises, its peers are refused as well.
+    /// NiFi checks the `Host` header of a request. An unknown host gets an error page. Up to 2.2 that page has status 200,
+    /// so a health check that only reads the status passes. From 2.3 on, a port that is published under another number is
+    /// refused with 421. From 2.0 on, a name that the certificate does not list is refused with 400. If the node advertises
+    /// that name, its peers are refused as well.
     ///
     /// ## How to fix it
     /// List the host and port that browsers use in `NIFI_WEB_PROXY_HOST`: the official image writes
@@ -18,7 +18,7 @@ check! {
     /// certificate of your own has to list them, and the name that the node advertises.
     ///
     /// ## When it is wrong
-    /// The node's address is what callers most likely use; where all of them use a listed name, nothing is missing.
+    /// The check assumes that callers use the node's address. If all of them use a listed name, nothing is missing.
     ///
     /// Source: `HostHeaderHandler` of NiFi, its `HostPortValidatorHandler`, and `SecureRequestCustomizer` of Jetty.
     "apps/request-refused": Error, "requests for the name or port of NiFi are refused";
@@ -29,7 +29,7 @@ check! {
     for each Cluster: run
 }
 
-const GENERATED: &str = ", which then is in the certificate that it generates; where conf is a volume, first move \
+const GENERATED_CERTIFICATE_NOTE: &str = ", which then is in the certificate that it generates; where conf is a volume, first move \
                          the generated keystore.p12 and truststore.p12 out of it, and blank nifi.security.keystorePasswd \
                          and nifi.security.truststorePasswd in its nifi.properties";
 
@@ -71,7 +71,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         );
 
         let setting = member.app.and_then(|app| app.settings.first(&PROXY_HOST));
-        let step = refusal.step(member, setting.map_or("", |setting| &setting.value));
+        let step =
+            refusal.step_to_accept_host(member, setting.map_or("", |setting| &setting.value));
         finding.with_all(setting.map(|setting| member.evidence(setting)));
         finding.remedy(remedy!("apps/accept-host", Target::AnyManager, host).then([step]));
     }
@@ -126,10 +127,12 @@ impl<'a> Refusal<'a> {
                     .advertised()
                     .any(|(_, setting)| setting.host.eq_ignore_ascii_case(self.name()));
         }
+
         // Browsers use a name that the certificate lists, and not the address of a node.
         if self.needs_new_certificate(member) {
             return false;
         }
+
         let Some(accepted) = member.app.and_then(|app| app.settings.value(&PROXY_HOST)) else {
             return true;
         };
@@ -138,10 +141,11 @@ impl<'a> Refusal<'a> {
     }
 
     /// `accepted` is the present list of hosts.
-    fn step(&self, member: &Member<'_>, accepted: &str) -> Step {
+    fn step_to_accept_host(&self, member: &Member<'_>, accepted: &str) -> Step {
         if self.needs_new_certificate(member) {
             return step!("apps/certify-name", Target::AnyManager, name = self.name());
         }
+
         let host = self.host;
         let value = if accepted.is_empty() {
             host.to_owned()
@@ -149,7 +153,7 @@ impl<'a> Refusal<'a> {
             format!("{accepted},{host}")
         };
         let note = if self.error.is(Kind::NameNotCertified) {
-            GENERATED
+            GENERATED_CERTIFICATE_NOTE
         } else {
             ""
         };

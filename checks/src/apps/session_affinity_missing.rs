@@ -27,24 +27,18 @@ check! {
 }
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    // What is unknown of other programs does not matter here.
-    let services = ctx.snapshot.services.get();
-    let in_services = services.is_ok_and(|all| all.iter().any(|it| base_name(&it.image) == "nifi"));
-    let runs = |host: &Host| {
-        host.apps
-            .get()
-            .is_ok_and(|apps| apps.apps.iter().any(|app| app.program == "nifi"))
-    };
-    if !ctx.snapshot.hosts.iter().any(runs) && !in_services {
+    // Without NiFi, gaps in what is known about other programs must not make this check incomplete.
+    if !has_nifi(ctx) {
         return Ok(());
     }
+
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
         if !member.needs_session_affinity() {
             continue;
         }
         let Some(spec) = member.spec else { continue };
-        let web = member
+        let web_port = member
             .config
             .endpoints
             .iter()
@@ -53,7 +47,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(port) = spec
             .ports
             .iter()
-            .find(|port| port.ingress && Some(port.target) == web)
+            .find(|port| port.ingress && Some(port.target) == web_port)
         else {
             continue;
         };
@@ -61,6 +55,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         reported.push(member.service);
+
         let summary = format!(
             "port {} of {} sends each connection to a different NiFi node, but a login is valid on only one node",
             port.published, member.service
@@ -70,6 +65,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             "{}: port {} -> {} in ingress mode, several tasks",
             spec.name, port.published, port.target
         );
+
         let publish = publish_in_host_mode(
             member.service,
             port,
@@ -87,4 +83,19 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .remedy(remedy);
     }
     Ok(())
+}
+
+fn has_nifi(ctx: &CheckContext<'_>) -> bool {
+    let has_service = ctx.snapshot.services.get().is_ok_and(|services| {
+        services
+            .iter()
+            .any(|service| base_name(&service.image) == "nifi")
+    });
+    ctx.snapshot.hosts.iter().any(runs_nifi) || has_service
+}
+
+fn runs_nifi(host: &Host) -> bool {
+    host.apps
+        .get()
+        .is_ok_and(|apps| apps.apps.iter().any(|app| app.program == "nifi"))
 }

@@ -1,4 +1,4 @@
-use swarm_facts::app::Origin;
+use swarm_facts::app::{Malformed, Origin};
 use swarm_model::apps::app_member::{Member, members};
 use swarm_model::remedies::app_address::{edit_mounted, restart};
 use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
@@ -28,88 +28,93 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        for wrong in &member.config.malformed {
-            let setting = &wrong.setting;
+        for malformed in &member.config.malformed {
+            let setting = &malformed.setting;
             let key = (member.service, setting.name.clone());
             if reported.contains(&key) {
                 continue;
             }
             reported.push(key);
+
             let name = &setting.name;
             let summary = format!(
                 "{} in {} {} ({setting})",
                 member.program.title,
                 member.name(),
-                wrong.why
+                malformed.why
             );
-            let edit = wrong
-                .meant
-                .as_ref()
-                .and_then(|meant| edit_mounted(member, setting, meant, ctx));
-            let step = match (&setting.origin, &wrong.meant) {
-                (Origin::Environment, None) if name == "ZOO_SERVERS" => {
-                    let whole = member
-                        .written(name)
-                        .unwrap_or_else(|| setting.value.clone());
-                    let with_port = |entry: &str| {
-                        if entry.contains(';') {
-                            entry.to_owned()
-                        } else {
-                            format!("{entry};2181")
-                        }
-                    };
-                    let value = whole
-                        .split_whitespace()
-                        .map(with_port)
-                        .collect::<Vec<_>>()
-                        .join(" ");
-                    let change = ServiceChange::Environment {
-                        name: name.clone(),
-                        value,
-                    };
-                    Step::update(member.service, wrong.advice.clone(), vec![change])
-                }
-                _ if member.program.name == "zookeeper" && wrong.meant.is_none() => {
-                    let change = own_entry(member).map(|value| ServiceChange::Environment {
-                        name: name.clone(),
-                        value,
-                    });
-                    Step::update(member.service, &wrong.advice, Vec::from_iter(change))
-                }
-                _ if edit.is_some() => restart(member.service),
-                (Origin::File { path, line }, _) => {
-                    let text = format!(
-                        "in {path}, line {line}, {}, and restart the task",
-                        wrong.advice
-                    );
-                    Step::update_by_hand(member.service, text, ServiceChange::Force.flag())
-                }
-                (Origin::Environment, Some(meant)) => {
-                    let change = ServiceChange::Environment {
-                        name: name.clone(),
-                        value: meant.clone(),
-                    };
-                    Step::update(member.service, &wrong.advice, [change])
-                }
-                _ => step!(
-                    "apps/correct-in-configuration",
-                    Target::AnyManager,
-                    advice = wrong.advice,
-                    service = member.service
-                ),
-            };
+            let steps = steps_to_correct(member, malformed, ctx);
             out.report(member.subject(), summary, member.evidence(setting))
-                .remedy(
-                    remedy!("apps/correct-setting", Target::AnyManager, name)
-                        .then(edit.into_iter().chain([step])),
-                );
+                .remedy(remedy!("apps/correct-setting", Target::AnyManager, name).then(steps));
         }
     }
     Ok(())
 }
 
+fn steps_to_correct(
+    member: &Member<'_>,
+    malformed: &Malformed,
+    ctx: &CheckContext<'_>,
+) -> Vec<Step> {
+    let setting = &malformed.setting;
+    if let Some(meant) = &malformed.meant
+        && let Some(edit) = edit_mounted(member, setting, meant, ctx)
+    {
+        return vec![edit, restart(member.service)];
+    }
+
+    let step = match (&setting.origin, &malformed.meant) {
+        (Origin::Environment, None) if setting.name == "ZOO_SERVERS" => {
+            let servers = member
+                .written(&setting.name)
+                .unwrap_or_else(|| setting.value.clone());
+            set_variable(member, malformed, Some(add_client_ports(&servers)))
+        }
+        (_, None) if member.program.name == "zookeeper" => {
+            set_variable(member, malformed, own_server_number(member))
+        }
+        (Origin::File { path, line }, _) => {
+            let text = format!(
+                "in {path}, line {line}, {}, and restart the task",
+                malformed.advice
+            );
+            Step::update_by_hand(member.service, text, ServiceChange::Force.flag())
+        }
+        (Origin::Environment, Some(meant)) => set_variable(member, malformed, Some(meant.clone())),
+        _ => step!(
+            "apps/correct-in-configuration",
+            Target::AnyManager,
+            advice = malformed.advice,
+            service = member.service
+        ),
+    };
+    vec![step]
+}
+
+/// Without a `value`, the step only gives advice.
+fn set_variable(member: &Member<'_>, malformed: &Malformed, value: Option<String>) -> Step {
+    let change = value.map(|value| ServiceChange::Environment {
+        name: malformed.setting.name.clone(),
+        value,
+    });
+    Step::update(member.service, &malformed.advice, Vec::from_iter(change))
+}
+
+/// Appends the default client port to each entry of `ZOO_SERVERS` that has none.
+fn add_client_ports(servers: &str) -> String {
+    let mut entries = Vec::new();
+    for entry in servers.split_whitespace() {
+        if entry.contains(';') {
+            entries.push(entry.to_owned());
+        } else {
+            entries.push(format!("{entry};2181"));
+        }
+    }
+    entries.join(" ")
+}
+
 /// The number of the entry in ZooKeeper's list of servers that has a name of the member.
-fn own_entry(member: &Member<'_>) -> Option<String> {
+fn own_server_number(member: &Member<'_>) -> Option<String> {
     member
         .written("ZOO_SERVERS")?
         .split_whitespace()

@@ -8,8 +8,8 @@ check! {
     /// Two members of an application's cluster have the same identity.
     ///
     /// ## Why it matters
-    /// A node address, a broker id or a server number must be unique in its cluster. Where two members have the same, by a
-    /// copied line or by `replicas:` with a fixed value, the cluster takes them for one member: the later replaces the
+    /// A node address, a broker id or a server number must be unique in its cluster. A copied line, or `replicas:` with a
+    /// fixed value, gives two members the same one. The cluster then treats them as one member: the later replaces the
     /// earlier, they alternate, or neither joins.
     ///
     /// ## How to fix it
@@ -30,19 +30,17 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let members = members(ctx, out);
     let mut reported = Vec::new();
-    for (at, member) in members.iter().enumerate() {
-        let alike = hostname_for_all(member);
-        let setting = alike.as_ref().or(member.config.identity.as_ref());
+    for (index, member) in members.iter().enumerate() {
+        let common_hostname = find_common_hostname(member);
+        let setting = common_hostname.as_ref().or(member.config.identity.as_ref());
         let Some(setting) = setting else { continue };
-        if !member.is_clustered() {
+        if !member.is_clustered() || reported.contains(&member.service) {
             continue;
         }
-        if reported.contains(&member.service) {
-            continue;
-        }
+
         let twin = members
             .iter()
-            .skip(at + 1)
+            .skip(index + 1)
             .find(|other| is_twin(member, other, setting));
         let title = member.program.title;
         let summary = match twin {
@@ -53,7 +51,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                     twin.name()
                 )
             }
-            None if alike.is_some() || is_repeated(member, setting) => {
+            None if common_hostname.is_some() || is_repeated(member, setting) => {
                 let tasks = match member.replicas() {
                     Some(u64::MAX) | None => "a task on every node".to_owned(),
                     Some(replicas) => format!("{replicas} tasks"),
@@ -65,78 +63,65 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             }
             None => continue,
         };
+
         reported.push(member.service);
         let finding = out.report(member.subject(), summary, member.evidence(setting));
         if let Some(twin) = twin {
             reported.push(twin.service);
             finding.with(twin.evidence(twin.config.identity.as_ref().unwrap_or(setting)));
         }
-        for line in member
-            .app
-            .iter()
-            .flat_map(|app| &app.log)
-            .filter(|line| line.contains("conflicts with"))
-            .take(1)
+        if let Some(app) = member.app
+            && let Some(line) = app.log.iter().find(|line| line.contains("conflicts with"))
         {
             finding.with(member.shown(format!("its log: {line}")));
         }
-        // The member to change is the one with another name.
-        let wrong = [twin, Some(member)].into_iter().flatten();
-        let numbered = wrong.clone().find_map(|it| {
-            Some((
-                it,
-                app_naming::number(it).filter(|number| *number != setting.value)?,
-            ))
-        });
-        if let Some((other, number)) = numbered {
-            finding.remedy(app_naming::own_number(other, number));
-            continue;
-        }
-        let other = wrong
-            .clone()
-            .find(|it| app_naming::name(it) != setting.value);
-        finding.remedy(remedy(other.unwrap_or(member), setting));
+        finding.remedy(choose_remedy(member, twin, setting));
     }
     Ok(())
 }
 
-/// Whether both are members of one cluster and go by the same value.
-fn is_twin(one: &Member<'_>, other: &Member<'_>, setting: &Setting) -> bool {
-    let same = other
+/// Whether `other` is in the same cluster as `member` and also has this identity.
+fn is_twin(member: &Member<'_>, other: &Member<'_>, identity: &Setting) -> bool {
+    let has_same_value = other
         .config
         .identity
         .as_ref()
-        .is_some_and(|it| it.value == setting.value);
-    let peers = &one.config.peers;
-    // A container that exited is an earlier one of the running task.
-    let beside = one.service == other.service && runs(one) && runs(other);
-    let together = beside
-        || one.service != other.service
-            && other.config.peers.iter().any(|peer| peers.contains(peer));
-    one.program.name == other.program.name
-        && other.config.clustered
-        && same
-        && together
-        && !setting.value.contains("{{")
+        .is_some_and(|theirs| theirs.value == identity.value);
+    let is_template = identity.value.contains("{{");
+    has_same_value && !is_template && is_in_same_cluster(member, other)
 }
 
-/// One hostname for several tasks, where the program takes its name from it.
-fn hostname_for_all(member: &Member<'_>) -> Option<Setting> {
-    let goes_by_it = matches!(member.program.name, "nifi" | "rabbitmq");
-    let hostname = member
-        .spec?
-        .hostname
-        .as_ref()
-        .filter(|name| goes_by_it && !name.contains("{{"))?;
-    let several = member.replicas().is_some_and(|replicas| replicas > 1);
-    several.then(|| Setting {
+fn is_in_same_cluster(member: &Member<'_>, other: &Member<'_>) -> bool {
+    if member.program.name != other.program.name || !other.config.clustered {
+        return false;
+    }
+
+    if member.service == other.service {
+        // An exited container is a predecessor of the running one, not its peer.
+        is_running(member) && is_running(other)
+    } else {
+        other
+            .config
+            .peers
+            .iter()
+            .any(|peer| member.config.peers.contains(peer))
+    }
+}
+
+/// Finds a hostname that several tasks share, if the program uses its hostname as its identity.
+fn find_common_hostname(member: &Member<'_>) -> Option<Setting> {
+    let hostname = member.spec?.hostname.as_ref()?;
+    let is_identity = matches!(member.program.name, "nifi" | "rabbitmq");
+    let is_shared = !hostname.contains("{{") && has_several_replicas(member);
+
+    (is_identity && is_shared).then(|| Setting {
         name: "hostname".into(),
         value: hostname.clone(),
         origin: Origin::Environment,
     })
 }
 
-fn runs(member: &Member<'_>) -> bool {
+fn is_running(member: &Member<'_>) -> bool {
     member.app.is_some_and(|app| app.running)
 }
 
@@ -145,83 +130,110 @@ fn is_repeated(member: &Member<'_>, setting: &Setting) -> bool {
     let fixed = member
         .written(&setting.name)
         .is_some_and(|value| !value.contains("{{"));
-    fixed && member.replicas().is_some_and(|replicas| replicas > 1)
+    fixed && has_several_replicas(member)
 }
 
-fn remedy(member: &Member<'_>, setting: &Setting) -> Remedy {
-    let number = setting.value.parse::<u32>().is_ok();
-    let several = member.replicas().is_some_and(|replicas| replicas > 1);
-    let variable = setting
-        .name
-        .chars()
-        .all(|char| char.is_ascii_uppercase() || char == '_' || char.is_ascii_digit());
-    let set = |value: String| ServiceChange::Environment {
-        name: setting.name.clone(),
-        value,
-    };
-    let own = || "give each member a unique value".to_owned();
-    // In ZooKeeper's list the entry with 0.0.0.0 is the member's own, and the tasks of one service share the list.
-    let has_own_entry = member.bound().any(|(endpoint, setting)| {
-        endpoint.what.starts_with("server.")
-            && scope_of_literal(&setting.host) == Some(HostScope::AnyAddress)
-    }) || member
-        .written("ZOO_SERVERS")
-        .is_some_and(|list| list.contains("=0.0.0.0:"));
-    let step = match (variable, number, several) {
-        // The slot of a global task is the ID of its node, and no number.
-        (_, true, true) if member.spec.is_some_and(|spec| spec.replicas.is_none()) => {
-            step!("apps/split-global-service", Target::AnyManager)
+fn has_several_replicas(member: &Member<'_>) -> bool {
+    member.replicas().is_some_and(|replicas| replicas > 1)
+}
+
+/// Changes the member whose own number or name differs from the shared identity.
+fn choose_remedy(member: &Member<'_>, twin: Option<&Member<'_>>, setting: &Setting) -> Remedy {
+    let candidates: Vec<&Member<'_>> = [twin, Some(member)].into_iter().flatten().collect();
+    for candidate in &candidates {
+        if let Some(number) = app_naming::number(candidate)
+            && number != setting.value
+        {
+            return app_naming::own_number(candidate, number);
         }
-        (_, true, true) if has_own_entry => {
-            step!(
-                "apps/one-task-per-member",
-                Target::AnyManager,
-                service = member.service
-            )
-        }
-        (false, ..) if setting.name == "hostname" => {
-            let change = ServiceChange::Hostname(app_naming::name(member));
-            Step::update(
-                member.service,
-                "give each task a unique hostname",
-                vec![change],
-            )
-        }
-        // Only an operator knows the numbers of the other members.
-        (true, true, false) => {
-            step!(
-                "apps/number-members",
-                Target::AnyManager,
-                setting = setting.name,
-                service = member.service
-            )
-        }
-        (true, true, true) => Step::update(
-            member.service,
-            own(),
-            vec![set("{{.Task.Slot}}".to_owned())],
-        ),
-        (true, false, _) => {
-            let name = app_naming::name(member);
-            // What stands before the `@`, as in names of RabbitMQ's nodes, stays.
-            let value = setting
-                .value
-                .split_once('@')
-                .map_or(name.clone(), |(user, _)| format!("{user}@{name}"));
-            let changes = vec![ServiceChange::Hostname(name), set(value)];
-            Step::update(member.service, own(), changes)
-        }
-        (false, ..) => step!(
-            "apps/unique-value-in-file",
-            Target::AnyManager,
-            service = member.service,
-            setting = setting.name
-        ),
-    };
+    }
+
+    let to_change = candidates
+        .into_iter()
+        .find(|candidate| app_naming::name(candidate) != setting.value)
+        .unwrap_or(member);
+    let step = step_to_make_unique(to_change, setting);
     remedy!(
         "apps/unique-identity",
         Target::AnyManager,
-        service = member.service
+        service = to_change.service
     )
     .then([step])
+}
+
+fn step_to_make_unique(member: &Member<'_>, setting: &Setting) -> Step {
+    let service = member.service;
+    let is_number = setting.value.parse::<u32>().is_ok();
+    if is_number && has_several_replicas(member) {
+        // The slot of a global task is the ID of its node, so it cannot serve as a number.
+        if member.spec.is_some_and(|spec| spec.replicas.is_none()) {
+            return step!("apps/split-global-service", Target::AnyManager);
+        }
+        // In ZooKeeper's list, 0.0.0.0 marks the server's own entry, so tasks cannot share that list.
+        if has_wildcard_server_entry(member) {
+            return step!("apps/one-task-per-member", Target::AnyManager, service);
+        }
+    }
+
+    if setting.name == "hostname" {
+        let change = ServiceChange::Hostname(app_naming::name(member));
+        return Step::update(service, "give each task a unique hostname", vec![change]);
+    }
+    if !is_variable_name(&setting.name) {
+        return step!(
+            "apps/unique-value-in-file",
+            Target::AnyManager,
+            service,
+            setting = setting.name
+        );
+    }
+    // Only an operator knows the numbers of the other members.
+    if is_number && !has_several_replicas(member) {
+        return step!(
+            "apps/number-members",
+            Target::AnyManager,
+            setting = setting.name,
+            service
+        );
+    }
+
+    let changes = if is_number {
+        vec![set_variable(setting, "{{.Task.Slot}}".to_owned())]
+    } else {
+        name_after_hostname(member, setting)
+    };
+    Step::update(service, "give each member a unique value", changes)
+}
+
+fn name_after_hostname(member: &Member<'_>, setting: &Setting) -> Vec<ServiceChange> {
+    let name = app_naming::name(member);
+    // Keep a prefix such as the `rabbit@` of RabbitMQ's node names.
+    let value = match setting.value.split_once('@') {
+        Some((user, _)) => format!("{user}@{name}"),
+        None => name.clone(),
+    };
+    vec![ServiceChange::Hostname(name), set_variable(setting, value)]
+}
+
+fn set_variable(setting: &Setting, value: String) -> ServiceChange {
+    ServiceChange::Environment {
+        name: setting.name.clone(),
+        value,
+    }
+}
+
+fn is_variable_name(name: &str) -> bool {
+    name.chars()
+        .all(|char| char.is_ascii_uppercase() || char == '_' || char.is_ascii_digit())
+}
+
+fn has_wildcard_server_entry(member: &Member<'_>) -> bool {
+    let binds_wildcard = member.bound().any(|(endpoint, setting)| {
+        endpoint.what.starts_with("server.")
+            && scope_of_literal(&setting.host) == Some(HostScope::AnyAddress)
+    });
+    binds_wildcard
+        || member
+            .written("ZOO_SERVERS")
+            .is_some_and(|list| list.contains("=0.0.0.0:"))
 }

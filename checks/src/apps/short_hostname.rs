@@ -1,4 +1,4 @@
-use swarm_facts::app::Requirement;
+use swarm_facts::app::{Requirement, Setting};
 use swarm_model::apps::app_member::{Member, members};
 use swarm_model::remedies::app_naming;
 use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
@@ -31,87 +31,99 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
     for member in &members(ctx, out) {
-        by_task_name(member, &mut reported, ctx, out);
-        let long = member
-            .config
-            .requirements
-            .iter()
-            .find_map(|requirement| match requirement {
-                Requirement::FullHostname { setting } => Some(setting),
-                _ => None,
-            });
-        let Some(setting) = long else { continue };
-        let full = member
-            .hostname()
-            .is_some_and(|hostname| hostname.contains('.'));
-        if full || reported.contains(&member.service) {
+        if reported.contains(&member.service) {
             continue;
         }
-        reported.push(member.service);
-        let own = match member.hostname() {
-            Some(hostname) => format!("its hostname {hostname} has no domain"),
-            None => "its hostname is the container id, without a domain".to_owned(),
-        };
-        let summary = format!(
-            "RabbitMQ in {} uses long node names ({setting}), but {own}",
-            member.name()
-        );
-        let short = ServiceChange::Environment {
-            name: setting.name.clone(),
-            value: "false".into(),
-        };
-        let hostname = ServiceChange::Hostname(app_naming::name(member));
-        out.report(member.subject(), summary, member.evidence(setting))
-            .remedy(
-                remedy!(
-                    "apps/short-node-names",
-                    Target::AnyManager,
-                    service = member.service
-                )
-                .then([Step::update(
-                    member.service,
-                    "use short node names with a unique hostname for each task",
-                    vec![hostname, short],
-                )]),
-            );
+
+        if let Some(setting) = find_broken_dns_discovery(member) {
+            report_dns_discovery(member, setting, ctx, out);
+            reported.push(member.service);
+        } else if let Some(setting) = find_broken_long_names(member) {
+            report_long_names(member, setting, out);
+            reported.push(member.service);
+        }
     }
     Ok(())
 }
 
-/// Peer discovery by DNS with a hostname that is not the name of the task.
-fn by_task_name<'a>(
-    member: &Member<'a>,
-    reported: &mut Vec<&'a str>,
-    ctx: &CheckContext<'_>,
-    out: &mut Findings<'_>,
-) {
-    let found = member
+/// Finds the setting for peer discovery by DNS, if the hostname is not derived from the task.
+fn find_broken_dns_discovery<'m>(member: &'m Member<'_>) -> Option<&'m Setting> {
+    let is_named_after_task = member
+        .spec
+        .and_then(|spec| spec.hostname.as_deref())
+        .is_some_and(|name| name.contains(".Task."));
+    if is_named_after_task || !member.has_twins() {
+        return None;
+    }
+
+    member
         .config
         .requirements
         .iter()
         .find_map(|requirement| match requirement {
             Requirement::TaskName { setting } => Some(setting),
             _ => None,
-        });
-    let Some(setting) = found else {
-        return;
+        })
+}
+
+/// Finds the setting for long node names, if the hostname has no domain.
+fn find_broken_long_names<'m>(member: &'m Member<'_>) -> Option<&'m Setting> {
+    if member.hostname().is_some_and(|name| name.contains('.')) {
+        return None;
+    }
+
+    member
+        .config
+        .requirements
+        .iter()
+        .find_map(|requirement| match requirement {
+            Requirement::FullHostname { setting } => Some(setting),
+            _ => None,
+        })
+}
+
+fn report_long_names(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
+    let problem = match member.hostname() {
+        Some(hostname) => format!("its hostname {hostname} has no domain"),
+        None => "its hostname is the container id, without a domain".to_owned(),
     };
-    if !member.has_twins() || reported.contains(&member.service) {
-        return;
-    }
-    let fits = member
-        .spec
-        .and_then(|spec| spec.hostname.as_deref())
-        .is_some_and(|name| name.contains(".Task."));
-    if fits {
-        return;
-    }
-    reported.push(member.service);
+    let summary = format!(
+        "RabbitMQ in {} uses long node names ({setting}), but {problem}",
+        member.name()
+    );
+
+    let short_names = ServiceChange::Environment {
+        name: setting.name.clone(),
+        value: "false".into(),
+    };
+    let hostname = ServiceChange::Hostname(app_naming::name(member));
+    out.report(member.subject(), summary, member.evidence(setting))
+        .remedy(
+            remedy!(
+                "apps/short-node-names",
+                Target::AnyManager,
+                service = member.service
+            )
+            .then([Step::update(
+                member.service,
+                "use short node names with a unique hostname for each task",
+                vec![hostname, short_names],
+            )]),
+        );
+}
+
+fn report_dns_discovery(
+    member: &Member<'_>,
+    setting: &Setting,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
     let summary = format!(
         "RabbitMQ in {} derives the names of its peers from their addresses ({setting}), which gives names of tasks and not \
          their hostnames",
         member.name()
     );
+
     let name = app_naming::name(member);
     let first = name.replace("{{.Task.Slot}}", "1");
     out.report(member.subject(), summary, member.evidence(setting))

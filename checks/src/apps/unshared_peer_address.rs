@@ -50,17 +50,20 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let Some(app) = member.app.filter(|app| app.running) else {
             continue;
         };
-        let Some(found) = out.known(member.subject(), peer(member, app, ctx)) else {
+        let Some(found) = out.known(member.subject(), find_unreachable_peer(member, app, ctx))
+        else {
             continue;
         };
         let Some((line, peer)) = found else { continue };
-        // The service of the peer advertises the address; without a list of tasks it is one like this.
+
+        // The peer's service advertises the wrong address. If that service is unknown, assume the member's own.
         let service = peer.service.unwrap_or(member.service);
         let subject = Subject::Service(service.to_owned());
         if reported.contains(&subject) {
             continue;
         }
         reported.push(subject.clone());
+
         let summary = format!(
             "{} in {} fails to connect to a peer at {} on {} because {}",
             member.program.title, app.name, peer.addr, peer.network, peer.why
@@ -75,8 +78,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The newest failed connection to an address that no peer can have on a shared network.
-fn peer<'a>(
+/// Finds the newest log line about a failed connection to the ingress network or to `docker_gwbridge`.
+fn find_unreachable_peer<'a>(
     member: &Member<'_>,
     app: &'a App,
     ctx: &CheckContext<'a>,
@@ -92,20 +95,22 @@ fn peer<'a>(
     let Some(host) = member.host(ctx) else {
         return Ok(None);
     };
+
     let networks = host.networks.get()?;
     let tasks = ctx.snapshot.tasks.get();
-    let own = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
+    let is_own = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
     for line in failed.into_iter().rev() {
-        for addr in addresses(line).filter(|addr| !own(addr)) {
+        for addr in addresses(line).filter(|addr| !is_own(addr)) {
             let on_ingress = tasks
                 .as_ref()
                 .ok()
-                .and_then(|tasks| on_ingress(addr, tasks, ctx));
-            if let Some(peer) = on_ingress.or_else(|| on_gateway_bridge(addr, networks)) {
+                .and_then(|tasks| find_on_ingress(addr, tasks, ctx));
+            if let Some(peer) = on_ingress.or_else(|| find_on_gateway_bridge(addr, networks)) {
                 return Ok(Some((line, peer)));
             }
         }
     }
+
     match tasks {
         // A worker lists no tasks.
         Err(gap) if gap.why.is_inconclusive() => Err(gap.clone()),
@@ -115,12 +120,12 @@ fn peer<'a>(
 
 /// The task that has the address on the ingress network. Other addresses there are those of load balancers, from which
 /// requests of clients come.
-fn on_ingress<'a>(
+fn find_on_ingress<'a>(
     addr: IpAddr,
     tasks: &Sourced<Vec<Task>>,
     ctx: &CheckContext<'a>,
 ) -> Option<Peer<'a>> {
-    let holds = |task: &&Task| {
+    let holds_address = |task: &&Task| {
         task.attachments
             .iter()
             .any(|attachment| attachment.ingress && attachment.addresses.contains(&addr))
@@ -128,12 +133,13 @@ fn on_ingress<'a>(
     let task = tasks
         .iter()
         .filter(|task| task.desired == TaskState::Running)
-        .find(holds)?;
+        .find(holds_address)?;
     let services = ctx.snapshot.services.get().ok()?;
     let service = services
         .value
         .iter()
         .find(|service| service.id == task.service)?;
+
     Some(Peer {
         addr,
         network: "the ingress network",
@@ -147,7 +153,7 @@ fn on_ingress<'a>(
 }
 
 /// An address of `docker_gwbridge` that is not the one of the bridge itself.
-fn on_gateway_bridge<'a>(addr: IpAddr, networks: &Sourced<Vec<Network>>) -> Option<Peer<'a>> {
+fn find_on_gateway_bridge<'a>(addr: IpAddr, networks: &Sourced<Vec<Network>>) -> Option<Peer<'a>> {
     let subnet = gateway_subnet_of(addr, networks)?;
     let is_bridge = matches!(addr, IpAddr::V4(addr) if addr.octets()[3] <= 1);
     (!is_bridge).then(|| Peer {
