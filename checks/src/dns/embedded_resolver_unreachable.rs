@@ -31,18 +31,19 @@ check! {
     for each Host: run
 }
 
-/// How long a task must have been running until its names have to be known.
+/// After a task has run this long, DNS must know its names.
 const MIN_TASK_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
+
     let mut reported = BTreeSet::new();
     // Without an overlay all names are forwarded, and silence may be that of the upstream servers.
     for container in containers
         .value
         .iter()
-        .filter(|it| super::resolves_services(it, networks))
+        .filter(|container| super::resolves_services(container, networks))
     {
         let service = &container.service_name;
         let Some(netns) = out.known(container, container.netns.get()) else {
@@ -53,12 +54,14 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if !silent || reported.contains(service) {
             continue;
         }
-        let confidence = match out.known(container, cause(netns, container, ctx)) {
+
+        let confidence = match out.known(container, explain_silence(netns, container, ctx)) {
             Some(Silence::NoPath) => Confidence::High,
             Some(Silence::KnownName) => Confidence::Medium,
             Some(Silence::MaybeUpstream) | None => continue,
         };
         reported.insert(service);
+
         let name = &container.name;
         let summary =
             format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
@@ -100,11 +103,16 @@ enum Silence {
     MaybeUpstream,
 }
 
-fn cause(netns: &Netns, container: &Container, ctx: &CheckContext<'_>) -> Result<Silence, Gap> {
+fn explain_silence(
+    netns: &Netns,
+    container: &Container,
+    ctx: &CheckContext<'_>,
+) -> Result<Silence, Gap> {
     match &netns.resolver {
         Some(Outcome::Open) | None => {}
         Some(_) => return Ok(Silence::NoPath),
     }
+
     let tasks = match ctx.snapshot.tasks.get() {
         Ok(tasks) => tasks,
         // A worker does not know whether a task stops: the container runs until the grace period is over.
@@ -120,12 +128,13 @@ fn cause(netns: &Netns, container: &Container, ctx: &CheckContext<'_>) -> Result
         }
         Err(gap) => return Err(gap),
     };
+
     let now = ctx.snapshot.taken.as_second();
     let settled = tasks
         .iter()
         .find(|task| task.id == container.task)
         .is_some_and(|task| {
-            let since = task.since.map_or(now, |at| at.as_second());
+            let since = task.since.map_or(now, |since| since.as_second());
             task.state == TaskState::Running
                 && task.desired == TaskState::Running
                 && now - since >= MIN_TASK_AGE.as_secs()

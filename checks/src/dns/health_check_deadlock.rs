@@ -42,41 +42,18 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
-    let all: Vec<Waiting<'_>> = services
-        .value
+    let waiting: Vec<Waiting<'_>> = services
         .iter()
         .filter_map(|service| Waiting::find(service, ctx))
         .collect();
-    // Rings with a common service are one deadlock.
-    let mut deadlocks: Vec<Vec<(&Waiting<'_>, Mention)>> = Vec::new();
-    let has = |ring: &[(&Waiting<'_>, Mention)], one: &Waiting<'_>| {
-        ring.iter().any(|(it, _)| it.service.id == one.service.id)
-    };
-    for mut ring in all
-        .iter()
-        .filter_map(|waiting| ring(waiting, &all))
-        .filter(|ring| is_proven(ring))
-    {
-        match deadlocks
-            .iter_mut()
-            .find(|known| ring.iter().any(|(it, _)| has(known, it)))
-        {
-            Some(known) => {
-                ring.retain(|(it, _)| !has(known, it));
-                known.append(&mut ring);
-            }
-            None => deadlocks.push(ring),
-        }
+
+    let deadlocks = find_deadlocks(&waiting);
+    for deadlock in &deadlocks {
+        report(deadlock, services, tasks, out);
     }
-    for ring in &deadlocks {
-        let names = ring
-            .iter()
-            .map(|(it, _)| it.service.name.as_str())
-            .collect::<BTreeSet<_>>();
-        report(ring, &names, services, tasks, out);
-    }
-    // The names may be only in the output of the containers.
-    if deadlocks.is_empty() && all.iter().any(|waiting| waiting.killed > 1) {
+
+    // The names may appear only in the containers' output, so the check cannot pass without that output.
+    if deadlocks.is_empty() && waiting.iter().any(|service| service.killed > 1) {
         for host in &ctx.snapshot.hosts {
             host.apps.get()?;
         }
@@ -90,52 +67,148 @@ struct Waiting<'a> {
     task: &'a Task,
     /// How many of its tasks were killed because their health check failed.
     killed: usize,
-    /// The last lines of a killed container, where its node was examined.
+    /// The last lines of a killed container, if its node was examined.
     output: Option<(&'a Sourced<Apps>, &'a [String])>,
-    /// Its container that still waits, where the output of one was read.
+    /// A container that is still waiting, if its output was read.
     client_service: Option<ClientService<'a>>,
 }
 
-/// Whether the names are what the services wait for: a health check contains one, or each service was killed more than
-/// once or keeps asking for the name. A slow first start alone proves nothing.
-fn is_proven(ring: &[(&Waiting<'_>, Mention)]) -> bool {
-    ring.iter().any(|(_, mention)| mention.in_health_check)
-        || ring
-            .iter()
-            .all(|(waiting, it)| waiting.killed > 1 || waiting.keeps_asking_for(&it.name).is_some())
+/// One edge of a cycle: a waiting service, and its use of the next service's name.
+struct Wait<'a> {
+    waiting: &'a Waiting<'a>,
+    mention: Mention,
 }
 
-/// Where a service has the name of another one.
+/// A service's use of a name.
 struct Mention {
     name: String,
-    place: String,
-    in_health_check: bool,
-    /// The line with the failed lookup, where no setting has the name.
-    logged: Option<Evidence>,
+    place: Place,
+}
+
+enum Place {
+    HealthCheck,
+    Variable(String),
+    Command,
+    /// No setting has the name, but the program logged a failed lookup.
+    Log(Evidence),
+}
+
+impl Place {
+    fn describe(&self) -> String {
+        match self {
+            Self::HealthCheck => "health check".to_owned(),
+            Self::Variable(variable) => format!("variable {variable}"),
+            Self::Command => "command".to_owned(),
+            Self::Log(_) => "log".to_owned(),
+        }
+    }
+}
+
+/// Finds the cycles of waiting services, and merges those that have a service in common.
+fn find_deadlocks<'a>(waiting: &'a [Waiting<'a>]) -> Vec<Vec<Wait<'a>>> {
+    let cycles = waiting
+        .iter()
+        .filter_map(|start| shortest_cycle(start, waiting));
+
+    let mut deadlocks: Vec<Vec<Wait<'a>>> = Vec::new();
+    for mut cycle in cycles.filter(|cycle| is_proven(cycle)) {
+        let overlapping = deadlocks
+            .iter_mut()
+            .find(|deadlock| cycle.iter().any(|wait| wait.is_part_of(deadlock)));
+        match overlapping {
+            Some(deadlock) => {
+                cycle.retain(|wait| !wait.is_part_of(deadlock));
+                deadlock.append(&mut cycle);
+            }
+            None => deadlocks.push(cycle),
+        }
+    }
+    deadlocks
+}
+
+/// A slow first start also looks like waiting, so require a name in a health check, or repeated failures.
+fn is_proven(cycle: &[Wait<'_>]) -> bool {
+    cycle.iter().any(Wait::is_in_health_check) || cycle.iter().all(Wait::has_failed_repeatedly)
+}
+
+impl Wait<'_> {
+    fn is_part_of(&self, deadlock: &[Wait<'_>]) -> bool {
+        deadlock
+            .iter()
+            .any(|other| other.waiting.service.id == self.waiting.service.id)
+    }
+
+    fn is_in_health_check(&self) -> bool {
+        matches!(self.mention.place, Place::HealthCheck)
+    }
+
+    fn has_failed_repeatedly(&self) -> bool {
+        self.waiting.killed > 1
+            || self
+                .waiting
+                .repeated_failed_lookup(&self.mention.name)
+                .is_some()
+    }
+
+    fn name_evidence(&self, services: &Sourced<Vec<Service>>) -> Evidence {
+        let Mention { name, place } = &self.mention;
+        if let Place::Log(evidence) = place {
+            return evidence.clone();
+        }
+        let text = format!(
+            "{}: its {} contains {}",
+            self.waiting.service.name,
+            place.describe(),
+            name
+        );
+        Evidence::value(services, text)
+    }
+
+    fn task_evidence(&self, tasks: &Sourced<Vec<Task>>) -> Evidence {
+        let Waiting { service, task, .. } = self.waiting;
+        let error = if task.error.is_empty() {
+            "health check not successful yet"
+        } else {
+            &task.error
+        };
+        let text = format!(
+            "{}: task {} is {}: {error}",
+            service.name, task.id, task.state
+        );
+        Evidence::value(tasks, text)
+    }
 }
 
 impl<'a> Waiting<'a> {
     fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
-        let own = || ctx.tasks_of(service);
-        if service.replicas == Some(0)
-            || service.job
-            || own().any(|task| task.state == TaskState::Running)
+        let should_run = service.replicas != Some(0) && !service.job;
+        if !should_run
+            || ctx
+                .tasks_of(service)
+                .any(|task| task.state == TaskState::Running)
         {
             return None;
         }
-        let long = |task: &&Task| ctx.age_of(task.since) >= start_time(&service.image);
-        let checked = !service.health_test.is_empty() && service.health_test != ["NONE"];
+
+        let has_health_check = !service.health_test.is_empty() && service.health_test != ["NONE"];
         // A program that exits with 0 on SIGTERM leaves a task without an error.
-        let killed =
-            || own().filter(|task| unhealthy(task) || checked && task.state == TaskState::Complete);
-        let starting = || {
-            own()
-                .filter(|task| checked && task.state == TaskState::Starting)
-                .find(long)
+        let killed: Vec<&Task> = ctx
+            .tasks_of(service)
+            .filter(|task| {
+                unhealthy(task) || (has_health_check && task.state == TaskState::Complete)
+            })
+            .collect();
+        let task = match killed.iter().max_by_key(|task| task.since) {
+            Some(last_killed) => *last_killed,
+            None if has_health_check => ctx.tasks_of(service).find(|task| {
+                task.state == TaskState::Starting
+                    && ctx.age_of(task.since) >= start_time(&service.image)
+            })?,
+            None => return None,
         };
-        let task = killed().max_by_key(|task| task.since).or_else(starting)?;
+
         let output = exited(ctx, |container| {
-            killed().any(|task| task.id == container.task)
+            killed.iter().any(|task| task.id == container.task)
         })
         // A health check that cannot run fails with or without the names.
         .filter(|(_, container)| !matches!(Cause::of(&container.health), Some(Cause::Missing(_))))
@@ -143,7 +216,7 @@ impl<'a> Waiting<'a> {
         Some(Self {
             service,
             task,
-            killed: killed().count(),
+            killed: killed.len(),
             output,
             client_service: ClientService::called(&service.name, ctx),
         })
@@ -151,123 +224,118 @@ impl<'a> Waiting<'a> {
 
     /// The line in which the program reports that this name does not resolve.
     fn failed_lookup(&self, name: &str) -> Option<Evidence> {
-        let before_its_end = || {
-            let (apps, lines) = self.output?;
-            let line = lines.iter().find(|line| is_unresolved_in(line, name))?;
-            Some(Evidence::value(
+        if let Some((apps, lines)) = self.output
+            && let Some(line) = lines.iter().find(|line| is_unresolved_in(line, name))
+        {
+            return Some(Evidence::value(
                 apps,
                 format!("{}: {line}", self.service.name),
-            ))
-        };
-        before_its_end().or_else(|| self.keeps_asking_for(name))
+            ));
+        }
+        self.repeated_failed_lookup(name)
     }
 
-    /// The same of a container that still runs, and has failed more than once.
-    fn keeps_asking_for(&self, name: &str) -> Option<Evidence> {
+    /// The log line of a running container that has failed to resolve this name more than once.
+    fn repeated_failed_lookup(&self, name: &str) -> Option<Evidence> {
         let client_service = self.client_service.as_ref()?;
         let named = client_service
             .dependencies
             .iter()
             .filter(|dependency| dependency.host.eq_ignore_ascii_case(name));
-        let mut failures = named.filter_map(|it| it.failure.as_ref());
+        let mut failures = named.filter_map(|dependency| dependency.failure.as_ref());
         let failure =
             failures.find(|failure| failure.error == Error::Unresolved && failure.earlier > 0)?;
         Some(client_service.evidence(format!("{}: {}", client_service.name, failure.line)))
     }
 
-    /// The first place with a name of the other service, the health check first.
-    fn mention(&self, other: &Service) -> Option<Mention> {
-        let shares = self
+    /// Finds the first place in which this service uses a name of `other`.
+    fn find_mention(&self, other: &Service) -> Option<Mention> {
+        let shares_network = self
             .service
             .networks
             .iter()
             .any(|network| other.networks.contains(network));
-        if !shares {
+        if !shares_network {
             return None;
         }
-        // The hosts file of a task has its hostname and `extra_hosts`, whether the task is healthy or not.
-        let in_hosts_file = |name: &str| {
-            has_host_entry(self.service, name)
-                || (self.service.id == other.id && self.service.hostname.as_deref() == Some(name))
-        };
-        // A service has its own name in many settings; only `tasks.NAME` is a way to find peers.
+
         let is_self = self.service.id == other.id;
-        let found = |name: &str| {
-            let names = [name.to_owned(), format!("tasks.{name}")];
-            let in_health_check = |name: &&String| {
-                self.service
-                    .health_test
-                    .iter()
-                    .any(|text| contains_host(text, name))
-            };
-            if let Some(name) = names.iter().find(in_health_check) {
-                return Some(Mention {
-                    name: name.clone(),
-                    place: "health check".into(),
-                    in_health_check: true,
-                    logged: None,
-                });
-            }
-            names
-                .into_iter()
-                .skip(usize::from(is_self))
-                .find_map(|name| {
-                    let is_name = |(_, host): &(&str, &str)| host.eq_ignore_ascii_case(&name);
-                    let variable = configured_hosts(self.service).find(is_name);
-                    let place = variable.map(|(variable, _)| format!("variable {variable}"));
-                    let mut arguments = self.service.command.iter().chain(&self.service.args);
-                    let argument = || {
-                        arguments
-                            .any(|text| contains_host(text, &name))
-                            .then(|| "command".to_owned())
-                    };
-                    let (place, logged) = match place.or_else(argument) {
-                        Some(place) => (place, None),
-                        None => ("log".to_owned(), Some(self.failed_lookup(&name)?)),
-                    };
-                    Some(Mention {
-                        place,
-                        name: name.clone(),
-                        in_health_check: false,
-                        logged,
-                    })
-                })
-        };
         let hostname = if is_self {
             None
         } else {
             other.hostname.as_deref()
         };
-        other
-            .names()
-            .chain(hostname)
-            .filter(|name| !in_hosts_file(name))
-            .find_map(found)
+        for name in other.names().chain(hostname) {
+            // A task's hostname and `extra_hosts` are in its hosts file, so they resolve even while it is unhealthy.
+            let is_own_hostname = is_self && self.service.hostname.as_deref() == Some(name);
+            if has_host_entry(self.service, name) || is_own_hostname {
+                continue;
+            }
+
+            let tasks_name = format!("tasks.{name}");
+            let mut mention = self
+                .find_in_health_check(name)
+                .or_else(|| self.find_in_health_check(&tasks_name));
+            // A service has its own name in many settings, so there only `tasks.NAME` shows a search for peers.
+            if !is_self {
+                mention = mention.or_else(|| self.find_in_settings_or_log(name));
+            }
+            mention = mention.or_else(|| self.find_in_settings_or_log(&tasks_name));
+            if mention.is_some() {
+                return mention;
+            }
+        }
+        None
+    }
+
+    fn find_in_health_check(&self, name: &str) -> Option<Mention> {
+        let is_used = self
+            .service
+            .health_test
+            .iter()
+            .any(|text| contains_host(text, name));
+        is_used.then(|| Mention {
+            name: name.to_owned(),
+            place: Place::HealthCheck,
+        })
+    }
+
+    fn find_in_settings_or_log(&self, name: &str) -> Option<Mention> {
+        let variable =
+            configured_hosts(self.service).find(|(_, host)| host.eq_ignore_ascii_case(name));
+        let mut arguments = self.service.command.iter().chain(&self.service.args);
+
+        let place = if let Some((variable, _)) = variable {
+            Place::Variable(variable.to_owned())
+        } else if arguments.any(|text| contains_host(text, name)) {
+            Place::Command
+        } else {
+            Place::Log(self.failed_lookup(name)?)
+        };
+        Some(Mention {
+            name: name.to_owned(),
+            place,
+        })
     }
 }
 
-/// The shortest ring of services, each with the name of the next one, that begins with this one.
-fn ring<'a>(
+/// Searches breadth first for a cycle through `start` in which each service uses the name of the next.
+fn shortest_cycle<'a>(
     start: &'a Waiting<'a>,
-    all: &'a [Waiting<'a>],
-) -> Option<Vec<(&'a Waiting<'a>, Mention)>> {
+    candidates: &'a [Waiting<'a>],
+) -> Option<Vec<Wait<'a>>> {
     let mut paths = vec![vec![start]];
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     while !paths.is_empty() {
         let mut longer = Vec::new();
         for path in paths {
             let last = *path.last()?;
-            if last.mention(start.service).is_some() {
-                let next = path.iter().skip(1).chain([&start]);
-                return path
-                    .iter()
-                    .zip(next)
-                    .map(|(it, next)| Some((*it, it.mention(next.service)?)))
-                    .collect();
+            if last.find_mention(start.service).is_some() {
+                return close_cycle(&path);
             }
-            for next in all
+            for next in candidates
                 .iter()
-                .filter(|next| last.mention(next.service).is_some())
+                .filter(|next| last.find_mention(next.service).is_some())
             {
                 if seen.insert(&next.service.name) {
                     longer.push([path.as_slice(), &[next]].concat());
@@ -279,69 +347,66 @@ fn ring<'a>(
     None
 }
 
+/// Links each service of the path to the next, and the last to the first.
+fn close_cycle<'a>(path: &[&'a Waiting<'a>]) -> Option<Vec<Wait<'a>>> {
+    let mut cycle = Vec::new();
+    for (index, waiting) in path.iter().enumerate() {
+        let next = path[(index + 1) % path.len()];
+        let mention = waiting.find_mention(next.service)?;
+        cycle.push(Wait { waiting, mention });
+    }
+    Some(cycle)
+}
+
 fn report(
-    ring: &[(&Waiting<'_>, Mention)],
-    names: &BTreeSet<&str>,
+    deadlock: &[Wait<'_>],
     services: &Sourced<Vec<Service>>,
     tasks: &Sourced<Vec<Task>>,
     out: &mut Findings<'_>,
 ) {
-    let Some((first, mention)) = ring.first() else {
+    let Some(first) = deadlock.first() else {
         return;
     };
+
+    let names: BTreeSet<&str> = deadlock
+        .iter()
+        .map(|wait| wait.waiting.service.name.as_str())
+        .collect();
     let list = join_names(&names.iter().collect::<Vec<_>>());
     let summary = if names.len() == 1 {
         format!(
             "{list} never becomes healthy because its {} contains {}, which resolves only once a task is healthy",
-            mention.place, mention.name
+            first.mention.place.describe(),
+            first.mention.name
         )
     } else {
         format!(
             "{list} never become healthy because each waits for the other's name, which resolves only for healthy tasks"
         )
     };
-    let place = |(waiting, mention): &(&Waiting<'_>, Mention)| {
-        let text = format!(
-            "{}: its {} contains {}",
-            waiting.service.name, mention.place, mention.name
-        );
-        mention
-            .logged
-            .clone()
-            .unwrap_or_else(|| Evidence::value(services, text))
-    };
-    let state = |(waiting, _): &(&Waiting<'_>, Mention)| {
-        let task = waiting.task;
-        let error = if task.error.is_empty() {
-            "health check not successful yet"
-        } else {
-            &task.error
-        };
-        Evidence::value(
-            tasks,
-            format!(
-                "{}: task {} is {}: {error}",
-                waiting.service.name, task.id, task.state
-            ),
-        )
-    };
-    let subject = Subject::Service(first.service.name.clone());
-    let evidence = ring.iter().map(place).chain(ring.iter().map(state));
+
+    let subject = Subject::Service(first.waiting.service.name.clone());
+    let evidence = deadlock
+        .iter()
+        .map(|wait| wait.name_evidence(services))
+        .chain(deadlock.iter().map(|wait| wait.task_evidence(tasks)));
     let Some(finding) = out.report_all(subject, summary, evidence) else {
         return;
     };
-    for (waiting, _) in ring.iter().skip(1) {
-        finding.also_affects(Subject::Service(waiting.service.name.clone()));
+    for wait in &deadlock[1..] {
+        finding.also_affects(Subject::Service(wait.waiting.service.name.clone()));
     }
-    if !ring.iter().any(|(_, mention)| mention.in_health_check) {
+    if !deadlock.iter().any(Wait::is_in_health_check) {
         finding.confidence(Confidence::Medium);
     }
-    let off = names.iter().map(|name| {
+
+    let commands = names.iter().map(|name| {
         format!(
             "docker service update -d --no-healthcheck {}",
             shell_quote(name)
         )
     });
-    finding
-        .remedy(remedy!("dns/start-without-health-checks", Target::AnyManager, list).running(off));
+    finding.remedy(
+        remedy!("dns/start-without-health-checks", Target::AnyManager, list).running(commands),
+    );
 }

@@ -19,7 +19,7 @@ use swarm_model::BuiltIn;
 
 /// Whether the embedded DNS server knows services for this container: it is on an overlay other than ingress.
 fn resolves_services(container: &Container, networks: &[Network]) -> bool {
-    let overlay = |id: &NetworkId| {
+    let is_overlay = |id: &NetworkId| {
         networks
             .iter()
             .any(|network| network.id == *id && network.scope == "swarm" && !network.ingress)
@@ -27,10 +27,9 @@ fn resolves_services(container: &Container, networks: &[Network]) -> bool {
     container
         .attachments
         .iter()
-        .any(|attachment| overlay(&attachment.network))
+        .any(|attachment| is_overlay(&attachment.network))
 }
 
-/// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &health_check_deadlock::CHECK,
     &embedded_resolver_unreachable::CHECK,

@@ -1,13 +1,14 @@
 use std::collections::BTreeSet;
 use swarm_facts::Sourced;
-use swarm_facts::connection::{Dependency, Origin};
+use swarm_facts::connection::Origin;
 use swarm_facts::service::Service;
 use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use swarm_model::conditions::Role;
 use swarm_model::networks::network_names::network_name;
 use swarm_model::paths::{ClientService, Trace, readdress};
 use swarm_model::{
-    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+    CheckContext, CheckResult, Evidence, Findings, Remedy, ServiceChange, Severity, Step, Subject,
+    Target,
 };
 
 check! {
@@ -37,63 +38,99 @@ check! {
     for each Cluster: run
 }
 
+/// A name that unrelated services have on one network.
+struct Clash<'a> {
+    name: &'a str,
+    network: &'a str,
+    /// All services that have the name.
+    owners: Vec<&'a Service>,
+    /// Two of the owners that differ in stack or image.
+    first: &'a Service,
+    other: &'a Service,
+}
+
+/// A service that has the shared name in a variable.
+#[derive(Clone, Copy)]
+struct Client<'a> {
+    service: &'a Service,
+    variable: &'a str,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    let is_active = |service: &&Service| service.replicas != Some(0) && !service.job;
-    let active = || services.iter().filter(is_active);
-    let aliases = active()
-        .flat_map(|it| &it.network_aliases)
-        .filter(|(_, alias)| !alias.contains('{'));
-    let candidates: BTreeSet<_> = aliases
+    let aliases: BTreeSet<_> = services
+        .iter()
+        .filter(|service| is_active(service))
+        .flat_map(|service| &service.network_aliases)
+        .filter(|(_, alias)| !alias.contains('{'))
         .map(|(network, alias)| (network.as_str(), alias.as_str()))
         .collect();
-    for (network, name) in candidates {
-        let owners: Vec<_> = ctx
-            .services_called(name)
-            .filter(is_active)
-            .filter(|it| it.goes_by(name, network))
-            .collect();
-        let Some((first, other)) = unrelated(&owners) else {
-            continue;
-        };
-        // The answer holds both services, even for a task of the same stack as one of them.
-        let variable_of = |service: &'_ Service| {
-            let attached =
-                service.networks.iter().any(|own| own == network) && !has_host_entry(service, name);
-            let (variable, _) = configured_hosts(service)
-                .find(|(_, host)| attached && host.eq_ignore_ascii_case(name))?;
-            Some(variable.to_owned())
-        };
-        let clients: Vec<_> = active()
-            .filter_map(|it| Some((it, variable_of(it)?)))
-            .collect();
-        let on_network = active().filter(|it| it.networks.iter().any(|own| own == network));
-        let others = on_network.filter(|it| {
-            clients.iter().all(|(client, _)| client.id != it.id) && !has_host_entry(it, name)
-        });
-        let called = others
-            .filter(|it| report_client(it, name, &owners, ctx, out))
-            .count();
-        if clients.is_empty() && called == 0 {
-            report(name, network, (first, other), None, services, ctx, out);
-        }
-        for client in clients {
-            report(
-                name,
-                network,
-                (first, other),
-                Some(client),
-                services,
-                ctx,
-                out,
-            );
+
+    for (network, name) in aliases {
+        if let Some(clash) = find_clash(name, network, ctx) {
+            report_clash(&clash, services, ctx, out);
         }
     }
     Ok(())
 }
 
-/// Reports a service that has the name in a file or in its command, and belongs to the stack of one owner; returns whether it does.
-fn report_client<'a>(
+fn is_active(service: &Service) -> bool {
+    service.replicas != Some(0) && !service.job
+}
+
+fn find_clash<'a>(name: &'a str, network: &'a str, ctx: &CheckContext<'a>) -> Option<Clash<'a>> {
+    let owners: Vec<_> = ctx
+        .services_called(name)
+        .filter(|service| is_active(service) && service.goes_by(name, network))
+        .collect();
+    let first = *owners.first()?;
+    let other = *owners
+        .iter()
+        .find(|other| first.stack() != other.stack() || repository(first) != repository(other))?;
+    Some(Clash {
+        name,
+        network,
+        owners,
+        first,
+        other,
+    })
+}
+
+/// Reports each service that uses the name. If none does, reports the clash itself.
+fn report_clash<'a>(
+    clash: &Clash<'_>,
+    services: &'a Sourced<Vec<Service>>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    let mut clients = Vec::new();
+    let mut is_reported = false;
+    // DNS returns all owners, so even a service in the same stack as one of them is affected.
+    for service in services.iter().filter(|service| is_active(service)) {
+        let is_attached = service.networks.iter().any(|id| id == clash.network);
+        if !is_attached || has_host_entry(service, clash.name) {
+            continue;
+        }
+
+        match configured_hosts(service).find(|(_, host)| host.eq_ignore_ascii_case(clash.name)) {
+            Some((variable, _)) => clients.push(Client { service, variable }),
+            None => {
+                is_reported |=
+                    report_use_in_file_or_command(service, clash.name, &clash.owners, ctx, out)
+            }
+        }
+    }
+
+    if clients.is_empty() && !is_reported {
+        report(clash, None, services, ctx, out);
+    }
+    for client in clients {
+        report(clash, Some(client), services, ctx, out);
+    }
+}
+
+/// Reports `client` if it has the name in a file or in its command, and shares a stack with one owner. Returns whether it did.
+fn report_use_in_file_or_command<'a>(
     client: &'a Service,
     name: &str,
     owners: &[&Service],
@@ -103,33 +140,28 @@ fn report_client<'a>(
     let Some(client_service) = ClientService::of_service(client, ctx) else {
         return false;
     };
-    let is_set = |dependency: &&Dependency| {
-        matches!(dependency.origin, Origin::File { .. } | Origin::Argument)
-    };
     let Some(dependency) = client_service
         .dependencies
         .iter()
-        .filter(is_set)
+        .filter(|dependency| matches!(dependency.origin, Origin::File { .. } | Origin::Argument))
         .find(|dependency| dependency.host.eq_ignore_ascii_case(name))
     else {
         return false;
     };
-    let is_own = |service: &&&Service| service.stack() == client.stack();
-    let Some((own, other)) = owners
-        .iter()
-        .find(is_own)
-        .zip(owners.iter().find(|owner| !is_own(owner)))
-    else {
+    let intended = owners.iter().find(|owner| owner.stack() == client.stack());
+    let other = owners.iter().find(|owner| owner.stack() != client.stack());
+    let (Some(intended), Some(other)) = (intended, other) else {
         return false;
     };
+
     let summary = format!(
         "{} connects to {name}, and both {} and {} have this name",
-        client.name, own.name, other.name
+        client.name, intended.name, other.name
     );
     let evidence = client_service.evidence(format!("{} names {dependency}", client.name));
     let remedy = readdress(
         &Trace::of(&client_service, dependency, ctx),
-        &own.name,
+        &intended.name,
         dependency.port,
         ctx,
     );
@@ -139,100 +171,102 @@ fn report_client<'a>(
     true
 }
 
-/// Two services of different stacks or different images.
-fn unrelated<'a>(owners: &[&'a Service]) -> Option<(&'a Service, &'a Service)> {
-    let first = owners.first()?;
-    let differs = |other: &&&Service| {
-        first.stack() != other.stack() || repository(first) != repository(other)
-    };
-    Some((*first, *owners.iter().find(differs)?))
-}
-
 /// The image without its tag and digest.
 fn repository(service: &Service) -> &str {
     swarm_facts::service::name_and_tag(&service.image).0
 }
 
 fn report(
-    name: &str,
-    network: &str,
-    (first, other): (&Service, &Service),
-    client: Option<(&Service, String)>,
+    clash: &Clash<'_>,
+    client: Option<Client<'_>>,
     services: &Sourced<Vec<Service>>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let network = network_name(network, ctx);
+    let Clash {
+        name, first, other, ..
+    } = *clash;
+    let network = network_name(clash.network, ctx);
     let both = format!("{} and {}", first.name, other.name);
     let summary = match &client {
-        Some((client, variable)) => format!(
+        Some(Client { service, variable }) => format!(
             "{} is configured with {name} ({variable}), but both {both} have this name on {network}",
-            client.name
+            service.name
         ),
         None => format!("both {both} have the name {name} on {network}"),
     };
-    let owner = |service: &Service| {
-        let stack = service
-            .stack()
-            .map(|stack| format!(" of the stack {stack}"))
-            .unwrap_or_default();
-        format!(
-            "{}{stack}, image {}: has the name {name} on {network}",
-            service.name,
-            repository(service)
-        )
-    };
-    let subject = Subject::Service(
-        client
-            .as_ref()
-            .map_or(first, |(client, _)| client)
-            .name
-            .clone(),
+
+    let affected = client.map_or(first, |client| client.service);
+    let finding = out.report(
+        Subject::Service(affected.name.clone()),
+        summary,
+        Evidence::value(services, describe_owner(first, name, &network)),
     );
-    let finding = out.report(subject, summary, Evidence::value(services, owner(first)));
-    finding.with(Evidence::value(services, owner(other)));
-    match client {
-        Some(_) => finding.severity = Severity::Error,
-        None => finding.role = Role::NONE,
+    finding.with(Evidence::value(
+        services,
+        describe_owner(other, name, &network),
+    ));
+
+    if let Some(client) = client {
+        finding.severity = Severity::Error;
+        finding.remedy(use_full_name(clash, client));
+    } else {
+        finding.role = Role::NONE;
+        finding.remedy(remedy!(
+            "dns/use-full-names",
+            Target::AnyManager,
+            first = first.name,
+            other = other.name,
+            name
+        ));
     }
-    finding.remedy(match &client {
-        Some((client, variable)) => {
-            // The service of the client's own stack is the intended one.
-            let own = [first, other]
-                .into_iter()
-                .find(|it| it.stack() == client.stack());
-            let intended = own.map_or_else(
-                || format!("{} or {}", first.name, other.name),
-                |own| own.name.clone(),
-            );
-            let whole_value = client
-                .env
-                .get(variable)
-                .is_some_and(|value| value.eq_ignore_ascii_case(name));
-            let change = |own: &Service| ServiceChange::Environment {
-                name: variable.clone(),
-                value: own.name.clone(),
-            };
-            let text = format!("use {intended} instead of {name} in {variable}");
-            let replaced = if whole_value { own.map(change) } else { None };
-            let step = Step::update(&client.name, text, Vec::from_iter(replaced));
-            remedy!(
-                "dns/use-full-name",
-                Target::AnyManager,
-                variable,
-                client = client.name,
-                intended
-            )
-            .then([step])
-        }
-        None => {
-            remedy!(
-                "dns/use-full-names",
-                Target::AnyManager,
-                first = first.name,
-                other = other.name,
-                name
-            )
-        }
-    });
+}
+
+fn describe_owner(service: &Service, name: &str, network: &str) -> String {
+    let stack = service
+        .stack()
+        .map(|stack| format!(" of the stack {stack}"))
+        .unwrap_or_default();
+    format!(
+        "{}{stack}, image {}: has the name {name} on {network}",
+        service.name,
+        repository(service)
+    )
+}
+
+fn use_full_name(clash: &Clash<'_>, client: Client<'_>) -> Remedy {
+    let Clash {
+        name, first, other, ..
+    } = *clash;
+    let Client { service, variable } = client;
+
+    let in_same_stack = [first, other]
+        .into_iter()
+        .find(|owner| owner.stack() == service.stack());
+    let intended = match in_same_stack {
+        Some(owner) => owner.name.clone(),
+        None => format!("{} or {}", first.name, other.name),
+    };
+
+    let is_whole_value = service
+        .env
+        .get(variable)
+        .is_some_and(|value| value.eq_ignore_ascii_case(name));
+    let mut changes = Vec::new();
+    if is_whole_value && let Some(owner) = in_same_stack {
+        changes.push(ServiceChange::Environment {
+            name: variable.to_owned(),
+            value: owner.name.clone(),
+        });
+    }
+
+    let text = format!("use {intended} instead of {name} in {variable}");
+    remedy!(
+        "dns/use-full-name",
+        Target::AnyManager,
+        variable,
+        client = service.name,
+        intended
+    )
+    .then([Step::update(&service.name, text, changes)])
 }

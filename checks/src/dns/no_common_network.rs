@@ -47,35 +47,30 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if host_network {
             continue;
         }
-        let Some((variable, host, other)) = unreachable_service(service, ctx) else {
+        let Some((variable, host, other)) = find_unreachable_service(service, ctx) else {
             continue;
         };
+
         let is_of_other_stack = service.stack().is_some() && service.stack() != other.stack();
         if is_of_other_stack
             && service.updated.is_some()
             && ctx.age_of(service.updated) < DEPLOY_GRACE
         {
-            let what = format!(
+            let reason = format!(
                 "{} was just deployed, and its stack may still get its own {host}",
                 service.name
             );
-            out.inconclusive(service, services.starting(what));
+            out.inconclusive(service, services.starting(reason));
             continue;
         }
 
-        let names = |service: &Service| {
-            if service.networks.is_empty() {
-                "no overlay".to_owned()
-            } else {
-                network_names(service, ctx)
-            }
-        };
-        let (own, theirs) = (names(service), names(other));
+        let own = describe_networks(service, ctx);
+        let theirs = describe_networks(other, ctx);
         let summary = format!(
             "{} is configured with {host} ({variable}), but they share no network ({} is on {own}, {} is on {theirs})",
             service.name, service.name, other.name
         );
-        let networks = |service: &Service| format!("{}: networks {}", service.name, names(service));
+
         let finding = out
             .report(
                 service,
@@ -86,56 +81,67 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 ),
             )
             .confidence(Confidence::Medium);
-        finding
-            .with(Evidence::value(services, networks(service)))
-            .with(Evidence::value(services, networks(other)));
+        for (name, networks) in [(&service.name, own), (&other.name, theirs)] {
+            finding.with(Evidence::value(
+                services,
+                format!("{name}: networks {networks}"),
+            ));
+        }
         // A server without any network is at fault itself.
         if other.networks.is_empty() {
             finding.also_affects(other);
         }
-        let (add, to) = match (other.networks.first(), service.networks.first()) {
-            (Some(network), _) => (network_name(network, ctx), service),
-            (None, Some(network)) => (network_name(network, ctx), other),
-            (None, None) => {
-                finding.remedy(new_network([service, other]));
-                continue;
-            }
-        };
-        let step = Step::update(
-            &to.name,
-            "attach one service to a network of the other",
-            [ServiceChange::Network(add.clone())],
-        );
-        finding.remedy(
-            remedy!(
-                "dns/attach-to-network",
-                Target::AnyManager,
-                to = to.name,
-                add
-            )
-            .then([step]),
-        );
+        finding.remedy(share_network(service, other, ctx));
     }
     Ok(())
 }
 
-/// For two services without any network. The ingress network resolves no names.
-fn new_network(both: [&Service; 2]) -> Remedy {
+fn describe_networks(service: &Service, ctx: &CheckContext<'_>) -> String {
+    if service.networks.is_empty() {
+        "no overlay".to_owned()
+    } else {
+        network_names(service, ctx)
+    }
+}
+
+fn share_network(service: &Service, other: &Service, ctx: &CheckContext<'_>) -> Remedy {
+    let (add, to) = match (other.networks.first(), service.networks.first()) {
+        (Some(network), _) => (network_name(network, ctx), service),
+        (None, Some(network)) => (network_name(network, ctx), other),
+        (None, None) => return create_common_network([service, other]),
+    };
+    let step = Step::update(
+        &to.name,
+        "attach one service to a network of the other",
+        [ServiceChange::Network(add.clone())],
+    );
+    remedy!(
+        "dns/attach-to-network",
+        Target::AnyManager,
+        to = to.name,
+        add
+    )
+    .then([step])
+}
+
+/// Connects two services that have no network. The ingress network does not help, because it resolves no names.
+fn create_common_network(both: [&Service; 2]) -> Remedy {
     let network = shell_quote(&format!("{}-net", both[1].name));
-    let attach = both.map(|it| {
+    let attach = both.map(|service| {
         format!(
             "docker service update -d --network-add {network} {}",
-            shell_quote(&it.name)
+            shell_quote(&service.name)
         )
     });
-    let names = both.map(|it| it.name.as_str()).join(" and ");
+    let names = both.map(|service| service.name.as_str()).join(" and ");
     remedy!("dns/create-common-network", Target::AnyManager, names).running(
         std::iter::once(format!("docker network create --driver overlay {network}")).chain(attach),
     )
 }
 
-/// The first configured host that is a service on none of this service's networks.
-fn unreachable_service<'a>(
+/// Finds the first configured host that names a service on none of this service's networks.
+/// Returns the variable, the host and that service.
+fn find_unreachable_service<'a>(
     service: &'a Service,
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a str, &'a str, &'a Service)> {
@@ -148,19 +154,27 @@ fn unreachable_service<'a>(
     let in_arguments = words
         .filter(|word| word.starts_with("tasks."))
         .map(|host| ("its command", host));
-    configured_hosts(service)
-        .chain(in_arguments)
-        .find_map(|(variable, host)| {
-            let name = host.strip_prefix("tasks.").unwrap_or(host);
-            let anywhere = |other: &&Service| other.id != service.id && other.replicas != Some(0);
-            let shares = |other: &Service| {
-                service
-                    .networks
-                    .iter()
-                    .any(|network| other.goes_by(name, network))
-            };
-            let other = ctx.services_called(name).find(anywhere)?;
-            let resolvable = has_host_entry(service, host) || ctx.services_called(name).any(shares);
-            (!resolvable).then_some((variable, host, other))
-        })
+
+    for (variable, host) in configured_hosts(service).chain(in_arguments) {
+        let name = host.strip_prefix("tasks.").unwrap_or(host);
+        let other = ctx
+            .services_called(name)
+            .find(|other| other.id != service.id && other.replicas != Some(0));
+        if let Some(other) = other
+            && !has_host_entry(service, host)
+            && !can_resolve(service, name, ctx)
+        {
+            return Some((variable, host, other));
+        }
+    }
+    None
+}
+
+fn can_resolve(client: &Service, name: &str, ctx: &CheckContext<'_>) -> bool {
+    ctx.services_called(name).any(|server| {
+        client
+            .networks
+            .iter()
+            .any(|network| server.goes_by(name, network))
+    })
 }

@@ -1,16 +1,17 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use swarm_facts::container::{Container, DnsAnswer, Netns};
-use swarm_facts::service::{Service, Task};
+use swarm_facts::service::Service;
 use swarm_facts::{Host, NetworkId, Sourced};
 use swarm_model::links::gossip::service_discovery::{Expected, examined_containers};
+use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The embedded DNS server does not return running tasks of a service.
     ///
     /// ## Why it matters
-    /// A name that ends with NXDOMAIN, or a `tasks.NAME` that lacks tasks, keeps programs from their peers, although
+    /// If a name returns NXDOMAIN, or `tasks.NAME` lacks tasks, programs cannot find their peers, although
     /// the tasks run and answer at their addresses.
     ///
     /// ## How to fix it
@@ -28,6 +29,14 @@ check! {
     for each Cluster: run
 }
 
+/// An answer for `tasks.NAME`, compared with the running tasks.
+struct Comparison<'a> {
+    answer: &'a DnsAnswer,
+    task_count: usize,
+    /// The addresses of each task that the answer lacks.
+    missing: Vec<Vec<IpAddr>>,
+}
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
@@ -36,7 +45,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             .services
             .value
             .iter()
-            .find(|it| it.id == container.service)
+            .find(|service| service.id == container.service)
         else {
             continue;
         };
@@ -48,97 +57,93 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         if !expected.covers(host) || !expected.is_settled(service, host) {
             continue;
         }
-        let tasks = resolvable(service, container, host, &expected);
-        let absent: Vec<&(&Task, Vec<IpAddr>)> = tasks
-            .iter()
-            .filter(|(_, addrs)| !addrs.iter().any(|addr| returns(answer, addr)))
-            .collect();
-        if !absent.is_empty() && reported.insert((&host.name, &service.name)) {
-            report(
-                host,
-                (container, netns),
-                service,
-                answer,
-                &absent,
-                tasks.len(),
-                out,
-            );
+
+        let comparison = compare(
+            answer,
+            addresses_per_task(service, container, host, &expected),
+        );
+        if !comparison.missing.is_empty() && reported.insert((&host.name, &service.name)) {
+            report(host, container, netns, service, &comparison, out);
         }
     }
     Ok(())
 }
 
-fn returns(answer: &DnsAnswer, addr: &IpAddr) -> bool {
-    answer
-        .result
-        .as_ref()
-        .is_ok_and(|addrs| addrs.contains(addr))
+fn compare(answer: &DnsAnswer, tasks: Vec<Vec<IpAddr>>) -> Comparison<'_> {
+    let returned = answer.result.as_deref().unwrap_or_default();
+    Comparison {
+        answer,
+        task_count: tasks.len(),
+        missing: tasks
+            .into_iter()
+            .filter(|addrs| !addrs.iter().any(|addr| returned.contains(addr)))
+            .collect(),
+    }
 }
 
-/// The running tasks of a service that share a network with the container, with their addresses there.
-fn resolvable<'a>(
+/// For each running task that shares a network with the container, lists its IPv4 addresses on those networks.
+fn addresses_per_task(
     service: &Service,
     container: &Container,
     host: &Host,
-    expected: &Expected<'a>,
-) -> Vec<(&'a Task, Vec<IpAddr>)> {
-    let own: BTreeSet<&NetworkId> = container
+    expected: &Expected<'_>,
+) -> Vec<Vec<IpAddr>> {
+    let networks: BTreeSet<&NetworkId> = container
         .attachments
         .iter()
         .map(|attachment| &attachment.network)
         .collect();
-    let of_service = expected
+
+    let mut tasks = Vec::new();
+    for task in expected
         .settled(host)
-        .filter(|task| task.service == service.id);
-    let on_own = |task: &'a Task| {
+        .filter(|task| task.service == service.id)
+    {
         // Names do not resolve to addresses on the ingress network.
-        let named = task
+        let addrs: Vec<IpAddr> = task
             .attachments
             .iter()
-            .filter(|attachment| own.contains(&attachment.network) && !attachment.ingress);
-        let addrs: Vec<IpAddr> = named
-            .flat_map(|it| it.addresses.iter().copied())
+            .filter(|attachment| networks.contains(&attachment.network) && !attachment.ingress)
+            .flat_map(|attachment| attachment.addresses.iter().copied())
             .filter(IpAddr::is_ipv4)
             .collect();
-        (!addrs.is_empty()).then_some((task, addrs))
-    };
-    of_service.filter_map(on_own).collect()
+        if !addrs.is_empty() {
+            tasks.push(addrs);
+        }
+    }
+    tasks
 }
 
 fn report(
     host: &Host,
-    (container, netns): (&Container, &Sourced<Netns>),
+    container: &Container,
+    netns: &Sourced<Netns>,
     service: &Service,
-    answer: &DnsAnswer,
-    absent: &[&(&Task, Vec<IpAddr>)],
-    all: usize,
+    comparison: &Comparison<'_>,
     out: &mut Findings<'_>,
 ) {
-    let addrs: Vec<String> = absent
-        .iter()
-        .flat_map(|(_, addrs)| addrs)
-        .map(ToString::to_string)
-        .collect();
+    let Comparison {
+        answer,
+        task_count,
+        missing,
+    } = comparison;
     let got = match &answer.result {
-        Ok(addrs) => addrs
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join(", "),
+        Ok(addrs) => joined(addrs),
         Err(error) => error.clone(),
     };
     let summary = format!(
-        "DNS on {} is missing {} of {all} running tasks for {} (it returns {got})",
+        "DNS on {} is missing {} of {task_count} running tasks for {} (it returns {got})",
         host.name,
-        absent.len(),
+        missing.len(),
         answer.name
     );
     let text = format!(
         "DNS {} in container {}: {got}; missing: {}",
         answer.name,
         container.name,
-        addrs.join(", ")
+        joined(missing.iter().flatten())
     );
+
     let finding = out.report(service, summary, Evidence::value(netns, text));
     finding.on_nodes([host.name.clone()]);
     finding.remedy(remedy!(

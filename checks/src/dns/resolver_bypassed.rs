@@ -39,7 +39,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     for container in containers
         .value
         .iter()
-        .filter(|it| super::resolves_services(it, networks))
+        .filter(|container| super::resolves_services(container, networks))
     {
         let service = &container.service_name;
         let subject = Subject::Service(service.clone());
@@ -47,13 +47,11 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             continue;
         };
         // A server on loopback runs in the container, and may forward to the embedded one.
-        let only_others = conf
-            .servers
-            .iter()
-            .all(|server| !server.starts_with("127."));
-        if conf.servers.is_empty() || !only_others || !reported.insert(service) {
+        let has_local_server = conf.servers.iter().any(|server| server.starts_with("127."));
+        if conf.servers.is_empty() || has_local_server || !reported.insert(service) {
             continue;
         }
+
         let servers = conf.servers.join(", ");
         let mut summary = format!(
             "service names do not resolve in {} because it uses the DNS server {servers} instead of 127.0.0.11",
@@ -63,6 +61,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if ndots.is_some() {
             summary.push_str("; ndots is not a valid number");
         }
+
         let finding = out.report(
             subject,
             summary,
@@ -76,13 +75,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         finding.on_nodes([host.name.clone()]).remedy(match ndots {
             Some(option) => correct_ndots(host, container, option),
-            None => remove_file(container, conf, ctx),
+            None => remove_custom_resolv_conf(container, conf, ctx),
         });
     }
     Ok(())
 }
 
-/// The option `ndots` without a number from 0, which the engine refuses.
+/// Finds an `ndots` option whose value is not a non-negative number. The engine refuses such an option.
 fn refused_ndots(conf: &ResolvConf) -> Option<&str> {
     let number = |option: &str| {
         option
@@ -100,11 +99,17 @@ fn correct_ndots(host: &Host, container: &Container, option: &str) -> Remedy {
     remedy!("dns/correct-ndots", host, file = FILE, service, option)
 }
 
-fn remove_file(container: &Container, conf: &ResolvConf, ctx: &CheckContext<'_>) -> Remedy {
+fn remove_custom_resolv_conf(
+    container: &Container,
+    conf: &ResolvConf,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     let service = &container.service_name;
     let services = ctx.snapshot.services.get().ok();
-    let spec = services.and_then(|all| all.iter().find(|it| it.id == container.service));
+    let spec =
+        services.and_then(|services| services.iter().find(|spec| spec.id == container.service));
     let mounted = spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == FILE));
+
     let remove = match spec.and_then(|spec| spec.configs.iter().find(|config| config.path == FILE))
     {
         Some(config) => format!(" --config-rm {}", shell_quote(&config.name)),
@@ -117,6 +122,7 @@ fn remove_file(container: &Container, conf: &ResolvConf, ctx: &CheckContext<'_>)
         .iter()
         .map(|server| format!(" --dns-add {}", shell_quote(server)))
         .collect();
+
     remedy!(
         "dns/remove-custom-resolv-conf",
         Target::AnyManager,

@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-const EMBEDDED: &str = "127.0.0.11";
+const EMBEDDED_DNS: &str = "127.0.0.11";
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
@@ -33,7 +33,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     for container in containers
         .value
         .iter()
-        .filter(|it| super::resolves_services(it, networks))
+        .filter(|container| super::resolves_services(container, networks))
     {
         let Some(conf) = out.known(container, container.resolv_conf.get()) else {
             continue;
@@ -41,6 +41,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         let Some((domain, option)) = searched_first(conf) else {
             continue;
         };
+
         let service = &container.service_name;
         let summary = format!(
             "containers on {} look up {service}.{domain} before {service} ({option}), so a host or wildcard record in {domain} hides the service",
@@ -54,7 +55,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         out.report(host, summary, Evidence::value(conf, shown))
             .confidence(Confidence::Medium)
             .remedy(remedy!("dns/remove-ndots", host, service));
-        // The file of the node is the same for all of its containers.
+
+        // All containers inherit the node's resolv.conf, so one finding is enough.
         return Ok(());
     }
     Ok(())
@@ -63,12 +65,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 /// The first search domain and the option, if names without a dot are looked up in it first.
 fn searched_first(conf: &ResolvConf) -> Option<(&str, &str)> {
     let domain = conf.search.iter().find(|domain| *domain != ".")?;
-    let dots = |option: &&String| {
-        option
-            .strip_prefix("ndots:")
-            .and_then(|dots| dots.parse::<u32>().ok())
-    };
-    let option = conf.options.iter().rfind(|option| dots(option).is_some())?;
-    let embedded = conf.servers.iter().any(|server| server == EMBEDDED);
-    (embedded && dots(&option) > Some(0)).then_some((domain, option))
+    let option = conf
+        .options
+        .iter()
+        .rfind(|option| parse_ndots(option).is_some())?;
+    let uses_embedded_dns = conf.servers.iter().any(|server| server == EMBEDDED_DNS);
+    (uses_embedded_dns && parse_ndots(option)? > 0).then_some((domain, option))
+}
+
+fn parse_ndots(option: &str) -> Option<u32> {
+    option.strip_prefix("ndots:")?.parse().ok()
 }

@@ -46,9 +46,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         if !reported.insert(service) {
             continue;
         }
+
         let addrs: Vec<String> = failed.iter().map(|(addr, _)| addr.to_string()).collect();
-        let all = failed.len() == netns.servers.len();
-        let rest = if all {
+        let all_failed = failed.len() == netns.servers.len();
+        let rest = if all_failed {
             ""
         } else {
             "; another configured server answers"
@@ -58,16 +59,18 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             addrs.join(", "),
             container.name,
         );
+
         let question = format!("DNS question to {addr}:53/udp from inside the container: {error}");
         let finding = out.report(
             Subject::Service(service.clone()),
             summary,
             Evidence::value(netns, question),
         );
-        if !all {
+        if !all_failed {
             finding.severity(Severity::Warning);
         }
         finding.on_nodes([host.name.clone()]);
+
         let remove: String = addrs
             .iter()
             .map(|addr| format!(" --dns-rm {}", shell_quote(addr)))

@@ -44,8 +44,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The addresses of `tasks.NAME` that no live task of the service has. `None` if the service changed just now, and where the nodes
-/// assign the addresses, as on a macvlan network: the managers do not know these.
+/// Finds the addresses of `tasks.NAME` that belong to no live task. Returns `None` if that cannot be judged.
 fn stale_addresses<'a>(
     host: &Host,
     container: &Container,
@@ -60,34 +59,34 @@ fn stale_addresses<'a>(
     if !expected.covers(host) || !expected.is_settled(service, host) {
         return None;
     }
-    let live = || {
-        expected
-            .tasks
-            .iter()
-            .filter(|task| task.service == service.id && is_live(task))
-    };
-    let is_unknown = |task: &Task| {
-        task.state == TaskState::Running
-            && task
-                .attachments
-                .iter()
-                .any(|attachment| attachment.addresses.is_empty())
-    };
-    if live().any(is_unknown) {
+
+    let live_tasks: Vec<&Task> = expected
+        .tasks
+        .iter()
+        .filter(|task| task.service == service.id && is_live(task))
+        .collect();
+    if live_tasks.iter().any(|task| has_unknown_address(task)) {
         return None;
     }
-    let live: BTreeSet<IpAddr> = live()
+
+    let live: BTreeSet<IpAddr> = live_tasks
+        .iter()
         .flat_map(|task| task.addresses.iter().copied())
         .collect();
-    let answer = netns.addresses_of(&format!("tasks.{}", service.name));
-    Some((
-        service,
-        answer
+    let mut stale = netns
+        .addresses_of(&format!("tasks.{}", service.name))
+        .to_vec();
+    stale.retain(|addr| !live.contains(addr));
+    Some((service, stale))
+}
+
+/// The managers do not know addresses that the nodes assign, as on a macvlan network.
+fn has_unknown_address(task: &Task) -> bool {
+    task.state == TaskState::Running
+        && task
+            .attachments
             .iter()
-            .copied()
-            .filter(|addr| !live.contains(addr))
-            .collect(),
-    ))
+            .any(|attachment| attachment.addresses.is_empty())
 }
 
 fn report(

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use swarm_catalogue::{ErrorMatch, Kind, match_signature};
-use swarm_facts::container::{Container, NameServer, Netns};
+use swarm_facts::container::Container;
 use swarm_facts::log::{Line, Log, Program};
 use swarm_facts::network::Network;
 use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
@@ -45,15 +45,15 @@ check! {
 /// The last failure must not be older than this.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(3);
 /// How many failures count as a fault of the server.
-const FAILURES: u32 = 3;
-/// The servers that the engine asks where the node has none that containers can reach (`resolvconf`).
+const MIN_FAILURES: u32 = 3;
+/// The engine falls back to these servers if the node has none that containers can reach (`resolvconf`).
 const DEFAULT_SERVERS: [&str; 4] = [
     "8.8.8.8",
     "8.8.4.4",
     "2001:4860:4860::8888",
     "2001:4860:4860::8844",
 ];
-/// The embedded DNS server. As an upstream server it asks itself.
+/// The address of the embedded DNS server.
 const EMBEDDED: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 /// The error of a container whose networks have no way out.
 const NO_ROUTE: &str = "network is unreachable";
@@ -66,66 +66,63 @@ struct Failures<'a> {
     error: String,
 }
 
+/// Where the engine got its upstream servers from.
+#[derive(Clone, Copy, PartialEq)]
+enum ServerOrigin {
+    Configured,
+    EngineDefault,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let resolv_conf = host.resolv_conf.get();
     let now = log.now(ctx.snapshot.taken);
-    let lasts = |failures: &Failures<'_>| {
-        failures.count >= FAILURES && failures.last.age(now) <= MAX_FAILURE_AGE.as_secs()
-    };
-    let silent: Vec<_> = failures(log, now)
-        .into_iter()
-        .filter(|(_, it)| lasts(it))
-        .collect();
-    let Some((_, example)) = silent.first() else {
-        drops_questions(host, log, now, out)?;
-        return unanswered_probes(host, out);
+    let mut silent = failures_by_server(log, now);
+    silent.retain(|_, failures| {
+        failures.count >= MIN_FAILURES && failures.last.age(now) <= MAX_FAILURE_AGE.as_secs()
+    });
+
+    let Some(example) = silent.values().next() else {
+        check_dropped_queries(host, log, now, out)?;
+        return check_probes(host, out);
     };
     if let Some(network) = silent
-        .iter()
-        .find_map(|(_, failures)| internal_network(host, failures))
+        .values()
+        .find_map(|failures| internal_network(host, failures))
     {
-        return without_egress(host, log, example, network, out);
+        return report_internal_network(host, log, example, network, out);
     }
-    if let Some((_, failures)) = silent.iter().find(|(server, _)| *server == EMBEDDED) {
-        return asks_itself(host, log, failures, out);
+    if let Some(failures) = silent.get(&EMBEDDED) {
+        return report_forwarding_loop(host, log, failures, out);
     }
-    let names: Vec<String> = silent
-        .iter()
-        .map(|(server, _)| server.to_string())
-        .collect();
-    let count: u32 = silent.iter().map(|(_, failures)| failures.count).sum();
+
+    let servers: Vec<IpAddr> = silent.keys().copied().collect();
+    let count: u32 = silent.values().map(|failures| failures.count).sum();
     let configured = resolv_conf
         .as_ref()
         .map(|found| found.servers.as_slice())
         .unwrap_or_default();
-    // Without a server that containers can reach, the engine asks those of Google.
-    let fallback = !configured.is_empty()
-        && configured
-            .iter()
-            .all(|server| server.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))
-        && silent
-            .iter()
-            .all(|(server, _)| DEFAULT_SERVERS.contains(&server.to_string().as_str()));
+    let origin = find_origin(&servers, configured);
     let summary = format!(
         "DNS server{} {} did not answer {count} queries on {} in 10 min, such as {}: {}{}",
-        if names.len() > 1 { "s" } else { "" },
-        names.join(", "),
+        if servers.len() > 1 { "s" } else { "" },
+        joined(&servers),
         host.name,
         example.name,
         example.error,
-        if fallback {
+        if origin == ServerOrigin::EngineDefault {
             "; /etc/resolv.conf has no usable server"
         } else {
             ""
         }
     );
+
     let finding = out.report(host, summary, Evidence::log(log, example.last));
     finding.with_all(
         silent
-            .iter()
+            .values()
             .skip(1)
-            .map(|(_, failures)| Evidence::log(log, failures.last)),
+            .map(|failures| Evidence::log(log, failures.last)),
     );
     if let Ok(resolv_conf) = &resolv_conf {
         finding.with(Evidence::value(
@@ -133,72 +130,93 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("nameserver {}", configured.join(", ")),
         ));
     }
-    let servers: Vec<IpAddr> = silent.iter().map(|(server, _)| *server).collect();
     finding
         .confidence(Confidence::Medium)
-        .remedy(remedy(host, &servers, fallback));
-    name_detour(finding, &servers, host);
+        .remedy(configure_server(host, &servers, origin));
+    add_detour(finding, &servers, host);
     Ok(())
 }
 
-/// No DNS server of the node answers from inside any container, although no program has asked for an external name yet, or an old
-/// engine does not log it.
-fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
-    let mut seen = Vec::new();
+fn find_origin(servers: &[IpAddr], in_resolv_conf: &[String]) -> ServerOrigin {
+    let has_only_loopback = !in_resolv_conf.is_empty()
+        && in_resolv_conf
+            .iter()
+            .all(|server| server.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()));
+    let are_defaults = servers
+        .iter()
+        .all(|server| DEFAULT_SERVERS.contains(&server.to_string().as_str()));
+
+    if has_only_loopback && are_defaults {
+        ServerOrigin::EngineDefault
+    } else {
+        ServerOrigin::Configured
+    }
+}
+
+/// Reports the node if no upstream server answered our probes from any container.
+///
+/// The log misses this if no program has asked for an external name yet, or if the engine is too old to log it.
+fn check_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
+    let mut asked = Vec::new();
     for container in host
         .containers
         .get()?
         .iter()
         .filter(|container| container.pid != 0)
     {
-        seen.extend(
-            out.known(container, container.netns.get())
-                .map(|netns| (container, netns)),
-        );
+        // A container with only internal networks has no default route, so it is not expected to reach a server.
+        if let Some(netns) = out.known(container, container.netns.get())
+            && netns.default_route == Some(true)
+            && !netns.upstream.is_empty()
+        {
+            asked.push((container, netns));
+        }
     }
-    // Containers on internal networks alone reach no server.
-    let leads_out = |netns: &Netns| netns.default_route == Some(true) && !netns.upstream.is_empty();
-    let asked: Vec<_> = seen
-        .into_iter()
-        .filter(|(_, netns)| leads_out(netns))
-        .collect();
-    let silent = |netns: &Netns| netns.upstream.iter().all(|server| server.result.is_err());
+
     let Some((container, first)) = asked.first() else {
         return Ok(());
     };
-    if !asked.iter().all(|(_, netns)| silent(netns)) {
+    let has_answer = asked
+        .iter()
+        .flat_map(|(_, netns)| &netns.upstream)
+        .any(|server| server.result.is_ok());
+    if has_answer {
         return Ok(());
     }
+
     let servers: Vec<IpAddr> = first.upstream.iter().map(|server| server.addr).collect();
     let names = joined(servers.iter());
     let summary = format!(
         "containers on {} cannot resolve external names because no DNS server answers them ({names})",
         host.name
     );
-    let asks = |server: &NameServer| {
-        let error = server.result.as_ref().err()?;
-        Some(format!(
-            "DNS question to {}:53/udp from inside {}: {error}",
-            server.addr, container.name
-        ))
-    };
-    let shown: Vec<String> = first.upstream.iter().filter_map(asks).collect();
+    let mut shown = Vec::new();
+    for server in &first.upstream {
+        if let Err(error) = &server.result {
+            shown.push(format!(
+                "DNS question to {}:53/udp from inside {}: {error}",
+                server.addr, container.name
+            ));
+        }
+    }
+
     let finding = out
         .report(host, summary, Evidence::value(first, shown.join("; ")))
         .confidence(Confidence::Medium)
-        .remedy(remedy(host, &servers, false));
-    name_detour(finding, &servers, host);
+        .remedy(configure_server(host, &servers, ServerOrigin::Configured));
+    add_detour(finding, &servers, host);
     Ok(())
 }
 
-fn name_detour(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
+fn add_detour(finding: &mut Finding, servers: &[IpAddr], host: &Host) {
     if let Some(detour) = servers.iter().find_map(|server| Detour::to(*server, host)) {
-        finding.remedy(detour.remedy).summary += &format!("; {}", detour.cause);
+        finding.remedy(detour.remedy);
+        finding.summary += &format!("; {}", detour.cause);
     }
 }
 
 /// The embedded DNS server drops questions of a container while too many of them wait for the upstream servers.
-fn drops_questions(
+fn check_dropped_queries(
     host: &Host,
     log: &Sourced<Log>,
     now: Timestamp,
@@ -218,21 +236,17 @@ fn drops_questions(
     };
     if log.shows_less(
         dropped.iter().map(|(line, _)| line.repeated).sum(),
-        FAILURES,
+        MIN_FAILURES,
     ) {
         return Ok(());
     }
+
     let containers = host.containers.listed()?;
-    let holds = |container: &&Container, addr: IpAddr| {
-        container.netns.get().is_ok_and(|netns| {
-            netns
-                .interfaces
-                .iter()
-                .any(|interface| interface.holds(addr))
-        })
-    };
     let asking = match client_of(waiting) {
-        Some(addr) => match containers.iter().find(|container| holds(container, addr)) {
+        Some(addr) => match containers
+            .iter()
+            .find(|container| has_address(container, addr))
+        {
             Some(container) => container.service_name.clone(),
             None => format!("the container at {addr}"),
         },
@@ -243,16 +257,12 @@ fn drops_questions(
         host.name,
         waiting.filled("{limit}")
     );
+
     let finding = out.report(host, summary, Evidence::log(log, last));
-    let servers = host
-        .resolv_conf
-        .get()
-        .map(|conf| conf.servers.clone())
-        .unwrap_or_default();
     if let Ok(resolv_conf) = host.resolv_conf.get() {
         finding.with(Evidence::value(
             resolv_conf,
-            format!("nameserver {}", servers.join(", ")),
+            format!("nameserver {}", resolv_conf.servers.join(", ")),
         ));
     }
     finding
@@ -261,27 +271,26 @@ fn drops_questions(
     Ok(())
 }
 
-/// The address of the container whose queries are dropped.
-fn client_of(dropped: &ErrorMatch) -> Option<IpAddr> {
-    Some(
-        dropped
-            .value("client")?
-            .parse::<std::net::SocketAddr>()
-            .ok()?
-            .ip(),
-    )
+fn has_address(container: &Container, addr: IpAddr) -> bool {
+    let Ok(netns) = container.netns.get() else {
+        return false;
+    };
+    netns
+        .interfaces
+        .iter()
+        .any(|interface| interface.holds(addr))
 }
 
-/// The internal network of the container that asked, where the kernel knew no way to the server.
+/// The address of the container whose queries are dropped.
+fn client_of(dropped: &ErrorMatch) -> Option<IpAddr> {
+    let client: SocketAddr = dropped.value("client")?.parse().ok()?;
+    Some(client.ip())
+}
+
+/// Finds the internal network of the container that asked, if its query failed for lack of a route.
 fn internal_network<'a>(host: &'a Host, failures: &Failures<'_>) -> Option<&'a Network> {
-    let client = failures
-        .last
-        .fields
-        .get("client-addr")?
-        .split_once(':')?
-        .1
-        .parse::<std::net::SocketAddr>()
-        .ok()?;
+    let (_protocol, client) = failures.last.fields.get("client-addr")?.split_once(':')?;
+    let client: SocketAddr = client.parse().ok()?;
     let networks = &host.networks.get().ok()?.value;
     if failures.error != NO_ROUTE {
         return None;
@@ -292,7 +301,7 @@ fn internal_network<'a>(host: &'a Host, failures: &Failures<'_>) -> Option<&'a N
 }
 
 /// Names outside the swarm do not resolve in containers that have no way out, and that is intended.
-fn without_egress(
+fn report_internal_network(
     host: &Host,
     log: &Sourced<Log>,
     failures: &Failures<'_>,
@@ -315,7 +324,7 @@ fn without_egress(
 }
 
 /// The embedded DNS server has itself as an upstream server: engines before 26.1 forward each question without end.
-fn asks_itself(
+fn report_forwarding_loop(
     host: &Host,
     log: &Sourced<Log>,
     failures: &Failures<'_>,
@@ -336,6 +345,7 @@ fn asks_itself(
             services.iter().copied().collect::<Vec<_>>().join(", ")
         )
     };
+
     let summary = format!(
         "the embedded DNS server on {} forwards queries to itself (such as {}) because {EMBEDDED} is in {place}",
         host.name, failures.name
@@ -359,7 +369,7 @@ fn asks_itself(
     Ok(())
 }
 
-fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
+fn configure_server(host: &Host, servers: &[IpAddr], origin: ServerOrigin) -> Remedy {
     let names = joined(servers.iter());
     let check = if servers.iter().all(IpAddr::is_loopback) {
         step!("dns/check-local-server", host, names)
@@ -367,7 +377,8 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
         step!("dns/check-server", host, names)
     };
     let check = check.running(servers.iter().map(|server| try_port(server, 53)));
-    remedy!("dns/configure-server", host).then(if fallback {
+
+    remedy!("dns/configure-server", host).then(if origin == ServerOrigin::EngineDefault {
         [step!("dns/name-own-servers", host), check]
     } else {
         [check, step!("dns/replace-silent-server", host)]
@@ -375,20 +386,23 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
 }
 
 /// The failed questions for external names, by server.
-fn failures(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
+fn failures_by_server(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
     let mut servers: BTreeMap<IpAddr, Failures<'_>> = BTreeMap::new();
     for line in log
         .within(now, freshness::RECENT.as_secs())
         .filter(|line| line.program == Program::Engine)
     {
-        let counts = |(server, name): &(IpAddr, String)| *server == EMBEDDED || is_external(name);
-        let Some((server, name)) = question(line).filter(counts) else {
+        let Some((server, name)) = parse_failed_query(line) else {
             continue;
         };
+        if server != EMBEDDED && !is_external(&name) {
+            continue;
+        }
+
         let error = line
             .fields
             .get("error")
-            .map_or("no answer", |error| reason(error))
+            .map_or("no answer", |error| last_error_part(error))
             .to_owned();
         let count = servers
             .get(&server)
@@ -409,27 +423,21 @@ fn failures(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>
 
 /// `[resolver] failed to query external DNS server` has the server and the question in fields; engines before 26.0
 /// have them in the message.
-fn question(line: &Line) -> Option<(IpAddr, String)> {
+fn parse_failed_query(line: &Line) -> Option<(IpAddr, String)> {
     let older = match_signature(Kind::UpstreamFailed, &line.message);
     let (server, name) = if line.message == "[resolver] failed to query external DNS server" {
         let server = line.fields.get("dns-server")?;
         let server = server
             .split_once(':')
             .map_or(server.as_str(), |(_, addr)| addr);
-        (
-            server,
-            line.fields
-                .get("question")?
-                .trim_start_matches(';')
-                .split_whitespace()
-                .next()?,
-        )
+        let question = line.fields.get("question")?.trim_start_matches(';');
+        (server, question.split_whitespace().next()?)
     } else {
-        older
-            .as_ref()
-            .and_then(|it| it.value("server").zip(it.value("name")))?
+        let older = older.as_ref()?;
+        (older.value("server")?, older.value("name")?)
     };
-    let server: std::net::SocketAddr = server.parse().ok()?;
+
+    let server: SocketAddr = server.parse().ok()?;
     Some((server.ip(), name.trim_end_matches('.').to_owned()))
 }
 
@@ -444,13 +452,13 @@ fn is_external(name: &str) -> bool {
 }
 
 /// The last part of an error of Go, such as `i/o timeout`.
-fn reason(error: &str) -> &str {
+fn last_error_part(error: &str) -> &str {
     error.rsplit(": ").next().unwrap_or(error)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Kind, client_of, is_external, match_signature, reason};
+    use super::{Kind, client_of, is_external, last_error_part, match_signature};
 
     #[test]
     fn names_that_may_be_services_are_not_external() {
@@ -494,7 +502,7 @@ mod tests {
     #[test]
     fn the_reason_is_the_last_part_of_an_error() {
         assert_eq!(
-            reason("read udp 172.18.0.3:48273->203.0.113.53:53: i/o timeout"),
+            last_error_part("read udp 172.18.0.3:48273->203.0.113.53:53: i/o timeout"),
             "i/o timeout"
         );
     }

@@ -1,19 +1,16 @@
+mod hostname_remedy;
 mod other_services;
 mod removal;
 
+use hostname_remedy::{Intent, unique_hostname};
 use removal::remove_pin;
 use std::net::IpAddr;
 use swarm_facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
+use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 use swarm_facts::{Host, Sourced};
-use swarm_model::apps::app_member::visible_members;
-use swarm_model::apps::configured_hosts::contains_host;
 use swarm_model::phrase::joined;
-use swarm_model::remedies::app_naming::own_name;
-use swarm_model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
-    Step, Subject, Target,
-};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// /etc/hosts of a container overrides a service name with another address than DNS returns.
@@ -41,107 +38,173 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let containers = host.containers.get()?;
-    // A container with the host's network has the node's hosts file and does not resolve service names.
-    let host_network = |container: &&Container| {
-        container
+/// One name in the hosts file of a container.
+struct Entry<'a> {
+    container: &'a Container,
+    file: &'a Sourced<HostsFile>,
+    line: &'a HostsLine,
+    name: &'a str,
+}
+
+impl Entry<'_> {
+    fn evidence(&self) -> Evidence {
+        Evidence::line(self.file, self.line.number, &self.line.text)
+    }
+
+    /// Whether the engine wrote this entry for the hostname. Entries from `extra_hosts` or a mounted file have another address.
+    fn is_hostname(&self) -> bool {
+        let has_own_address = self
+            .container
             .attachments
             .iter()
-            .any(|attachment| attachment.name == "host")
-    };
-    for container in containers.value.iter().filter(|it| !host_network(it)) {
-        let subject = Subject::Service(container.service_name.clone());
-        let Some(hosts) = out.known(container, container.hosts.get()) else {
+            .any(|attachment| attachment.addr == Some(self.line.addr));
+        has_own_address && is_from_hostname(self.name, &self.container.hostname)
+    }
+
+    fn describe_mismatch(&self, in_dns: &[IpAddr]) -> String {
+        let name = self.name;
+        format!(
+            "/etc/hosts in container {} maps {name} to {}, but other containers resolve it to {}",
+            self.container.name,
+            self.line.addr,
+            joined(in_dns)
+        )
+    }
+}
+
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let containers = host.containers.get()?;
+    for container in containers.iter() {
+        // Such a container has the node's hosts file and does not resolve service names.
+        if uses_host_network(container) {
+            continue;
+        }
+        let Some(file) = out.known(container, container.hosts.get()) else {
             continue;
         };
-        other_services::check_hosts_file(host, container, hosts, ctx, out);
-        if let Err(gap) = own_names(container, hosts, ctx, out) {
-            out.inconclusive(subject, gap);
+
+        other_services::check_hosts_file(host, container, file, ctx, out);
+        if let Err(gap) = check_own_names(container, file, ctx, out) {
+            out.inconclusive(Subject::Service(container.service_name.clone()), gap);
         }
     }
-    tasks_elsewhere(host, containers, ctx, out);
+
+    check_services_on_other_nodes(host, containers, ctx, out);
     other_services::check_extra_hosts(ctx, out);
     Ok(())
 }
 
-/// The names of the task itself. The engine writes them into the file with the task's own address.
-fn own_names(
+fn uses_host_network(container: &Container) -> bool {
+    container
+        .attachments
+        .iter()
+        .any(|attachment| attachment.name == "host")
+}
+
+/// Reports the container's own names that its hosts file maps to something other than the VIP.
+fn check_own_names(
     container: &Container,
-    hosts: &Sourced<HostsFile>,
+    file: &Sourced<HostsFile>,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let service = ctx
-        .snapshot
-        .services
-        .get()
-        .ok()
-        .and_then(|s| s.iter().find(|s| s.id == container.service));
+    let services = ctx.snapshot.services.get().ok();
+    let service = services.and_then(|services| {
+        services
+            .iter()
+            .find(|service| service.id == container.service)
+    });
     let netns = container.netns.get();
-    let mut names = vec![container.service_name.as_str()];
-    // The hostname may be an alias of the service, and then resolves to the VIP as well. One that the engine made of the
-    // container's id is an alias of every task, and resolves to the VIP for a moment while the service changes.
-    for name in names_from_hostname(&container.hostname) {
-        if !name.eq_ignore_ascii_case(&container.service_name)
-            && !container.id.as_str().starts_with(name)
-        {
-            names.push(name);
-        }
+
+    // A dnsrr service has no VIP that an entry could hide.
+    if service.is_some_and(|service| service.dnsrr) {
+        return Ok(());
     }
-    for name in names {
-        let Some(line) = hosts.lines_for(name).next() else {
+
+    for name in own_names(container) {
+        // The first entry for a name wins, so later ones do not matter.
+        let Some(line) = file.lines_for(name).next() else {
             continue;
         };
-        // DNS answers come first; the manager's list is used where DNS could not be asked.
+
+        // Prefer what DNS answered in the container, and fall back to the manager's list of VIPs.
         let vips = match (&netns, service) {
-            (_, Some(service)) if service.dnsrr => continue,
             (Ok(netns), _) => netns.vips_of(name, &container.service_name),
             (Err(_), Some(service)) => service.vips.iter().map(|(_, addr)| *addr).collect(),
             (Err(gap), None) => return Err(gap.clone()),
         };
-        if vips.is_empty() || vips.contains(&line.addr) {
-            continue;
+
+        let hides_vip = !vips.is_empty() && !vips.contains(&line.addr);
+        if hides_vip {
+            let entry = Entry {
+                container,
+                file,
+                line,
+                name,
+            };
+            report_own_name(&entry, &vips, service, ctx, out);
         }
-        let evidence = Evidence::line(hosts, line.number, &line.text);
-        let subject = Subject::Service(container.service_name.clone());
-        let finding = out.report(
-            subject,
-            disagreement(container, name, line, &vips),
-            evidence,
-        );
-        let mut tasks = None;
-        if let Ok(netns) = &netns {
-            let all = format!("tasks.{}", container.service_name);
-            tasks = Some(netns.addresses_of(&all).len() as u64);
-            for answer in netns
-                .answers
-                .iter()
-                .filter(|a| a.name == name || a.name == all)
-            {
-                finding.with(Evidence::value(netns, dns_answer(answer)));
-            }
-        }
-        let own_address = container
-            .attachments
-            .iter()
-            .any(|attachment| attachment.addr == Some(line.addr));
-        let replicas = service
-            .map_or(tasks, |service| service.replicas)
-            .unwrap_or(2);
-        // An entry of extra_hosts or of a mounted file has another address, and comes before the engine's line.
-        let is_hostname = own_address && is_from_hostname(name, &container.hostname);
-        let deliberate = is_hostname && replicas <= 1;
-        if deliberate {
-            finding.severity(Severity::Info);
-        }
-        finding.remedy(if is_hostname {
-            unique_hostname(&container.service_name, service, deliberate, ctx)
-        } else {
-            remove_pin(&container.service_name, name, line.addr, ctx)
-        });
     }
     Ok(())
+}
+
+/// Lists the service name and the hostname. The hostname may be an alias of the service, and then also resolves to the VIP.
+fn own_names(container: &Container) -> Vec<&str> {
+    let mut names = vec![container.service_name.as_str()];
+    for name in names_from_hostname(&container.hostname) {
+        // The default hostname is the short container ID. It briefly resolves to the VIP while the service changes, so ignore it.
+        let is_container_id = container.id.as_str().starts_with(name);
+        if !is_container_id && !name.eq_ignore_ascii_case(&container.service_name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+fn report_own_name(
+    entry: &Entry<'_>,
+    vips: &[IpAddr],
+    service: Option<&Service>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let service_name = &entry.container.service_name;
+    let subject = Subject::Service(service_name.clone());
+    let finding = out.report(subject, entry.describe_mismatch(vips), entry.evidence());
+
+    if let Ok(netns) = entry.container.netns.get() {
+        let tasks_name = tasks_name(entry.container);
+        for answer in &netns.answers {
+            if answer.name == entry.name || answer.name == tasks_name {
+                finding.with(Evidence::value(netns, describe_dns_answer(answer)));
+            }
+        }
+    }
+
+    if !entry.is_hostname() {
+        finding.remedy(remove_pin(service_name, entry.name, entry.line.addr, ctx));
+        return;
+    }
+
+    let intent = Intent::from_replicas(count_replicas(entry.container, service));
+    if intent == Intent::MaybeDeliberate {
+        finding.severity(Severity::Info);
+    }
+    finding.remedy(unique_hostname(service_name, service, intent, ctx));
+}
+
+fn count_replicas(container: &Container, service: Option<&Service>) -> Option<u64> {
+    if let Some(service) = service {
+        return service.replicas;
+    }
+
+    // A worker has no service spec, so count the tasks that DNS returns.
+    let netns = container.netns.get().ok()?;
+    Some(netns.addresses_of(&tasks_name(container)).len() as u64)
+}
+
+fn tasks_name(container: &Container) -> String {
+    format!("tasks.{}", container.service_name)
 }
 
 /// The engine writes the hostname into the file, and after it the part before its first dot.
@@ -154,8 +217,8 @@ fn is_from_hostname(name: &str, hostname: &str) -> bool {
     names_from_hostname(hostname).any(|own| own.eq_ignore_ascii_case(name))
 }
 
-/// Services without a task on this node. The manager knows their hostname, and so the content of their hosts files.
-fn tasks_elsewhere(
+/// Checks the services without a task on this node. Their hosts files cannot be read here, but follow from their `hostname:`.
+fn check_services_on_other_nodes(
     host: &Host,
     containers: &[Container],
     ctx: &CheckContext<'_>,
@@ -169,31 +232,19 @@ fn tasks_elsewhere(
         .as_ref()
         .map(|networks| networks.as_slice())
         .unwrap_or_default();
-    // No name resolves to an address on the ingress network.
-    let ingress: Vec<_> = networks
-        .iter()
-        .filter(|network| network.ingress)
-        .map(|network| &network.id)
-        .collect();
+
     for service in &services.value {
-        let mut written = service
-            .hostname
-            .iter()
-            .flat_map(|hostname| names_from_hostname(hostname));
-        let Some(hostname) = written.find(|name| service.is_called(name)) else {
+        let Some(hostname) = find_service_name_in_hostname(service) else {
             continue;
         };
-        let here = containers
+        let runs_here = containers
             .iter()
             .any(|container| container.service == service.id);
-        let resolvable = service
-            .vips
-            .iter()
-            .filter(|(network, _)| !ingress.contains(&network));
-        let vips: Vec<_> = resolvable.map(|(_, vip)| *vip).collect();
-        if here || service.dnsrr || vips.is_empty() {
+        let vips = vips_in_dns(service, networks);
+        if runs_here || service.dnsrr || vips.is_empty() {
             continue;
         }
+
         let vips = joined(&vips);
         let summary = format!(
             "each task of {} resolves {hostname} to its own address, but other containers resolve it to the VIP {vips}",
@@ -201,102 +252,36 @@ fn tasks_elsewhere(
         );
         let configured = format!("hostname {hostname}, VIP {vips}");
         let finding = out.report(service, summary, Evidence::value(services, configured));
-        let deliberate = service.replicas.is_some_and(|replicas| replicas <= 1);
-        let remedy = unique_hostname(&service.name, Some(service), deliberate, ctx);
+
+        let intent = Intent::from_replicas(service.replicas);
+        let remedy = unique_hostname(&service.name, Some(service), intent, ctx);
         finding.confidence(Confidence::Medium).remedy(remedy);
-        if deliberate {
+        if intent == Intent::MaybeDeliberate {
             finding.severity(Severity::Info);
         }
     }
 }
 
-/// A hostname that is unique to each task and no service name. A setup that may be deliberate gets a manual choice.
-fn unique_hostname(
-    service: &str,
-    spec: Option<&Service>,
-    deliberate: bool,
-    ctx: &CheckContext<'_>,
-) -> Remedy {
-    if let Some(remedy) = for_application(service, deliberate, ctx) {
-        return remedy;
+fn find_service_name_in_hostname(service: &Service) -> Option<&str> {
+    let hostname = service.hostname.as_deref()?;
+    names_from_hostname(hostname).find(|name| service.is_called(name))
+}
+
+/// Lists the service's VIPs, except the one on the ingress network, which DNS never returns.
+fn vips_in_dns(service: &Service, networks: &[Network]) -> Vec<IpAddr> {
+    let mut vips = Vec::new();
+    for (network_id, vip) in &service.vips {
+        let is_ingress = networks
+            .iter()
+            .any(|network| network.ingress && network.id == *network_id);
+        if !is_ingress {
+            vips.push(*vip);
+        }
     }
-
-    let is_global = spec.is_some_and(|spec| spec.replicas.is_none());
-    let suffix = if is_global {
-        "{{.Node.Hostname}}"
-    } else {
-        "{{.Task.Slot}}"
-    };
-    let hostname = ServiceChange::Hostname(format!("{{{{.Service.Name}}}}-{suffix}"));
-    let text = "give each task a unique hostname, and let peers use tasks.NAME";
-    let steps = if deliberate {
-        let dnsrr = Step::update_by_hand(
-            service,
-            "let the name resolve to the tasks",
-            "--endpoint-mode dnsrr".to_owned(),
-        );
-        vec![
-            Step::update_by_hand(service, text, hostname.flag()),
-            dnsrr.instead(),
-        ]
-    } else if spec.is_some_and(uses_hostname) {
-        let text = format!(
-            "{text}; replace the old hostname in its command and health check in the same update"
-        );
-        vec![Step::update_by_hand(service, text, hostname.flag())]
-    } else {
-        vec![Step::update(service, text, [hostname])]
-    };
-    remedy!("dns/set-task-hostnames", Target::AnyManager, service).then(steps)
+    vips
 }
 
-/// An application that binds its hostname stops working if only the hostname changes.
-fn for_application(service: &str, deliberate: bool, ctx: &CheckContext<'_>) -> Option<Remedy> {
-    let members = visible_members(ctx, &mut |_, _| {});
-    let member = members.iter().find(|member| member.service == service)?;
-    let hostname = member.hostname()?;
-
-    let bound = member.bound().map(|(_, host)| host);
-    let settings: Vec<_> = bound
-        .filter(|host| is_from_hostname(&host.host, hostname))
-        .collect();
-    let first = settings.first()?;
-    Some(if deliberate {
-        remedy!(
-            "dns/keep-hostname",
-            Target::AnyManager,
-            service,
-            setting = first.setting.name
-        )
-    } else {
-        own_name(member, &settings, ctx)
-    })
-}
-
-/// Whether its health check, or a URL in its command, has its hostname, which would lead to the VIP after the hostname changed.
-fn uses_hostname(service: &Service) -> bool {
-    let mut urls = service
-        .command
-        .iter()
-        .chain(&service.args)
-        .filter(|word| word.contains("://"))
-        .chain(&service.health_test);
-    service
-        .hostname
-        .as_ref()
-        .is_some_and(|name| urls.any(|url| contains_host(url, name)))
-}
-
-fn disagreement(container: &Container, name: &str, line: &HostsLine, vips: &[IpAddr]) -> String {
-    format!(
-        "/etc/hosts in container {} maps {name} to {}, but other containers resolve it to {}",
-        container.name,
-        line.addr,
-        joined(vips)
-    )
-}
-
-fn dns_answer(answer: &DnsAnswer) -> String {
+fn describe_dns_answer(answer: &DnsAnswer) -> String {
     match &answer.result {
         Ok(addrs) => format!("DNS {}: {}", answer.name, joined(addrs)),
         Err(error) => format!("DNS {}: {error}", answer.name),

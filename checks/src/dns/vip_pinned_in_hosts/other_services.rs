@@ -1,26 +1,12 @@
 //! Entries that pin the name of another service. They come from `extra_hosts` or from a mounted file.
 
 use super::removal::{is_unused_on_overlay, remove_pin};
-use super::{disagreement, dns_answer, is_from_hostname};
+use super::{Entry, describe_dns_answer, is_from_hostname};
 use std::net::IpAddr;
-use swarm_facts::container::{Container, HostsFile, HostsLine};
+use swarm_facts::container::{Container, HostsFile};
 use swarm_facts::service::Service;
 use swarm_facts::{Gap, Host, NetworkId, Sourced, TaskState};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
-
-/// One name in the hosts file of a container.
-struct Entry<'a> {
-    container: &'a Container,
-    file: &'a Sourced<HostsFile>,
-    line: &'a HostsLine,
-    name: &'a str,
-}
-
-impl Entry<'_> {
-    fn evidence(&self) -> Evidence {
-        Evidence::line(self.file, self.line.number, &self.line.text)
-    }
-}
 
 /// A service that an entry hides from its client.
 struct HiddenService<'a> {
@@ -43,6 +29,7 @@ pub(super) fn check_hosts_file(
 
     for line in &file.value.0 {
         for name in &line.names {
+            // The first entry for a name wins, so later ones have no effect. `check_own_names` covers the container's own names.
             let is_first_line = file
                 .lines_for(name)
                 .next()
@@ -75,12 +62,7 @@ pub(super) fn check_extra_hosts(ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
     };
 
     for client in services.iter().filter(|service| !service.hosts.is_empty()) {
-        let subject = Subject::from(client);
-        if out
-            .found
-            .iter()
-            .any(|finding| finding.subject == subject && finding.severity > Severity::Info)
-        {
+        if is_already_reported(client, out) {
             continue;
         }
 
@@ -107,7 +89,15 @@ pub(super) fn check_extra_hosts(ctx: &CheckContext<'_>, out: &mut Findings<'_>) 
     }
 }
 
-/// The names of others in a service's `extra_hosts`. Swarm stores each entry as `ADDRESS NAME [NAME...]`.
+/// Whether the service has a warning already, for example from the hosts file of one of its containers.
+fn is_already_reported(service: &Service, out: &Findings<'_>) -> bool {
+    let subject = Subject::from(service);
+    out.found
+        .iter()
+        .any(|finding| finding.subject == subject && finding.severity > Severity::Info)
+}
+
+/// Parses a service's `extra_hosts`, without its own names. Swarm stores each entry as `ADDRESS NAME [NAME...]`.
 fn extra_hosts(service: &Service) -> Vec<(&str, IpAddr)> {
     let mut entries = Vec::new();
     for line in &service.hosts {
@@ -162,7 +152,7 @@ fn compare_with_services(
             container.name, line.addr, hidden.service.name
         )
     } else {
-        disagreement(container, name, line, &hidden.addresses)
+        entry.describe_mismatch(&hidden.addresses)
     };
     out.report(container, summary, entry.evidence())
         .of_object(name)
@@ -179,20 +169,22 @@ fn find_hidden_service<'a>(
 ) -> Result<Option<HiddenService<'a>>, Gap> {
     let mut hidden = None;
     for service in ctx.services_called(name) {
-        if !networks
+        let is_visible_to_client = networks
             .iter()
-            .any(|network| service.goes_by(name, network.as_str()))
-        {
+            .any(|network| service.goes_by(name, network.as_str()));
+        if !is_visible_to_client {
             continue;
         }
 
         let mut addresses = Vec::new();
         for network in networks {
-            // No name resolves on the ingress network, which a service does not list.
+            // `service.networks` omits the ingress network, so this also skips addresses that DNS never returns.
             if service.networks.iter().any(|own| own == network.as_str()) {
                 addresses.extend(addresses_in_dns(service, network, ctx)?);
             }
         }
+
+        // Several services can share a name. The entry is right if it leads to any of them.
         if addresses.contains(&pinned) {
             return Ok(None);
         }
@@ -208,7 +200,10 @@ fn addresses_in_dns(
     ctx: &CheckContext<'_>,
 ) -> Result<Vec<IpAddr>, Gap> {
     if !service.dnsrr {
-        let vips = service.vips.iter().filter(|(on, _)| on == network);
+        let vips = service
+            .vips
+            .iter()
+            .filter(|(vip_network, _)| vip_network == network);
         return Ok(vips.map(|(_, vip)| *vip).collect());
     }
 
@@ -221,7 +216,7 @@ fn addresses_in_dns(
     Ok(addresses)
 }
 
-/// A worker has no list of services. There, a name is that of a service if `tasks.NAME` resolves.
+/// A worker cannot list services, so it treats a name as a service's if `tasks.NAME` resolves.
 fn compare_with_dns(
     entry: &Entry<'_>,
     host: &Host,
@@ -250,16 +245,18 @@ fn compare_with_dns(
     let answer = netns.answers.iter().find(|answer| answer.name == name);
     out.report(
         container,
-        disagreement(container, name, line, addresses),
+        entry.describe_mismatch(addresses),
         entry.evidence(),
     )
-    .with_all(answer.map(|answer| Evidence::value(netns, dns_answer(answer))))
+    .with_all(answer.map(|answer| Evidence::value(netns, describe_dns_answer(answer))))
     .of_object(name)
     .remedy(remove_pin(&container.service_name, name, line.addr, ctx));
     Ok(())
 }
 
-/// DNS knows a service only while a task of it runs. An unused address on an overlay may therefore be a stale pin.
+/// Leaves the check incomplete if the entry leads to an unused overlay address.
+///
+/// DNS knows a service only while one of its tasks runs, so such an entry may be a stale pin that a worker cannot confirm.
 fn ensure_address_is_in_use(entry: &Entry<'_>, host: &Host) -> CheckResult {
     let Entry {
         container,
