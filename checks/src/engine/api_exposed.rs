@@ -16,7 +16,7 @@ check! {
     /// host=ssh://…`); or require client certificates with `--tlsverify` on port 2376.
     ///
     /// ## When it is wrong
-    /// Where a firewall admits one trusted host only.
+    /// If a firewall admits one trusted host only.
     ///
     /// Source: Docker docs "Protect the Docker daemon socket"; moby `cmd/dockerd/daemon.go` (`loadListeners` warns of it).
     "engine/api-exposed": Warning, "the Docker API is exposed over TCP without authentication";
@@ -38,11 +38,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             },
         });
     }
+
     let listeners = host.listeners.get()?;
     let open: Vec<SocketAddr> = listeners
         .iter()
-        .filter(|one| is_api(one, process))
-        .map(|one| SocketAddr::new(one.addr, one.port))
+        .filter(|listener| serves_api_remotely(listener, process))
+        .map(|listener| SocketAddr::new(listener.addr, listener.port))
         .collect();
     let Some(first) = open.first() else {
         return Ok(());
@@ -50,6 +51,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if verifies_clients(host, process)? {
         return Ok(());
     }
+
     let summary = format!(
         "dockerd (pid {}) exposes the Docker API at {first} without authentication",
         process.pid
@@ -67,19 +69,19 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     Ok(())
 }
 
-/// Whether a socket of dockerd serves the API to other hosts: one on an API port, or on a port that a flag names. Its other
-/// sockets belong to services.
-fn is_api(one: &Listener, process: &Process) -> bool {
-    let own = matches!(one.owner, Owner::Process { pid, .. } if pid == process.pid);
-    let named = || {
-        process
+/// dockerd also holds sockets for services, so only those on an API port count.
+fn serves_api_remotely(listener: &Listener, process: &Process) -> bool {
+    let is_dockerd = matches!(listener.owner, Owner::Process { pid, .. } if pid == process.pid);
+    let is_remote_tcp = listener.protocol == Protocol::Tcp && !listener.addr.is_loopback();
+    is_dockerd && is_remote_tcp && is_api_port(listener.port, process)
+}
+
+fn is_api_port(port: u16, process: &Process) -> bool {
+    matches!(port, 2375 | 2376)
+        || process
             .args
             .iter()
-            .any(|arg| arg.contains("tcp://") && arg.ends_with(&format!(":{}", one.port)))
-    };
-    own && one.protocol == Protocol::Tcp
-        && !one.addr.is_loopback()
-        && (matches!(one.port, 2375 | 2376) || named())
+            .any(|arg| arg.contains("tcp://") && arg.ends_with(&format!(":{port}")))
 }
 
 /// Whether the engine requires client certificates.
@@ -87,6 +89,7 @@ fn verifies_clients(host: &Host, process: &Process) -> Result<bool, Gap> {
     if let Some(on) = process.switched_on("tlsverify") {
         return Ok(on);
     }
+
     let file = host.daemon_json.get()?;
     let verifies = file
         .value

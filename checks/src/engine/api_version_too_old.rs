@@ -26,7 +26,7 @@ check! {
     /// `DOCKER_API_VERSION`, raise it.
     ///
     /// ## When it is wrong
-    /// Where the program reaches another engine than that of its node, or does not use the socket that is mounted.
+    /// If the program reaches another engine than that of its node, or does not use the socket that is mounted.
     ///
     /// Source: moby `daemon/config/config.go` (`defaultMinAPIVersion`); traefik#12253, portainer#12936, watchtower#2122.
     "engine/api-version-too-old": Warning, "a service uses an API version that the engine rejects";
@@ -38,12 +38,13 @@ check! {
 }
 
 /// An API version, such as 1.44.
-type Api = (u16, u16);
+type ApiVersion = (u16, u16);
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
     report_containers(host, &version.engine, ctx, out);
-    let Some(minimum) = api(&version.min_api) else {
+
+    let Some(minimum) = parse_api_version(&version.min_api) else {
         return Ok(());
     };
     let services = match ctx.snapshot.services.get() {
@@ -51,10 +52,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         Err(gap) if matches!(gap.why, GapReason::NotApplicable { .. }) => return Ok(()),
         Err(gap) => return Err(gap),
     };
+
     for service in services.iter().filter(|service| uses_engine(service)) {
-        if let Some((client, requests)) = rejected(service, minimum) {
+        if let Some((client, requests)) = find_rejected_client(service, minimum) {
             report(host, services, service, client, requests, out);
-        } else if let Some((major, minor)) = pinned(service).filter(|requests| *requests < minimum)
+        } else if let Some((major, minor)) =
+            pinned_api_version(service).filter(|requests| *requests < minimum)
         {
             let setting = format!("{} sets DOCKER_API_VERSION={major}.{minor}", service.name);
             let summary = format!(
@@ -86,6 +89,7 @@ fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mu
         let Some(cause) = known.find(|cause| cause.error.is(Kind::ApiTooOld)) else {
             continue;
         };
+
         let name = &client.name;
         let summary = format!(
             "the container {name} uses a version of the Docker API that is too old for engine {engine}"
@@ -102,12 +106,12 @@ fn report_containers(host: &Host, engine: &str, ctx: &CheckContext<'_>, out: &mu
     }
 }
 
-/// The version in the environment, with which Docker's client library does not negotiate.
-fn pinned(service: &Service) -> Option<Api> {
-    api(service.env.get("DOCKER_API_VERSION")?)
+/// Docker's client library does not negotiate if `DOCKER_API_VERSION` is set.
+fn pinned_api_version(service: &Service) -> Option<ApiVersion> {
+    parse_api_version(service.env.get("DOCKER_API_VERSION")?)
 }
 
-fn raise_version(host: &Host, service: &Service, (major, minor): Api) -> Remedy {
+fn raise_version(host: &Host, service: &Service, (major, minor): ApiVersion) -> Remedy {
     remedy!(
         "engine/raise-api-version",
         host,
@@ -122,18 +126,19 @@ fn report(
     services: &Sourced<Vec<Service>>,
     service: &Service,
     client: &ApiClient,
-    requests: Api,
+    requests: ApiVersion,
     out: &mut Findings<'_>,
 ) {
     let Ok(version) = host.version.get() else {
         return;
     };
-    let image = short(&service.image);
+    let image = strip_digest(&service.image);
     let summary = format!(
         "{} ({image}) requests API {}.{}, but engine {} accepts only {} and later",
         service.name, requests.0, requests.1, version.engine, version.min_api
     );
     let shown = format!("{}: image {image}, mounts docker.sock", service.name);
+
     let finding = out.report(service, summary, Evidence::value(services, shown));
     finding
         .with(Evidence::value(
@@ -144,14 +149,28 @@ fn report(
             ),
         ))
         .confidence(Confidence::Medium);
+    finding.remedy(
+        remedy!(
+            "engine/update-client-image",
+            Target::AnyManager,
+            service = service.name
+        )
+        .then([
+            update_image(host, service, client),
+            lower_minimum_api(host, requests).instead(),
+        ]),
+    );
+}
+
+fn lower_minimum_api(host: &Host, requests: ApiVersion) -> Step {
     let config = host.daemon_json_path();
     let file = host
         .daemon_json
         .get()
         .ok()
         .and_then(|file| file.value.as_ref());
-    let set = file.and_then(|file| Some(file.key("min-api-version")?.to_string()));
-    let lower = match &set {
+    let current = file.and_then(|file| Some(file.key("min-api-version")?.to_string()));
+    let lower = match &current {
         Some(value) => format!(
             "change \"min-api-version\" in {config} from {value} to \"{}.{}\"",
             requests.0, requests.1
@@ -161,6 +180,10 @@ fn report(
             requests.0, requests.1
         ),
     };
+    step!("engine/lower-minimum-api", host, lower)
+}
+
+fn update_image(host: &Host, service: &Service, client: &ApiClient) -> Step {
     let update = match client.negotiates.as_slice() {
         [] => format!("use {}", client.instead),
         versions => {
@@ -175,7 +198,7 @@ fn report(
     let commands = match client.negotiates.last() {
         Some(newest) if !repository.is_empty() => vec![format!(
             "docker service update --image {} {}",
-            shell_quote(&format!("{repository}:{}{newest}", prefix(service))),
+            shell_quote(&format!("{repository}:{}{newest}", tag_prefix(service))),
             shell_quote(&service.name)
         )],
         _ => vec![format!(
@@ -183,71 +206,72 @@ fn report(
             shell_quote(&service.name)
         )],
     };
-    finding.remedy(
-        remedy!(
-            "engine/update-client-image",
-            Target::AnyManager,
-            service = service.name
-        )
-        .then([
-            Step::manual(&host.name, Effect::RestartsTasks, update, commands),
-            step!("engine/lower-minimum-api", host, lower).instead(),
-        ]),
-    );
+    Step::manual(&host.name, Effect::RestartsTasks, update, commands)
 }
 
 /// Whether a service reaches the engine through its socket.
 fn uses_engine(service: &Service) -> bool {
-    service.mounts_engine_socket() && pinned(service).is_none_or(|fixed| fixed < (1, 44))
+    service.mounts_engine_socket()
+        && pinned_api_version(service).is_none_or(|fixed| fixed < (1, 44))
 }
 
 /// The client that a service runs and the API version that it requests, if that is below the minimum.
-fn rejected(service: &Service, minimum: Api) -> Option<(&'static ApiClient, Api)> {
-    let (repository, tag) = parts(&service.image)?;
+fn find_rejected_client(
+    service: &Service,
+    minimum: ApiVersion,
+) -> Option<(&'static ApiClient, ApiVersion)> {
+    let (repository, tag) = split_repository_and_tag(&service.image)?;
     let client = PROGRAMS
         .api_clients
         .iter()
         .find(|client| client.repository == repository)?;
-    let (version, precise) = tag_version(tag)?;
-    // `v3.6` may be any release of 3.6: only a release line that ended before the fix is certain.
-    let line = client
-        .negotiates
-        .iter()
-        .rev()
-        .find(|fixed| fixed.0 == version.0);
-    let fixed = line.is_some_and(|fixed| {
-        version >= *fixed || (!precise && (fixed.0, fixed.1) == (version.0, version.1))
-    }) || client
-        .negotiates
-        .last()
-        .is_some_and(|newest| version >= *newest)
-        || patched(client, version);
-    if fixed {
+    let tag = parse_tag(tag)?;
+    if may_negotiate(client, &tag) {
         return None;
     }
+
     let requests = client
         .requests
         .iter()
         .rev()
-        .find(|(since, _)| version >= *since)
+        .find(|(since, _)| tag.version >= *since)
         .map(|(_, api)| *api)?;
     (requests < minimum).then_some((client, requests))
 }
 
-/// Whether a version is a patch of a release line whose fix came as a patch: 2.33.5, while 2.34.0 lacks it.
-fn patched(client: &ApiClient, version: EngineVersion) -> bool {
-    client
-        .negotiates
+/// Whether an image with this tag may have the fix that makes it negotiate the API version.
+fn may_negotiate(client: &ApiClient, tag: &TagVersion) -> bool {
+    let version = tag.version;
+    let fixes = &client.negotiates;
+    if fixes.last().is_some_and(|newest| version >= *newest) {
+        return true;
+    }
+
+    if let Some(fix) = fixes.iter().rfind(|fix| fix.0 == version.0) {
+        // `v3.6` may be any release of 3.6, including the fixed one.
+        let may_be_fix = !tag.is_exact && is_same_minor(*fix, version);
+        if version >= *fix || may_be_fix {
+            return true;
+        }
+    }
+
+    // A fix may be backported: 2.33.5 has it, while 2.34.0 does not.
+    fixes
         .iter()
-        .any(|fixed| (fixed.0, fixed.1) == (version.0, version.1) && version >= *fixed)
+        .any(|fix| is_same_minor(*fix, version) && version >= *fix)
+}
+
+fn is_same_minor(left: EngineVersion, right: EngineVersion) -> bool {
+    left.0 == right.0 && left.1 == right.1
 }
 
 /// The repository of an image without its registry, and its tag.
-fn parts(image: &str) -> Option<(&str, &str)> {
+fn split_repository_and_tag(image: &str) -> Option<(&str, &str)> {
     let image = image.split('@').next()?;
     let (path, tag) = image
         .rsplit_once(':')
         .filter(|(_, tag)| !tag.contains('/'))?;
+
     let path = match path.split_once('/') {
         Some((registry, rest)) if registry.contains(['.', ':']) || registry == "localhost" => rest,
         _ => path,
@@ -261,35 +285,46 @@ fn parts(image: &str) -> Option<(&str, &str)> {
     Some((path, tag))
 }
 
-/// The version in a tag such as `v3.3.6`, `2.19.4-alpine` or `24-cli`, and whether it has all three numbers.
-fn tag_version(tag: &str) -> Option<(EngineVersion, bool)> {
+struct TagVersion {
+    version: EngineVersion,
+    /// Whether the tag has all three numbers.
+    is_exact: bool,
+}
+
+/// Parses a tag such as `v3.3.6`, `2.19.4-alpine` or `24-cli`.
+fn parse_tag(tag: &str) -> Option<TagVersion> {
     let digits = tag.strip_prefix('v').unwrap_or(tag);
     let digits = digits.split('-').next()?;
     let numbers: Vec<u16> = digits
         .split('.')
         .map(|part| part.parse().ok())
         .collect::<Option<_>>()?;
-    match numbers.as_slice() {
-        [major, minor, patch] => Some((EngineVersion(*major, *minor, *patch), true)),
-        [major, minor] => Some((EngineVersion(*major, *minor, 0), false)),
+
+    let version = match numbers[..] {
+        [major, minor, patch] => EngineVersion(major, minor, patch),
+        [major, minor] => EngineVersion(major, minor, 0),
         // `3` may be any release of 3, unless a later major version exists.
-        [major] if *major >= 17 => Some((EngineVersion(*major, 0, 0), false)),
-        _ => None,
-    }
+        [major] if major >= 17 => EngineVersion(major, 0, 0),
+        _ => return None,
+    };
+    Some(TagVersion {
+        version,
+        is_exact: numbers.len() == 3,
+    })
 }
 
-fn prefix(service: &Service) -> &'static str {
-    match parts(&service.image) {
+fn tag_prefix(service: &Service) -> &'static str {
+    match split_repository_and_tag(&service.image) {
         Some((_, tag)) if tag.starts_with('v') => "v",
         _ => "",
     }
 }
 
-fn short(image: &str) -> &str {
+fn strip_digest(image: &str) -> &str {
     image.split('@').next().unwrap_or(image)
 }
 
-fn api(text: &str) -> Option<Api> {
+fn parse_api_version(text: &str) -> Option<ApiVersion> {
     let (major, minor) = text.trim().split_once('.')?;
     Some((major.parse().ok()?, minor.parse().ok()?))
 }
@@ -298,12 +333,12 @@ fn api(text: &str) -> Option<Api> {
 mod tests {
     use super::*;
 
-    fn judged(image: &str, minimum: Api) -> Option<Api> {
+    fn judged(image: &str, minimum: ApiVersion) -> Option<ApiVersion> {
         let service = Service {
             image: image.into(),
             ..Service::default()
         };
-        rejected(&service, minimum).map(|(_, requests)| requests)
+        find_rejected_client(&service, minimum).map(|(_, requests)| requests)
     }
 
     #[test]

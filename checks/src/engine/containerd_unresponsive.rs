@@ -1,13 +1,17 @@
 use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
-use swarm_catalogue::{Kind, shows};
+use swarm_catalogue::{ErrorMatch, Kind, shows};
+use swarm_facts::engine::{EngineProcess, Process};
+use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Log, Program};
-use swarm_facts::{GapReason, Host, SignedDuration};
+use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
 use swarm_model::KnownRemedy as _;
 use swarm_model::freshness;
-use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Subject,
+};
 
-/// The age up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
+/// An engine cannot reach its containerd for a moment while starting it, so only recent log lines count.
 const MAX_LINE_AGE: SignedDuration = freshness::PERIODIC;
 
 check! {
@@ -39,11 +43,12 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let Some(dockerd) = engine.running() else {
         return Ok(());
     };
-    let Some(found) = &engine.containerd else {
+    let Some(containerds) = &engine.containerd else {
         return Err(engine.not_asked("the bundle has no data about containerd"));
     };
+
     let subject = Subject::Node(host.name.clone());
-    if let Some(stopped) = found
+    if let Some(stopped) = containerds
         .iter()
         .find(|process| matches!(process.state, 'T' | 't'))
     {
@@ -57,28 +62,36 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         if let Err(gap) = host.info.get() {
             finding.with(Evidence::gap(&gap));
         }
-        if found.len() > 1 {
+        if containerds.len() > 1 {
             finding.confidence(Confidence::Medium);
         }
         finding.remedy(remedy!("engine/resume-containerd", host, pid));
         return Ok(());
     }
-    if !found.is_empty() {
+
+    if !containerds.is_empty() {
         return Ok(());
     }
-    // The containerd may be invisible from here; then only the log shows whether the engine reaches it.
+    check_missing_containerd(host, engine, dockerd, ctx, out)
+}
+
+/// containerd may run where we cannot see it, so a missing process needs a second sign that dockerd cannot reach it.
+fn check_missing_containerd(
+    host: &Host,
+    engine: &Sourced<EngineProcess>,
+    dockerd: &Process,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
-    let unreachable = |message: &str| shows(Kind::ContainerdUnreached, message);
-    let recent = |line: &&Line| {
-        line.at
-            .is_some_and(|at| ctx.snapshot.taken.duration_since(at) < MAX_LINE_AGE)
-    };
-    let line = swarm_facts::join_progress::since_start(log)
+    let subject = Subject::Node(host.name.clone());
+    let no_process = Evidence::absent(engine, "no process containerd");
+    let connection_error = since_start(log)
         .iter()
-        .rev()
-        .filter(recent)
-        .find(|line| unreachable(&line.message) || unreachable(line.error()));
-    if let Some(exit) = containerd_exit(log).filter(|exit| line.is_some() || recent(exit))
+        .rfind(|line| is_recent(line, ctx) && is_connection_error(line));
+
+    if let Some(exit) = containerd_exit(log)
+        && (connection_error.is_some() || is_recent(exit, ctx))
         && let Some(cause) = containerd_cause(&log.lines, exit, host, ctx)
     {
         let summary = format!(
@@ -86,36 +99,28 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             dockerd.pid,
             cause.cause()
         );
-        out.report(
-            subject,
-            summary,
-            Evidence::absent(engine, "no process containerd"),
-        )
-        .with(Evidence::log(log, exit))
-        .known_error(&cause)
-        .remedy(
-            remedy!(
-                "shared/with-engine-restart",
-                host,
-                title = cause.filled(&cause.row.title)
-            )
-            .then([cause.step_on(&host.name), Step::restart_engine(&host.name)]),
-        );
+        out.report(subject, summary, no_process)
+            .with(Evidence::log(log, exit))
+            .known_error(&cause)
+            .remedy(fix_and_restart(host, &cause));
         return Ok(());
     }
-    // dockerd logs no error while it waits for a containerd that was stopped in order.
-    let logged = line
+
+    // dockerd logs no error while it waits for a containerd that was stopped cleanly.
+    let logged = connection_error
         .or_else(|| stop_by_systemd(log))
         .map(|line| Evidence::log(log, line));
-    let hangs = host
+    let timeout = host
         .info
         .get()
         .err()
         .filter(|gap| matches!(gap.why, GapReason::TimedOut { .. }));
-    let is_confirmed = hangs.is_some() && logged.is_some();
-    if logged.is_none() && (hangs.is_none() || dockerd.flag("containerd").is_none()) {
+    let is_confirmed = timeout.is_some() && logged.is_some();
+    let waits_for_external_containerd = timeout.is_some() && dockerd.flag("containerd").is_some();
+    if logged.is_none() && !waits_for_external_containerd {
         return Ok(());
     }
+
     let summary = format!(
         "dockerd (pid {}) cannot start containers because containerd is not running",
         dockerd.pid
@@ -124,23 +129,38 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         node: host.into(),
         unit: "containerd".to_owned(),
     };
-    out.report(
-        subject,
-        summary,
-        Evidence::absent(engine, "no process containerd"),
-    )
-    .with_all(logged)
-    .with_all(hangs.as_ref().map(Evidence::gap))
-    .confidence(if is_confirmed {
-        Confidence::High
-    } else {
-        Confidence::Medium
-    })
-    .remedy(remedy!("engine/start-containerd", host).then([start]));
+    out.report(subject, summary, no_process)
+        .with_all(logged)
+        .with_all(timeout.as_ref().map(Evidence::gap))
+        .confidence(if is_confirmed {
+            Confidence::High
+        } else {
+            Confidence::Medium
+        })
+        .remedy(remedy!("engine/start-containerd", host).then([start]));
     Ok(())
 }
 
-/// The line with which systemd stopped containerd, if dockerd has gone on since.
+fn is_recent(line: &Line, ctx: &CheckContext<'_>) -> bool {
+    line.at
+        .is_some_and(|at| ctx.snapshot.taken.duration_since(at) < MAX_LINE_AGE)
+}
+
+fn is_connection_error(line: &Line) -> bool {
+    shows(Kind::ContainerdUnreached, &line.message)
+        || shows(Kind::ContainerdUnreached, line.error())
+}
+
+fn fix_and_restart(host: &Host, cause: &ErrorMatch) -> Remedy {
+    remedy!(
+        "shared/with-engine-restart",
+        host,
+        title = cause.filled(&cause.row.title)
+    )
+    .then([cause.step_on(&host.name), Step::restart_engine(&host.name)])
+}
+
+/// Finds the line in which systemd stopped containerd, unless dockerd was restarted since.
 fn stop_by_systemd(log: &Log) -> Option<&Line> {
     let mut since_ready = log
         .lines

@@ -1,17 +1,17 @@
 use super::exit_cause::exit_cause;
-use super::exit_reason::{exit_reason, is_oom_kill, is_panic};
-use super::panic::{frames, package};
+use super::exit_reason::{exit_reason, is_oom_kill, is_panic, time_between};
+use super::panic::{panicking_package, stack_frames};
 use crate::host::out_of_memory::raise_unit_limit;
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{Kind, shows};
-use swarm_facts::log::{Line, Program};
-use swarm_facts::{Host, SignedDuration};
+use swarm_catalogue::{ErrorMatch, Kind, shows};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Gap, Host, SignedDuration, Timestamp};
 use swarm_model::KnownRemedy as _;
 use swarm_model::engine::copied_log::is_copy;
 use swarm_model::engine::regressions::fixed_panic;
 use swarm_model::freshness;
 use swarm_model::members::state_files::is_exhaustion;
-use swarm_model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy};
 
 check! {
     /// dockerd crashed or was killed, and was started again.
@@ -40,98 +40,135 @@ check! {
 /// The time within which systemd logs the end of a process that crashed.
 const MAX_EXIT_LINE_DELAY: SignedDuration = SignedDuration::from_secs(30);
 
+enum Cause {
+    /// The kernel killed dockerd at the memory limit of its unit. The remedy raises that limit.
+    UnitMemoryLimit(Box<Remedy>),
+    OutOfMemory,
+    /// dockerd exited because it ran out of some resource.
+    Exhaustion(Box<ErrorMatch>),
+    Panic,
+}
+
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    // While it is down, `engine/unreachable` reports why.
-    match host.engine.get() {
-        Ok(engine) if engine.running().is_none() => return Ok(()),
-        Err(gap) if !is_copy(host, &gap) => return Err(gap),
-        Err(_) if exit_reason(log).is_some() => return Ok(()),
-        _ => {}
+    // While dockerd is down, `engine/unreachable` reports why.
+    if is_down(host, log)? {
+        return Ok(());
     }
+
     let now = log.now(ctx.snapshot.taken);
-    let recent = |line: &&Line| {
-        line.at
-            .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE)
-    };
-    // Only what the service manager saw to end unexpectedly counts: whoever stops and starts an engine by hand knows it.
-    let is_unexpected = |line: &&Line| {
-        line.program == Program::Systemd && shows(Kind::UnexpectedExit, &line.message)
-    };
     let exits: Vec<&Line> = log
         .lines
         .iter()
-        .filter(recent)
-        .filter(is_unexpected)
+        .filter(|line| is_recent_crash(line, now))
         .collect();
     let Some(last) = exits.last() else {
         return Ok(());
     };
-    let beside = |line: &&Line| {
-        line.at
-            .zip(last.at)
-            .is_some_and(|(one, other)| one.duration_since(other).abs() <= MAX_EXIT_LINE_DELAY)
+    let nearby: Vec<&Line> = log
+        .lines
+        .iter()
+        .filter(|line| is_near(line, last))
+        .collect();
+    let Some(reason) = nearby
+        .iter()
+        .rfind(|line| is_oom_kill(line) || is_panic(line) || is_exhaustion(line))
+    else {
+        return Ok(());
     };
-    let is_reason = |line: &&Line| is_oom_kill(line) || is_panic(line) || is_exhaustion(line);
-    let reason = log.lines.iter().rev().filter(beside).find(is_reason);
-    let Some(reason) = reason else { return Ok(()) };
-    let oom = is_oom_kill(reason);
-    let exhausted = if is_exhaustion(reason) {
+
+    let exhaustion = if is_exhaustion(reason) {
         exit_cause(reason.program, &reason.message, host, ctx)
     } else {
         None
     };
-    let at = log
-        .date_of(last)
-        .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())
-        .unwrap_or_default();
-    let times = swarm_model::phrase::times(exits.len());
-    let version = EngineVersion::of_log(log);
-    let package = package(&log.lines, reason);
-    let at_limit = log
-        .lines
-        .iter()
-        .filter(beside)
-        .find_map(|line| raise_unit_limit(line, host));
-    let summary = if at_limit.is_some() {
-        format!(
-            "dockerd was restarted after the kernel killed it at its memory limit ({times}{at})"
-        )
-    } else if oom {
-        format!(
-            "dockerd was restarted after the kernel killed it because memory was exhausted ({times}{at})"
-        )
-    } else if let Some(cause) = &exhausted {
-        format!(
-            "dockerd exited and was restarted ({times}{at}) because {}",
-            cause.cause()
-        )
+    let cause = if let Some(remedy) = nearby.iter().find_map(|line| raise_unit_limit(line, host)) {
+        Cause::UnitMemoryLimit(Box::new(remedy))
+    } else if is_oom_kill(reason) {
+        Cause::OutOfMemory
+    } else if let Some(error) = &exhaustion {
+        Cause::Exhaustion(Box::new(error.clone()))
     } else {
-        let place = package
-            .map(|package| format!(" in {package}"))
-            .unwrap_or_default();
-        format!("dockerd was restarted after it crashed{place} ({times}{at})")
+        Cause::Panic
     };
+
+    let summary = summarize(&cause, &exits, reason, log);
     let finding = out.report(host, summary, Evidence::log(log, reason));
     finding
         .with(Evidence::log(log, last))
         .confidence(Confidence::Medium)
-        .known_error(&exhausted);
-    if oom {
+        .known_error(&exhaustion);
+    if is_oom_kill(reason) {
         finding.rests_on(Condition::Resources);
     }
-    finding.remedy(if let Some(remedy) = at_limit {
-        remedy
-    } else if oom {
-        remedy!("engine/free-memory", host)
-    } else if let Some(cause) = &exhausted {
-        let step = cause.step_on(&host.name);
-        remedy!("engine/find-exhaustion", host).then([step])
-    } else if let Some((row, fixed_in)) = fixed_panic(&frames(&log.lines, reason), version.as_ref())
-    {
-        remedy!("engine/upgrade-to-fix", host, fixed_in, source = row.source)
-    } else {
-        remedy!("engine/upgrade-to-newest", host)
-    });
+    finding.remedy(choose_remedy(cause, reason, log, host));
     Ok(())
+}
+
+fn is_down(host: &Host, log: &Log) -> Result<bool, Gap> {
+    match host.engine.get() {
+        Ok(engine) => Ok(engine.running().is_none()),
+        // A copied log comes without a process list, so the end of the log decides.
+        Err(gap) if is_copy(host, &gap) => Ok(exit_reason(log).is_some()),
+        Err(gap) => Err(gap),
+    }
+}
+
+/// Only exits that systemd calls unexpected count, because an operator already knows about a manual restart.
+fn is_recent_crash(line: &Line, now: Timestamp) -> bool {
+    let is_recent = line
+        .at
+        .is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE);
+    is_recent && line.program == Program::Systemd && shows(Kind::UnexpectedExit, &line.message)
+}
+
+fn is_near(line: &Line, exit: &Line) -> bool {
+    time_between(line, exit).is_some_and(|delay| delay <= MAX_EXIT_LINE_DELAY)
+}
+
+fn summarize(cause: &Cause, exits: &[&Line], reason: &Line, log: &Log) -> String {
+    let times = swarm_model::phrase::times(exits.len());
+    let last_at = exits
+        .last()
+        .and_then(|last| log.date_of(last))
+        .map(|date| date.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())
+        .unwrap_or_default();
+
+    match cause {
+        Cause::UnitMemoryLimit(_) => format!(
+            "dockerd was restarted after the kernel killed it at its memory limit ({times}{last_at})"
+        ),
+        Cause::OutOfMemory => format!(
+            "dockerd was restarted after the kernel killed it because memory was exhausted ({times}{last_at})"
+        ),
+        Cause::Exhaustion(error) => format!(
+            "dockerd exited and was restarted ({times}{last_at}) because {}",
+            error.cause()
+        ),
+        Cause::Panic => {
+            let place = panicking_package(&log.lines, reason)
+                .map(|package| format!(" in {package}"))
+                .unwrap_or_default();
+            format!("dockerd was restarted after it crashed{place} ({times}{last_at})")
+        }
+    }
+}
+
+fn choose_remedy(cause: Cause, reason: &Line, log: &Log, host: &Host) -> Remedy {
+    match cause {
+        Cause::UnitMemoryLimit(remedy) => *remedy,
+        Cause::OutOfMemory => remedy!("engine/free-memory", host),
+        Cause::Exhaustion(error) => {
+            remedy!("engine/find-exhaustion", host).then([error.step_on(&host.name)])
+        }
+        Cause::Panic => {
+            let version = EngineVersion::of_log(log);
+            match fixed_panic(&stack_frames(&log.lines, reason), version.as_ref()) {
+                Some((row, fixed_in)) => {
+                    remedy!("engine/upgrade-to-fix", host, fixed_in, source = row.source)
+                }
+                None => remedy!("engine/upgrade-to-newest", host),
+            }
+        }
+    }
 }

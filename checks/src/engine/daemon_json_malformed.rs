@@ -26,9 +26,9 @@ check! {
 }
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let seen = match host.daemon_json.get() {
-        Ok(seen) => seen,
-        // A directory, a device, a loop of links: dockerd cannot read it either.
+    let daemon_json = match host.daemon_json.get() {
+        Ok(daemon_json) => daemon_json,
+        // The path is a directory, a device or a symlink loop, so dockerd cannot read it either.
         Err(gap) if matches!(gap.why, GapReason::Malformed { .. }) => {
             let summary = format!("dockerd cannot read {}: {}", gap.source.origin, gap.why);
             out.report(host, summary, Evidence::gap(&gap))
@@ -37,22 +37,25 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         }
         Err(gap) => return Err(gap),
     };
-    let Some(file) = &seen.value else {
+    let Some(file) = &daemon_json.value else {
         return Ok(());
     };
     let Err(fault) = &file.parsed else {
         return Ok(());
     };
+
     // Engines before 23.0 ignore text after the object, and this one is running.
     if host.engine.get().is_ok_and(|engine| engine.accepted(file)) {
         return Ok(());
     }
+
     let place = match fault.column {
         0 => format!("line {}", fault.line),
         column => format!("line {}, column {column}", fault.line),
     };
     let summary = format!("{} is not valid JSON at {place}: {}", file.path, fault.what);
     let line = file.text.line(fault.line).unwrap_or_default();
+
     let mut steps = vec![repair(host, file, &place)];
     if host
         .engine
@@ -61,7 +64,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         steps.push(Step::start_engine(&host.name));
     }
-    out.report(host, summary, Evidence::line(seen, fault.line, line))
+    out.report(host, summary, Evidence::line(daemon_json, fault.line, line))
         .remedy(remedy!("engine/correct-json-syntax", host).then(steps));
     Ok(())
 }

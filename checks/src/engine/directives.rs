@@ -9,7 +9,7 @@ use swarm_catalogue::engine_version::EngineVersion;
 
 #[derive(Deserialize)]
 pub(super) struct Directives {
-    /// The newest release that they were compared with.
+    /// The newest engine release that the table was compared with.
     pub(super) newest: EngineVersion,
     keys: BTreeMap<String, Directive>,
 }
@@ -21,18 +21,16 @@ pub(super) static DIRECTIVES: LazyLock<Directives> =
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Directive {
-    /// The equivalent flag, where it has another name.
+    /// The name of the equivalent flag, if it differs from the key.
     pub(super) flag: Option<String>,
-    /// The type of its value.
     pub(super) kind: ValueType,
-    /// The first release with it.
+    /// The first release that has the option.
     pub(super) since: Option<EngineVersion>,
-    /// The first major version without it.
+    /// The first major version that no longer has the option.
     pub(super) until: Option<u16>,
 }
 
 impl Directive {
-    /// Whether every version has it.
     pub(super) fn is_in_every_version(&self) -> bool {
         self.since.is_none() && self.until.is_none()
     }
@@ -70,23 +68,22 @@ pub(super) enum ValueType {
     Any,
 }
 
-/// Whether the value of a key is an object; any other object is a group of keys.
-fn is_whole(key: &str) -> bool {
-    directive(key).is_some_and(|it| {
+/// Whether the option's value is an object. dockerd treats any other object as a group of options.
+fn takes_object(key: &str) -> bool {
+    directive(key).is_some_and(|option| {
         matches!(
-            it.kind,
+            option.kind,
             ValueType::Object | ValueType::TextMap | ValueType::Switches
         )
     })
 }
 
-/// The option with this key.
 pub(super) fn directive(key: &str) -> Option<&'static Directive> {
     DIRECTIVES.keys.get(key)
 }
 
 /// Whether dockerd accepts a key: an option, or the name of a flag, which it then ignores.
-pub fn known(key: &str) -> bool {
+pub fn is_daemon_option(key: &str) -> bool {
     directive(key).is_some()
         || DIRECTIVES
             .keys
@@ -95,22 +92,28 @@ pub fn known(key: &str) -> bool {
 }
 
 /// The closest option, if it differs by at most two letters.
-pub(super) fn closest(key: &str) -> Option<&'static str> {
-    let near = |option: &str| distance(&key.replace('_', "-").to_ascii_lowercase(), option);
-    let best = DIRECTIVES.keys.keys().min_by_key(|option| near(option))?;
-    (near(best) <= 2 && key.len() > 3).then_some(best)
+pub(super) fn closest_option(key: &str) -> Option<&'static str> {
+    let distance_to = |option: &str| distance(&key.replace('_', "-").to_ascii_lowercase(), option);
+    let best = DIRECTIVES
+        .keys
+        .keys()
+        .min_by_key(|option| distance_to(option))?;
+    (distance_to(best) <= 2 && key.len() > 3).then_some(best)
 }
 
 /// How many options are equally close to a key.
-pub(super) fn equally_close(key: &str) -> usize {
+pub(super) fn count_closest_options(key: &str) -> usize {
     let key = key.replace('_', "-").to_ascii_lowercase();
-    let far: Vec<_> = DIRECTIVES
+    let distances: Vec<_> = DIRECTIVES
         .keys
         .keys()
         .map(|option| distance(&key, option))
         .collect();
-    let least = far.iter().min().copied();
-    far.into_iter().filter(|far| Some(*far) == least).count()
+    let least = distances.iter().min();
+    distances
+        .iter()
+        .filter(|distance| Some(*distance) == least)
+        .count()
 }
 
 /// The keys with their values, without groups, as dockerd reads them.
@@ -118,7 +121,7 @@ pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Val
     let mut keys = Vec::new();
     for (key, value) in map {
         match value {
-            Value::Object(group) if !is_whole(key) && !is_misspelt(key, group) => {
+            Value::Object(group) if !takes_object(key) && !is_misspelt(key, group) => {
                 keys.extend(group.iter().map(|(key, value)| (key.as_str(), value)));
             }
             _ => keys.push((key.as_str(), value)),
@@ -127,91 +130,110 @@ pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Val
     keys
 }
 
-/// Whether dockerd takes an option with a wrong name for a group. It then rejects the keys in it, which are right.
+/// dockerd treats a misspelt option such as `log-opt` as a group and blames the keys inside, although the outer key is wrong.
 fn is_misspelt(key: &str, group: &serde_json::Map<String, Value>) -> bool {
-    !known(key) && closest(key).is_some_and(is_whole) && !group.keys().all(|key| known(key))
+    !is_daemon_option(key)
+        && closest_option(key).is_some_and(takes_object)
+        && !group.keys().all(|key| is_daemon_option(key))
 }
 
 impl ValueType {
-    /// The corrections of a value of the wrong type, each with its pointer below the key; none where several are possible.
+    /// Corrects a value of the wrong type, if only one correction is possible.
+    /// Each new value comes with its JSON pointer relative to the key.
     pub(super) fn corrected(self, value: &Value) -> Vec<(String, Value)> {
-        let below = |map: &serde_json::Map<String, Value>,
-                     fits: fn(&Value) -> bool,
-                     correct: fn(&Value) -> Option<Value>| {
-            let wrong = map
-                .iter()
-                .filter(|(_, value)| !fits(value) && !value.is_null());
-            let one = |(key, value): (&String, &Value)| {
-                Some((
-                    format!("/{}", key.replace('~', "~0").replace('/', "~1")),
-                    correct(value)?,
-                ))
-            };
-            wrong
-                .map(one)
-                .collect::<Option<Vec<_>>>()
-                .unwrap_or_default()
-        };
-        let switch: fn(&Value) -> Option<Value> = |value| match value.as_str()? {
-            "true" => Some(true.into()),
-            "false" => Some(false.into()),
+        let replacement = match (self, value) {
+            (Self::TextMap, Value::Object(map)) => {
+                return correct_entries(map, Value::is_string, quote_scalar);
+            }
+            (Self::Switches, Value::Object(map)) => {
+                return correct_entries(map, Value::is_boolean, unquote_boolean);
+            }
+            (Self::Switch, value) => unquote_boolean(value),
+            (Self::Number, Value::String(digits)) => digits.parse::<i64>().ok().map(Value::from),
+            (Self::Texts, Value::String(text)) => Some(vec![text.as_str()].into()),
             _ => None,
         };
-        let text: fn(&Value) -> Option<Value> =
-            |value| (value.is_number() || value.is_boolean()).then(|| value.to_string().into());
-        let whole = |value: Option<Value>| {
-            value
-                .map(|value| (String::new(), value))
-                .into_iter()
-                .collect()
-        };
-        match (self, value) {
-            (Self::Switch, value) => whole(switch(value)),
-            (Self::Number, Value::String(digits)) => {
-                whole(digits.parse::<i64>().ok().map(Value::from))
-            }
-            (Self::Texts, Value::String(one)) => whole(Some(vec![one.as_str()].into())),
-            (Self::TextMap, Value::Object(map)) => below(map, Value::is_string, text),
-            (Self::Switches, Value::Object(map)) => below(map, Value::is_boolean, switch),
-            _ => Vec::new(),
+        match replacement {
+            Some(value) => vec![(String::new(), value)],
+            None => Vec::new(),
         }
     }
 
-    /// The expected type, if the value has another one.
+    /// Describes the expected type, if the value has another one.
     pub(super) fn rejects(self, value: &Value) -> Option<&'static str> {
-        let texts = |value: &Value| {
-            value
-                .as_array()
-                .is_some_and(|list| list.iter().all(|v| v.is_string() || v.is_null()))
-        };
-        let map = |value: &Value, fits: fn(&Value) -> bool| {
-            value
-                .as_object()
-                .is_some_and(|map| map.values().all(|value| fits(value) || value.is_null()))
-        };
+        if value.is_null() {
+            return None;
+        }
+
         let (fits, wanted) = match self {
-            _ if value.is_null() => (true, ""),
             Self::Switch => (value.is_boolean(), "true or false without quotes"),
             Self::Number => (
                 value.is_i64() || value.is_u64(),
                 "a whole number without quotes",
             ),
             Self::Text => (value.is_string(), "a string"),
-            Self::Texts => (texts(value), "a list of strings"),
+            Self::Texts => (is_string_list(value), "a list of strings"),
             Self::TextMap => (
-                map(value, Value::is_string),
+                is_object_of(value, Value::is_string),
                 "an object whose values are strings",
             ),
             Self::Switches => (
-                map(value, Value::is_boolean),
+                is_object_of(value, Value::is_boolean),
                 "an object whose values are true or false",
             ),
             Self::Object => (value.is_object(), "an object"),
             Self::Objects => (value.is_array(), "a list of objects"),
-            Self::Any => (true, ""),
+            Self::Any => return None,
         };
         (!fits).then_some(wanted)
     }
+}
+
+fn is_string_list(value: &Value) -> bool {
+    value
+        .as_array()
+        .is_some_and(|list| list.iter().all(|item| item.is_string() || item.is_null()))
+}
+
+fn is_object_of(value: &Value, fits: fn(&Value) -> bool) -> bool {
+    value
+        .as_object()
+        .is_some_and(|map| map.values().all(|value| fits(value) || value.is_null()))
+}
+
+/// Corrects every entry that does not fit. Returns nothing if one of them cannot be corrected.
+fn correct_entries(
+    map: &serde_json::Map<String, Value>,
+    fits: fn(&Value) -> bool,
+    correct: fn(&Value) -> Option<Value>,
+) -> Vec<(String, Value)> {
+    let mut corrections = Vec::new();
+    for (key, value) in map {
+        if fits(value) || value.is_null() {
+            continue;
+        }
+        let Some(corrected) = correct(value) else {
+            return Vec::new();
+        };
+        corrections.push((json_pointer(key), corrected));
+    }
+    corrections
+}
+
+fn unquote_boolean(value: &Value) -> Option<Value> {
+    match value.as_str()? {
+        "true" => Some(true.into()),
+        "false" => Some(false.into()),
+        _ => None,
+    }
+}
+
+fn quote_scalar(value: &Value) -> Option<Value> {
+    (value.is_number() || value.is_boolean()).then(|| value.to_string().into())
+}
+
+pub(super) fn json_pointer(key: &str) -> String {
+    format!("/{}", key.replace('~', "~0").replace('/', "~1"))
 }
 
 /// The edit distance of two words, in bytes.
@@ -235,9 +257,15 @@ mod tests {
             (3, 0, 1)
         );
         assert_eq!(distance("live-restore", "liverestore"), 1);
-        assert_eq!(closest("insecure-registrys"), Some("insecure-registries"));
-        assert_eq!(closest("live_restore"), Some("live-restore"));
-        assert_eq!((closest("something-else"), closest("foo")), (None, None));
+        assert_eq!(
+            closest_option("insecure-registrys"),
+            Some("insecure-registries")
+        );
+        assert_eq!(closest_option("live_restore"), Some("live-restore"));
+        assert_eq!(
+            (closest_option("something-else"), closest_option("foo")),
+            (None, None)
+        );
     }
 
     #[test]

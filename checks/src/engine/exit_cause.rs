@@ -1,6 +1,6 @@
 //! Why dockerd or its containerd exits at startup, by the last log lines.
 
-use super::panic::{is_of_database, package};
+use super::panic::{is_database_panic, panicking_package};
 use swarm_catalogue::{ErrorMatch, ErrorSource, Kind};
 use swarm_facts::Host;
 use swarm_facts::log::{Line, Program};
@@ -13,14 +13,14 @@ pub(super) fn exit_cause(
     host: &Host,
     ctx: &CheckContext<'_>,
 ) -> Option<ErrorMatch> {
-    let place = if program == Program::Containerd {
+    let source = if program == Program::Containerd {
         ErrorSource::ContainerdExit
     } else {
         ErrorSource::EngineExit
     };
     ctx.errors
-        .find(place, messages)
-        .map(|found| on_host(found, host))
+        .find(source, messages)
+        .map(|found| fill_in_host_details(found, host))
 }
 
 /// The cause for which containerd exited with this line, by its message or by the stack trace after it.
@@ -30,18 +30,26 @@ pub(super) fn containerd_cause(
     host: &Host,
     ctx: &CheckContext<'_>,
 ) -> Option<ErrorMatch> {
-    exit_cause(Program::Containerd, &exit.message, host, ctx).or_else(|| {
-        let of_database =
-            exit.message.starts_with("panic: ") && is_of_database(exit, package(lines, exit));
-        let row = ErrorSource::ContainerdExit
-            .rows()
-            .iter()
-            .find(|row| row.kind == Some(Kind::DamagedDatabase))?;
-        of_database.then(|| on_host(ErrorMatch::of(row, &exit.message), host))
-    })
+    if let Some(cause) = exit_cause(Program::Containerd, &exit.message, host, ctx) {
+        return Some(cause);
+    }
+
+    let is_database_damaged = exit.message.starts_with("panic: ")
+        && is_database_panic(exit, panicking_package(lines, exit));
+    if !is_database_damaged {
+        return None;
+    }
+    let row = ErrorSource::ContainerdExit
+        .rows()
+        .iter()
+        .find(|row| row.kind == Some(Kind::DamagedDatabase))?;
+    Some(fill_in_host_details(
+        ErrorMatch::of(row, &exit.message),
+        host,
+    ))
 }
 
-fn on_host(found: ErrorMatch, host: &Host) -> ErrorMatch {
+fn fill_in_host_details(found: ErrorMatch, host: &Host) -> ErrorMatch {
     let unit = Some(host.engine_service().name).filter(|name| !name.is_empty());
     found
         .with("unit", unit.as_deref().unwrap_or("docker"))

@@ -1,25 +1,24 @@
-//! How a dockerd that does not run ended, from the log of the engine, of systemd and of the kernel.
+//! Finds out why dockerd is not running, from the logs of the engine, systemd and the kernel.
 
 use swarm_catalogue::{Kind, shows};
-use swarm_facts::Host;
 use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_facts::{Host, SignedDuration};
 use swarm_model::members::state_files::is_exhaustion;
 
 /// How dockerd ended.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum ExitReason<'a> {
-    /// It exited with an error message.
+    /// dockerd exited with an error message.
     Failed(&'a Line),
-    /// It crashed with a Go panic.
+    /// dockerd crashed with a Go panic.
     Panicked(&'a Line),
-    /// It received a signal to stop.
+    /// dockerd received a stop signal.
     Stopped(&'a Line),
     /// The kernel killed it because memory was exhausted.
     OutOfMemory(&'a Line),
 }
 
 impl<'a> ExitReason<'a> {
-    /// The log line that shows it.
     pub(super) fn line(self) -> &'a Line {
         match self {
             Self::Failed(line)
@@ -37,151 +36,160 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
             Program::Engine if is_panic(line) => return Some(ExitReason::Panicked(line)),
             Program::Engine if is_exit_message(line) => return Some(ExitReason::Failed(line)),
             Program::Engine if line.is_stop_signal() => {
-                return Some(match start_timeout(log, line) {
-                    Some(timeout) => ExitReason::Failed(timeout),
-                    None => refused_start(log, line)
-                        .map_or(ExitReason::Stopped(line), ExitReason::Failed),
-                });
+                let failure =
+                    find_start_timeout(log, line).or_else(|| find_refused_start(log, line));
+                return Some(failure.map_or(ExitReason::Stopped(line), ExitReason::Failed));
             }
             Program::Engine if line.is_engine_ready() || line.is_engine_start() => break,
             Program::Systemd if shows(Kind::UnitRefused, &line.message) => {
                 return Some(ExitReason::Failed(line));
             }
             Program::Systemd if shows(Kind::DependencyFailed, &line.message) => {
-                return Some(ExitReason::Failed(failed_unit(log, line).unwrap_or(line)));
+                return Some(ExitReason::Failed(
+                    find_failed_unit(log, line).unwrap_or(line),
+                ));
             }
             Program::Kernel if is_oom_kill(line) => return Some(ExitReason::OutOfMemory(line)),
             _ => {}
         }
     }
-    last_words(log)
-        .or_else(|| killed(log))
+
+    find_startup_error(log)
+        .or_else(|| find_kill(log))
         .map(ExitReason::Failed)
 }
 
-/// What dockerd wrote last during a start that it did not complete: it prints the error with which it exits without a level.
-fn last_words(log: &Log) -> Option<&Line> {
-    let mut lines = log
-        .lines
+fn engine_lines_newest_first(log: &Log) -> impl Iterator<Item = &Line> {
+    log.lines
         .iter()
         .rev()
-        .filter(|line| line.program == Program::Engine);
-    let last = lines
-        .clone()
-        .take_while(|line| line.level == Level::Unknown)
-        .last()?;
-    lines
-        .find(|line| line.is_engine_ready() || line.is_engine_start())?
-        .is_engine_start()
-        .then_some(last)
+        .filter(|line| line.program == Program::Engine)
 }
 
-/// What a later process of dockerd wrote without a level: it exited before it logged its start.
-fn refused_start<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
-    let lines = log
-        .lines
-        .iter()
-        .rev()
-        .filter(|line| line.program == Program::Engine);
-    let is_later = |line: &Line| {
-        line.pid
-            .zip(signal.pid)
-            .is_some_and(|(later, stopped)| later != stopped)
-    };
-    let last = lines.clone().next().filter(|line| is_later(line))?;
-    lines
-        .take_while(|line| line.level == Level::Unknown && line.pid == last.pid)
+/// The time between two lines, in either order. `None` if a line has no timestamp.
+pub(super) fn time_between(line: &Line, other: &Line) -> Option<SignedDuration> {
+    Some(line.at?.duration_since(other.at?).abs())
+}
+
+/// dockerd prints its exit error without a log level, so look for such lines at the end of a start that never completed.
+fn find_startup_error(log: &Log) -> Option<&Line> {
+    let error = engine_lines_newest_first(log)
+        .take_while(|line| line.level == Level::Unknown)
+        .last()?;
+    let milestone = engine_lines_newest_first(log)
+        .find(|line| line.is_engine_ready() || line.is_engine_start())?;
+    milestone.is_engine_start().then_some(error)
+}
+
+/// Finds the error of a dockerd that was started after `signal`, and exited before it could log its start.
+fn find_refused_start<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
+    let last_pid = engine_lines_newest_first(log).next()?.pid?;
+    if last_pid == signal.pid? {
+        return None;
+    }
+    engine_lines_newest_first(log)
+        .take_while(|line| line.level == Level::Unknown && line.pid == Some(last_pid))
         .last()
 }
 
-/// The line of systemd about a dockerd that a signal ended without a word, if it was the last one.
-fn killed(log: &Log) -> Option<&Line> {
-    let last = log
+/// Finds systemd's line about a signal that killed the last dockerd, which logs nothing itself in that case.
+fn find_kill(log: &Log) -> Option<&Line> {
+    let since_start = log
         .lines
         .iter()
         .rev()
         .take_while(|line| !line.is_engine_start());
-    last.filter(|line| line.program == Program::Systemd)
+    since_start
+        .filter(|line| line.program == Program::Systemd)
         .find(|line| shows(Kind::Killed, &line.message))
 }
 
 /// The line with which systemd ended a start that took too long, if that caused the stop signal.
-fn start_timeout<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
-    let near = |line: &&Line| {
-        line.at
-            .zip(signal.at)
-            .is_some_and(|(one, other)| one.duration_since(other).abs().as_secs() <= 2)
-    };
-    let ended = |line: &&Line| {
-        line.program == Program::Systemd
-            && line
-                .message
-                .contains("tart operation timed out. Terminating")
-    };
-    log.lines.iter().rev().filter(near).find(ended)
-}
+fn find_start_timeout<'a>(log: &'a Log, signal: &Line) -> Option<&'a Line> {
+    const MAX_DELAY_SECS: i64 = 2;
 
-/// What systemd logged about the unit whose failure is the reason for `dependency`: the first such line shortly before it.
-fn failed_unit<'a>(log: &'a Log, dependency: &Line) -> Option<&'a Line> {
-    let at = log.lines.iter().position(|line| line == dependency)?;
-    let near = |line: &&Line| {
-        let age = dependency
-            .at
-            .zip(line.at)
-            .map(|(later, earlier)| later.duration_since(earlier));
-        age.is_none_or(|age| age.as_secs() <= 120)
-    };
-    let failed = |line: &&Line| {
-        let reports =
-            shows(Kind::UnitFailed, &line.message) || shows(Kind::UnitRefused, &line.message);
-        line.program == Program::Systemd && reports && !shows(Kind::DependencyFailed, &line.message)
-    };
     log.lines
-        .get(..at)?
         .iter()
         .rev()
-        .take_while(near)
-        .filter(failed)
-        .last()
+        .filter(|line| {
+            time_between(line, signal).is_some_and(|delay| delay.as_secs() <= MAX_DELAY_SECS)
+        })
+        .filter(|line| line.program == Program::Systemd)
+        .find(|line| {
+            line.message
+                .contains("tart operation timed out. Terminating")
+        })
 }
 
-/// The last message of a containerd that systemd starts and that exits again, or the one of systemd where it wrote none. Without
-/// containerd dockerd does not start.
+/// Finds the cause of a "Dependency failed" line: the earliest failure of a unit shortly before it.
+fn find_failed_unit<'a>(log: &'a Log, dependency: &Line) -> Option<&'a Line> {
+    const MAX_DELAY_SECS: i64 = 120;
+
+    let index = log.lines.iter().position(|line| line == dependency)?;
+    let mut earliest = None;
+    for line in log.lines[..index].iter().rev() {
+        if let (Some(later), Some(earlier)) = (dependency.at, line.at)
+            && later.duration_since(earlier).as_secs() > MAX_DELAY_SECS
+        {
+            break;
+        }
+        if is_unit_failure(line) {
+            earliest = Some(line);
+        }
+    }
+    earliest
+}
+
+fn is_unit_failure(line: &Line) -> bool {
+    let is_failure =
+        shows(Kind::UnitFailed, &line.message) || shows(Kind::UnitRefused, &line.message);
+    line.program == Program::Systemd && is_failure && !shows(Kind::DependencyFailed, &line.message)
+}
+
+/// Finds the last message of a containerd that exited and has not come back, or else systemd's timeout for its start.
+/// dockerd does not start without containerd.
 pub(super) fn containerd_exit(log: &Log) -> Option<&Line> {
-    let ended = |line: &Line| {
-        line.program == Program::Systemd
-            && line.message.starts_with("containerd.service")
-            && line.message.contains("ain process exited")
-    };
-    // Another service manager logs no end: then the last line of containerd itself has to be its last message.
-    let last = || {
-        log.lines
-            .iter()
-            .rposition(|line| line.program == Program::Containerd)
-    };
-    let at = match log.lines.iter().rposition(ended) {
-        Some(at) => at,
-        None => last().filter(|at| log.lines.get(*at).is_some_and(is_containerd_exit))? + 1,
-    };
-    let (before, after) = log.lines.split_at(at);
-    if after
+    let (before, after) = log.lines.split_at(find_containerd_end(log)?);
+    let has_recovered = after
         .iter()
-        .any(|line| line.message.starts_with("containerd successfully booted"))
-    {
+        .any(|line| line.message.starts_with("containerd successfully booted"));
+    if has_recovered {
         return None;
     }
-    let started = |line: &Line| {
-        line.program == Program::Systemd && line.message.starts_with("Starting containerd")
-    };
-    let mut start = before.iter().rev().take_while(|line| !started(line));
-    let too_slow = |line: &&Line| line.message.contains("tart operation timed out");
-    start
+
+    let mut last_run = before
+        .iter()
+        .rev()
+        .take_while(|line| !is_systemd_line(line, "Starting containerd"));
+    last_run
         .clone()
         .find(|line| is_containerd_exit(line))
-        .or_else(|| start.find(too_slow))
+        .or_else(|| last_run.find(|line| line.message.contains("tart operation timed out")))
 }
 
-/// The exit of containerd, where dockerd stopped or began a start, and has not served its API after both.
+/// Returns the index of the first line after containerd's last exit.
+fn find_containerd_end(log: &Log) -> Option<usize> {
+    // The first letter of "main" is left out, to match it in either case.
+    let logged_by_systemd = log.lines.iter().rposition(|line| {
+        is_systemd_line(line, "containerd.service") && line.message.contains("ain process exited")
+    });
+    if logged_by_systemd.is_some() {
+        return logged_by_systemd;
+    }
+
+    // Other service managers do not log the exit, so containerd's own last line must show it.
+    let last = log
+        .lines
+        .iter()
+        .rposition(|line| line.program == Program::Containerd)?;
+    is_containerd_exit(&log.lines[last]).then_some(last + 1)
+}
+
+fn is_systemd_line(line: &Line, prefix: &str) -> bool {
+    line.program == Program::Systemd && line.message.starts_with(prefix)
+}
+
+/// Finds an exit of containerd that keeps dockerd down: dockerd stopped or tried to start, and has not been ready since.
 pub(super) fn blocking_containerd_exit(log: &Log) -> Option<&Line> {
     let exit = containerd_exit(log)?;
     let mut since_ready = log
@@ -195,15 +203,15 @@ pub(super) fn blocking_containerd_exit(log: &Log) -> Option<&Line> {
     (is_down && since_ready.any(|line| line == exit)).then_some(exit)
 }
 
-/// The crash of the containerd that dockerd started itself, where dockerd exited because of it. Both write to one log.
+/// Finds the crash of the containerd that dockerd started itself, if dockerd exited because of it. Both write to one log.
 pub(super) fn own_containerd_crash<'a>(log: &'a Log, exit: &Line) -> Option<&'a Line> {
     if !exit.message.starts_with("failed to start containerd") {
         return None;
     }
-    let at = log.lines.iter().position(|line| line == exit)?;
+    let index = log.lines.iter().position(|line| line == exit)?;
     let before = log
         .lines
-        .get(..at)?
+        .get(..index)?
         .iter()
         .rev()
         .filter(|line| line.program == Program::Engine);
@@ -214,13 +222,16 @@ pub(super) fn own_containerd_crash<'a>(log: &'a Log, exit: &Line) -> Option<&'a 
 
 /// Whether a line is the message with which containerd, or the loader of its program, exits.
 fn is_containerd_exit(line: &Line) -> bool {
-    let by_program = || {
-        [Kind::ContainerdExit, Kind::LoaderError]
-            .iter()
-            .any(|kind| shows(*kind, &line.message))
-    };
     line.program == Program::Containerd
-        && (matches!(line.level, Level::Fatal | Level::Panic) || by_program())
+        && (is_fatal(line) || shows_any(&[Kind::ContainerdExit, Kind::LoaderError], &line.message))
+}
+
+fn is_fatal(line: &Line) -> bool {
+    matches!(line.level, Level::Fatal | Level::Panic)
+}
+
+fn shows_any(kinds: &[Kind], text: &str) -> bool {
+    kinds.iter().any(|kind| shows(*kind, text))
 }
 
 /// The message with which dockerd exited, if it did.
@@ -242,14 +253,16 @@ pub(super) fn is_outdated(refusal: &Line, host: &Host) -> bool {
         .peek()
         .and_then(|engine| engine.settings_changed)
         .max(written);
-    // The stamps of syslog are cut to whole seconds.
+
+    // syslog truncates timestamps to whole seconds, so require a full second.
     let is_later = changed
         .zip(refusal.at)
         .is_some_and(|(changed, at)| changed.duration_since(at).as_secs() >= 1);
     is_later
-        && [Kind::ConfigRefused, Kind::SettingsRefused]
-            .iter()
-            .any(|kind| shows(*kind, &refusal.text()))
+        && shows_any(
+            &[Kind::ConfigRefused, Kind::SettingsRefused],
+            &refusal.text(),
+        )
 }
 
 /// Whether a line is the first one of a Go panic or of a fatal error of the Go runtime.
@@ -267,9 +280,7 @@ pub(super) fn is_oom_kill(line: &Line) -> bool {
 /// Whether a line is the message with which dockerd exits. Newer engines write it without a level.
 pub(super) fn is_exit_message(line: &Line) -> bool {
     let kinds = [Kind::EngineExit, Kind::LoaderError, Kind::Exhaustion];
-    let by_program = || kinds.iter().any(|kind| shows(*kind, &line.message));
-    matches!(line.level, Level::Fatal | Level::Panic)
-        || (line.level == Level::Unknown && by_program())
+    is_fatal(line) || (line.level == Level::Unknown && shows_any(&kinds, &line.message))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 use swarm_facts::engine::{EngineProcess, Process};
 use swarm_facts::join_progress::since_start;
 use swarm_facts::log::{Line, Program};
-use swarm_facts::{Host, Sourced};
+use swarm_facts::{Host, Sourced, Timestamp};
 use swarm_model::freshness;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
@@ -9,7 +9,7 @@ check! {
     /// dockerd reached its limit of open files or processes, or is close to it.
     ///
     /// ## Why it matters
-    /// Each connection, container and network needs some. At the limit unrelated operations fail: tasks do not start, API
+    /// Each connection, container and network needs open files. At the limit, unrelated operations fail: tasks do not start, API
     /// calls fail, the session with the managers breaks. Only the log shows the reason.
     ///
     /// ## How to fix it
@@ -33,42 +33,24 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     let log = host.log.get()?;
-    let recent = |line: &&Line| {
-        line.at
-            .is_some_and(|at| ctx.snapshot.taken.duration_since(at) < freshness::RECENT)
-    };
-    let contains =
-        |line: &Line, words: &str| line.message.contains(words) || line.error().contains(words);
-    // The start of a container fails at the limits of that container.
-    let of_engine = |line: &&Line| {
-        line.program == Program::Engine && !contains(line, "error during container init")
-    };
-    let lines = || {
-        since_start(log)
-            .iter()
-            .rev()
-            .filter(of_engine)
-            .filter(recent)
-    };
-    let files = "too many open files";
-    let forks = "resource temporarily unavailable";
+    let now = ctx.snapshot.taken;
     let pid = process.pid;
-    // dockerd tries again each second while it lacks a file.
-    let has_room = process
-        .open_files
-        .zip(process.max_open_files)
-        .is_some_and(|(open, limit)| open < limit / 100);
-    let is_over = |line: &Line| has_room && line.age(ctx.snapshot.taken) > 20;
-    if let Some(line) = lines()
-        .find(|line| contains(line, files))
-        .filter(|line| !is_over(line))
+    let lines: Vec<&Line> = since_start(log)
+        .iter()
+        .filter(|line| is_about_engine(line) && is_recent(line, now))
+        .collect();
+
+    if let Some(line) = lines
+        .iter()
+        .rfind(|line| mentions(line, "too many open files"))
+        && !has_recovered(process, line, now)
     {
-        let most = process
+        let limit_note = process
             .max_open_files
             .map(|limit| format!(" (limit {limit})"))
             .unwrap_or_default();
         let summary = format!(
-            "dockerd (pid {pid}) reached its open-file limit{most}: {}",
+            "dockerd (pid {pid}) reached its open-file limit{limit_note}: {}",
             line.message
         );
         let finding = out.report(host, summary, Evidence::log(log, line));
@@ -76,8 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             finding.with(Evidence::value(engine, format!("Max open files: {limit}")));
         }
         finding.remedy(remedy!("engine/raise-file-limit", host, pid));
-    } else if let Some(line) = lines().find(|line| contains(line, forks) && contains(line, "fork"))
-    {
+    } else if let Some(line) = lines.iter().rfind(|line| is_fork_failure(line)) {
         let summary = format!(
             "dockerd (pid {pid}) reached its process limit: {}",
             line.message
@@ -85,16 +66,43 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("engine/raise-thread-limit", host, pid));
     } else {
-        return nearly_reached(host, engine, process, out);
+        return warn_if_near_limit(host, engine, process, out);
     }
     Ok(())
 }
 
-/// The share of the limit, in percent, from which on a running dockerd is close to it.
-const CLOSE: u64 = 90;
+fn mentions(line: &Line, words: &str) -> bool {
+    line.message.contains(words) || line.error().contains(words)
+}
 
-/// It has not reached the limit, and may soon.
-fn nearly_reached(
+/// An error during container init is about the limits of that container, not those of dockerd.
+fn is_about_engine(line: &Line) -> bool {
+    line.program == Program::Engine && !mentions(line, "error during container init")
+}
+
+fn is_recent(line: &Line, now: Timestamp) -> bool {
+    line.at
+        .is_some_and(|at| now.duration_since(at) < freshness::RECENT)
+}
+
+fn is_fork_failure(line: &Line) -> bool {
+    mentions(line, "resource temporarily unavailable") && mentions(line, "fork")
+}
+
+/// dockerd retries every second while it is out of files, so a quiet log and few open files mean that the shortage is over.
+fn has_recovered(process: &Process, last_error: &Line, now: Timestamp) -> bool {
+    const QUIET_SECS: i64 = 20;
+
+    let has_room = process
+        .open_files
+        .zip(process.max_open_files)
+        .is_some_and(|(open, limit)| open < limit / 100);
+    has_room && last_error.age(now) > QUIET_SECS
+}
+
+const WARNING_PERCENT: u64 = 90;
+
+fn warn_if_near_limit(
     host: &Host,
     engine: &Sourced<EngineProcess>,
     process: &Process,
@@ -103,9 +111,10 @@ fn nearly_reached(
     let Some((open, limit)) = process.open_files.zip(process.max_open_files) else {
         return Ok(());
     };
-    if limit == 0 || open.saturating_mul(100) < limit.saturating_mul(CLOSE) {
+    if limit == 0 || open.saturating_mul(100) < limit.saturating_mul(WARNING_PERCENT) {
         return Ok(());
     }
+
     let summary = format!(
         "dockerd (pid {}) has {open} files open, close to its limit of {limit}",
         process.pid

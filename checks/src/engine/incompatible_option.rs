@@ -1,4 +1,4 @@
-//! What the checks of options that swarm mode refuses have in common.
+//! Helpers for the checks of engine options that swarm mode refuses.
 
 use swarm_facts::engine::DaemonJson;
 use swarm_facts::swarm::LocalState;
@@ -7,50 +7,52 @@ use swarm_model::{Evidence, Remedy, Step};
 
 /// The line of daemon.json that sets an option to this value.
 pub(super) fn quote_option(
-    seen: &Sourced<Option<DaemonJson>>,
+    daemon_json: &Sourced<Option<DaemonJson>>,
     file: &DaemonJson,
     key: &str,
     value: &str,
 ) -> Evidence {
     match file.text.line_of_key(key) {
-        Some(line) => Evidence::line(seen, line, file.text.line(line).unwrap_or_default().trim()),
-        None => Evidence::value(seen, format!("{key}: {value}")),
+        Some(line) => Evidence::line(
+            daemon_json,
+            line,
+            file.text.line(line).unwrap_or_default().trim(),
+        ),
+        None => Evidence::value(daemon_json, format!("{key}: {value}")),
     }
 }
 
-/// Whether the host is in a swarm, by its files where its engine does not answer.
+/// Whether the host is in a swarm. Falls back to the state files if the engine does not answer.
 pub(super) fn is_swarm_member(host: &Host) -> Result<bool, Gap> {
     if let Ok(info) = host.info.get() {
         return Ok(info.swarm.state != LocalState::Inactive);
     }
-    // Whoever asks about a file means it for a swarm.
+    // A daemon.json that is examined on its own is assumed to be meant for a swarm node.
     Ok(host.vantage() == swarm_facts::Vantage::File || host.swarm_state.get()?.is_some())
 }
 
 /// Removes the flag of an option, or sets its key to a value in JSON.
 pub(super) fn option_change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step {
     if by_flag {
-        let shell_flag = format!(
-            "--{key}{}",
-            if json == "false" {
-                "(=[a-z]+)?"
-            } else {
-                "[= ][a-z]+"
-            }
-        );
+        let value_pattern = if json == "false" {
+            "(=[a-z]+)?"
+        } else {
+            "[= ][a-z]+"
+        };
+        let shell_flag = format!("--{key}{value_pattern}");
         return step!("engine/remove-flag", host, key, shell_flag);
     }
-    let (node, file) = ((&host.name).into(), host.daemon_json_path());
+
     Step::EditJson {
-        node,
-        file,
+        node: (&host.name).into(),
+        file: host.daemon_json_path(),
         pointer: format!("/{key}"),
         to: Some(json.into()),
         rejected: false,
     }
 }
 
-/// Adds the change and the step that loads it. The impact of the table is that of a start or a restart.
+/// Adds the change and the step that loads it. The remedy's default impact describes a (re)start, so it is replaced if none is needed.
 pub(super) fn with_change_and_load(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
     if matches!(load, None | Some(Step::ReloadEngine { .. })) {
         remedy.impact = "Running tasks are not affected.".into();

@@ -8,36 +8,42 @@ use swarm_model::tasks::missing_image::is_missing_image;
 /// What is known about an error line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Known {
-    /// Healthy engines write it while services, tasks and networks change.
+    /// Healthy engines log this while services, tasks and networks change.
     Routine,
     /// The engine refused a request, and its client has the reason.
     Refusal,
-    /// This check reads it: where the check is silent, the line has no consequence any more.
+    /// The named check covers the line. If that check passes, the line no longer matters.
     JudgedBy(&'static str),
-    /// Written a few times, it has no consequence; repeated over a minute, it has.
+    /// Harmless if logged a few times, but not if repeated for a minute.
     RoutineUnlessRepeated,
 }
 
-/// What is known about a line of dockerd, whatever else is known about its node.
+/// Classifies a line of dockerd by its text alone.
 pub fn known_line(line: &Line, errors: KnownErrors) -> Option<Known> {
-    let shown = || {
-        errors
-            .find(ErrorSource::Output, &line.text())
-            .filter(|found| !found.row.ambiguous)
-    };
-    known(line, errors)
-        .filter(|known| *known != Known::Refusal)
-        .or_else(|| shown()?.row.check.as_deref().map(Known::JudgedBy))
+    if let Some(known) = classify_error(line, errors)
+        && known != Known::Refusal
+    {
+        return Some(known);
+    }
+
+    let found = errors.find(ErrorSource::Output, &line.text())?;
+    if found.row.ambiguous {
+        return None;
+    }
+    found.row.check.as_deref().map(Known::JudgedBy)
 }
 
-/// What is known about an error line.
-pub(super) fn known(line: &Line, errors: KnownErrors) -> Option<Known> {
-    let lacks_image = || line.is_task_failure() && is_missing_image(line.error());
-    let of_image = || lacks_image().then_some(Known::JudgedBy("service/image-unavailable"));
-    by_row(line, errors).or_else(of_image)
+/// Unlike [`known_line`], this ignores the catalogue of errors that clients print.
+pub(super) fn classify_error(line: &Line, errors: KnownErrors) -> Option<Known> {
+    if let Some(known) = look_up_in_catalogue(line, errors) {
+        return Some(known);
+    }
+
+    let lacks_image = line.is_task_failure() && is_missing_image(line.error());
+    lacks_image.then_some(Known::JudgedBy("service/image-unavailable"))
 }
 
-fn by_row(line: &Line, errors: KnownErrors) -> Option<Known> {
+fn look_up_in_catalogue(line: &Line, errors: KnownErrors) -> Option<Known> {
     let row = errors
         .matching(ErrorSource::EngineLog, &line.text())
         .next()?;

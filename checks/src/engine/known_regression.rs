@@ -8,14 +8,14 @@ check! {
     ///
     /// ## Why it matters
     /// Some releases broke a function of swarm mode that worked before and works again in a later release. This check reports
-    /// those whose effect is certain as soon as the nodes talk to each other. Where another check finds the effect of a
+    /// those whose effect is certain as soon as the nodes talk to each other. If another check finds the effect of a
     /// regression, its finding names the version. `posture/known-regression` lists those that have no symptom yet.
     ///
     /// ## How to fix it
     /// Upgrade to the version named, one node at a time and managers last.
     ///
     /// ## When it is wrong
-    /// Where a distribution applied the fix to its own build of the version.
+    /// If a distribution applied the fix to its own build of the version.
     ///
     /// Source: the address in each row of `crates/model/src/engine/regressions.toml`.
     "engine/known-regression": Warning, "this engine or kernel version has a known regression";
@@ -28,7 +28,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     report_concerns(Condition::is_certain, host, ctx.snapshot, out)
 }
 
-/// The checks for known regressions, if one can explain the findings of this check: naming it needs their facts.
+/// Returns the regression checks if a regression can explain the findings of `check`, so that their facts are collected too.
 pub fn regressions_behind(check: &str) -> Vec<&'static str> {
     let explains = REGRESSIONS
         .iter()
@@ -50,48 +50,49 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
         if !found.iter().any(is_effect) {
             continue;
         }
+
         for host in &snapshot.hosts {
             // Without its facts, a regression explains nothing, and the finding stands as it is.
             let Ok(Some(concern)) = Concern::of(row, host, snapshot) else {
                 continue;
             };
+
             let node = Subject::Node(host.name.clone());
-            let mut named = false;
+            let mut has_effect = false;
             for effect in found
                 .iter_mut()
                 .filter(|finding| is_effect(finding) && finding.affected_by(&node))
             {
-                name(effect, &concern, host);
-                named = true;
+                add_regression(effect, &concern, host);
+                has_effect = true;
             }
-            if named {
-                found.retain(|one| {
-                    one.check != CHECK.meta.id
-                        || one.subject != node
-                        || one.known_error != Some(&row.id)
-                });
+            if has_effect {
+                found.retain(|finding| !is_announcement(finding, &node, &row.id));
             }
         }
     }
 }
 
-/// Adds the regression to the evidence. Where it is the probable cause, the upgrade comes before the other remedy.
-fn name(effect: &mut Finding, concern: &Concern, host: &Host) {
+fn is_announcement(finding: &Finding, node: &Subject, regression: &str) -> bool {
+    finding.check == CHECK.meta.id
+        && finding.subject == *node
+        && finding.known_error == Some(regression)
+}
+
+/// Adds the regression to the evidence. If it is the probable cause, the upgrade goes before the finding's own remedy.
+fn add_regression(effect: &mut Finding, concern: &Concern, host: &Host) {
     let evidence = concern.as_explanation();
     if effect.evidence().contains(&evidence) {
         return;
     }
     effect.with(evidence);
+
     if concern.row.condition.is_narrow() {
         effect.suspect(format!("known regression: {}", concern.row.effect));
         let mut remedy = concern.remedy(host);
-        remedy.steps.extend(
-            effect
-                .remedy
-                .take()
-                .into_iter()
-                .flat_map(|other| other.steps),
-        );
+        if let Some(previous) = effect.remedy.take() {
+            remedy.steps.extend(previous.steps);
+        }
         effect.remedy(remedy);
     }
 }

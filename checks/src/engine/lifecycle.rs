@@ -7,7 +7,7 @@ use swarm_model::engine_history::idle_since_boot;
 
 /// How long a start may take without a line in the log, before the engine counts as hung.
 const SILENT_START: SignedDuration = SignedDuration::from_secs(60);
-/// How long a start may take that the log shows: an engine restores all its containers before it answers.
+/// How long a logged start may take. An engine restores all its containers before it answers.
 const START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 /// How long a boot may take to reach the engine: systemd waits up to two minutes for the network.
 const BOOT_GRACE: SignedDuration = SignedDuration::from_secs(150);
@@ -17,38 +17,29 @@ const STOP_GRACE: SignedDuration = SignedDuration::from_secs(100);
 /// What a running dockerd is doing.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Phase<'a> {
-    /// It has not finished starting, for this long.
+    /// dockerd has been starting for this long.
     Starting(SignedDuration, Option<&'a Line>),
-    /// It received a signal to stop, this long ago.
+    /// dockerd received a stop signal this long ago.
     Stopping(SignedDuration, &'a Line),
-    /// It has finished starting, or should have.
+    /// dockerd has finished starting, or should have.
     Running,
 }
 
-/// The phase of a dockerd at a time.
 pub(super) fn phase<'a>(
     process: &Process,
     log: Option<&'a Sourced<Log>>,
     now: Timestamp,
 ) -> Phase<'a> {
-    // A stopped process neither starts nor stops.
+    // A process that is suspended by SIGSTOP makes no progress in either direction.
     if matches!(process.state, 'T' | 't') {
         return Phase::Running;
     }
+
     let age = process.started.map(|started| now.duration_since(started));
-    let of_process = |line: &&Line| {
-        let same = line.pid.is_none_or(|pid| pid == process.pid);
-        // A process that started after the line did not write it. The stamps of syslog are cut to whole seconds.
-        let during = line
-            .at
-            .zip(process.started)
-            .is_none_or(|(at, started)| at.duration_since(started) > SignedDuration::from_secs(-2));
-        line.program == Program::Engine && same && during
-    };
     let lines = log
         .into_iter()
         .flat_map(|log| log.lines.iter().rev())
-        .filter(of_process);
+        .filter(|line| may_be_from(line, process) && !predates(line, process));
     for line in lines {
         let since = line.at.map(|at| now.duration_since(at));
         if line.is_stop_signal() {
@@ -67,10 +58,24 @@ pub(super) fn phase<'a>(
             };
         }
     }
+
     match age {
         Some(age) if age < SILENT_START => Phase::Starting(age, None),
         _ => Phase::Running,
     }
+}
+
+fn may_be_from(line: &Line, process: &Process) -> bool {
+    line.program == Program::Engine && line.pid.is_none_or(|pid| pid == process.pid)
+}
+
+/// syslog truncates timestamps to whole seconds, so a line must be clearly older than the process.
+fn predates(line: &Line, process: &Process) -> bool {
+    line.at
+        .zip(process.started)
+        .is_some_and(|(logged, started)| {
+            started.duration_since(logged) >= SignedDuration::from_secs(2)
+        })
 }
 
 /// The uptime of a host that has just booted, if systemd is going to start the engine.
@@ -88,7 +93,7 @@ pub(super) fn waits_for_boot(
     (is_enabled && can_start && uptime < BOOT_GRACE).then_some(uptime)
 }
 
-/// For how long a dockerd that should have started is starting, with its last message; `None` where it has finished.
+/// If dockerd's start is overdue, returns how long it has taken and dockerd's last message.
 pub(super) fn unfinished_start<'a>(
     process: &Process,
     log: &'a Log,
@@ -97,20 +102,24 @@ pub(super) fn unfinished_start<'a>(
     if matches!(process.state, 'T' | 't' | 'D') {
         return None;
     }
-    let of_process = |line: &&Line| {
-        line.program == Program::Engine && line.pid.is_none_or(|pid| pid == process.pid)
-    };
+
     let begun = log
         .lines
         .iter()
-        .rposition(|line| of_process(&line) && line.is_engine_start())?;
-    let (_, start) = log.lines.split_at(begun);
-    let since = now.duration_since(start.first()?.at?);
-    let finished = start
+        .rposition(|line| may_be_from(line, process) && line.is_engine_start())?;
+    let lines: Vec<&Line> = log.lines[begun..]
         .iter()
-        .filter(of_process)
+        .filter(|line| may_be_from(line, process))
+        .collect();
+
+    let elapsed = now.duration_since(lines.first()?.at?);
+    let has_finished = lines
+        .iter()
         .any(|line| line.is_engine_ready() || line.is_stop_signal());
-    (!finished && since >= START_GRACE).then_some((since, start.iter().rfind(of_process)?))
+    if has_finished || elapsed < START_GRACE {
+        return None;
+    }
+    Some((elapsed, *lines.last()?))
 }
 
 #[cfg(test)]

@@ -24,22 +24,27 @@ check! {
     for each Host: run
 }
 
-/// The least memory that is reported, in bytes.
-const LEAST: u64 = 2 << 30;
-/// The share of the memory of the host from which on it is reported, in percent.
-const SHARE: u64 = 20;
+/// dockerd is reported only if it uses at least this much memory,
+const MIN_BYTES: u64 = 2 << 30;
+/// and at least this share of the host's memory.
+const MIN_PERCENT: u64 = 20;
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let memory = host.memory.get()?;
-    let Some((process, used)) = engine.running().and_then(|it| Some((it, it.memory_bytes?))) else {
+    let Some(process) = engine.running() else {
         return Ok(());
     };
-    if used < LEAST || used.saturating_mul(100) < memory.total_bytes.saturating_mul(SHARE) {
+    let Some(used) = process.memory_bytes else {
+        return Ok(());
+    };
+    if used < MIN_BYTES || used.saturating_mul(100) < memory.total_bytes.saturating_mul(MIN_PERCENT)
+    {
         return Ok(());
     }
-    let mib = |bytes: u64| bytes >> 20;
-    let (pid, total) = (process.pid, mib(memory.total_bytes));
+
+    let pid = process.pid;
+    let total = mib(memory.total_bytes);
     let summary = format!(
         "dockerd (pid {pid}) on {} uses {} MiB of {total} MiB memory",
         host.name,
@@ -66,4 +71,8 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .confidence(Confidence::Medium)
         .remedy(remedy!("engine/restart-for-memory", host));
     Ok(())
+}
+
+fn mib(bytes: u64) -> u64 {
+    bytes >> 20
 }

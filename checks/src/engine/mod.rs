@@ -30,7 +30,7 @@ mod version_skew;
 
 use swarm_model::BuiltIn;
 
-pub use directives::known as is_daemon_option;
+pub use directives::is_daemon_option;
 pub use known_errors::{Known, known_line};
 pub use known_regression::{name_in_effects, regressions_behind};
 
@@ -42,7 +42,6 @@ pub const OF_DAEMON_JSON: &[&BuiltIn] = &[
     &nftables_backend::CHECK,
 ];
 
-/// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &unit_refused::CHECK,
     &daemon_json_malformed::CHECK,

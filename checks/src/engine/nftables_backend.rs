@@ -14,7 +14,7 @@ check! {
     ///
     /// ## Why it matters
     /// The network drivers of swarm mode write iptables rules only, so dockerd exits at startup with both:
-    /// "--firewall-backend=nftables is incompatible with swarm mode". Where the option was added to daemon.json while the
+    /// "--firewall-backend=nftables is incompatible with swarm mode". If the option was added to daemon.json while the
     /// engine ran, the node works until the engine is restarted and then stays down. Outside a swarm the option makes
     /// `docker swarm init` and `join` fail.
     ///
@@ -40,126 +40,156 @@ const MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mo
 const FEATURE: &str = "swarm-nftables";
 
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
-    let info = host.info.get();
-    let engine = host.engine.get();
-    let process = engine
-        .as_ref()
-        .ok()
-        .and_then(|engine| engine.process.as_ref());
-    let exempt = is_exempt(host, process);
+    let info = host.info.get().ok();
+    let exempt = is_exempt(host, dockerd_process(host));
     if exempt == Ok(true) {
         return Ok(());
     }
-    let mut evidence: Vec<Evidence> = in_file(host).into_iter().collect();
-    let by_flag =
-        process.is_some_and(|process| process.flag("firewall-backend") == Some("nftables"));
-    if let (Ok(engine), Some(process)) = (&engine, process)
-        && by_flag
-        && exempt.is_ok()
-    {
-        let shown = format!(
-            "dockerd (pid {}) was started with --firewall-backend=nftables",
-            process.pid
-        );
-        evidence.push(Evidence::value(engine, shown));
+    // An option that could not be read may avoid the conflict, so weaker signs count only if all were read.
+    let knows_options = exempt.is_ok();
+
+    let mut evidence = Vec::new();
+    evidence.extend(find_in_daemon_json(host));
+    if knows_options {
+        evidence.extend(find_in_flags(host));
     }
-    let running = info.is_ok()
-        || engine
-            .as_ref()
-            .is_ok_and(|engine| engine.running().is_some());
-    if !running
-        && let Ok(log) = host.log.get()
-        && let Some(line) = exit_message(log).filter(|line| line.message.contains(MESSAGE))
+    evidence.extend(find_in_log(host));
+
+    if let Some(info) = info
+        && let Some(driver) = active_nftables_driver(host)
     {
-        evidence.push(Evidence::log(log, line));
+        // A later engine may lift the ban (moby#53125). A member that runs with nftables shows that it has.
+        if is_newer_than_tested(&host.name, ctx.snapshot) && is_swarm_member(host)? {
+            return Ok(());
+        }
+
+        // A running member has started without a conflict, so the driver alone counts only outside a swarm.
+        let cannot_join = knows_options && info.swarm.state == LocalState::Inactive;
+        if cannot_join || !evidence.is_empty() {
+            evidence.push(Evidence::value(
+                info,
+                format!("FirewallBackend.Driver: {driver}"),
+            ));
+        }
     }
-    // With firewalld, the driver is `nftables+firewalld`.
-    let driver = info
-        .as_ref()
-        .ok()
-        .and_then(|info| info.firewall_backend.as_deref());
-    let driver = driver.filter(|driver| driver.starts_with("nftables"));
-    let in_use = driver.is_some();
-    // A later engine may lift the ban (moby#53125). A member that runs with nftables shows that.
-    if in_use && is_newer_than_tested(&host.name, ctx.snapshot) && is_swarm_member(host)? {
+
+    if evidence.is_empty() {
+        exempt?;
         return Ok(());
     }
-    // A member that runs with it has started without a conflict, so the driver alone says nothing against it.
-    if let (Ok(info), Some(driver)) = (&info, driver)
-        && (!evidence.is_empty() || (exempt.is_ok() && info.swarm.state == LocalState::Inactive))
-    {
-        evidence.push(Evidence::value(
-            info,
-            format!("FirewallBackend.Driver: {driver}"),
-        ));
-    }
-    if evidence.is_empty() {
-        return exempt.map(drop);
-    }
-    let member = is_swarm_member(host)?;
-    let summary = match (member, running) {
-        _ if host.vantage() == swarm_facts::Vantage::File => {
-            "the firewall backend is nftables, so dockerd cannot start on a swarm node"
-        }
-        (true, true) => {
-            "the firewall backend is set to nftables and the node is in a swarm: the engine will fail at its next start"
-        }
-        (true, false) => {
-            "the firewall backend is set to nftables and the node is in a swarm: the engine cannot start"
-        }
-        (false, _) => "the firewall backend is nftables: docker swarm init and join will fail",
+    report(host, evidence, out)
+}
+
+fn report(host: &Host, evidence: Vec<Evidence>, out: &mut Findings<'_>) -> CheckResult {
+    let is_member = is_swarm_member(host)?;
+    let summary = if host.vantage() == swarm_facts::Vantage::File {
+        "the firewall backend is nftables, so dockerd cannot start on a swarm node"
+    } else if !is_member {
+        "the firewall backend is nftables: docker swarm init and join will fail"
+    } else if is_engine_running(host) {
+        "the firewall backend is set to nftables and the node is in a swarm: the engine will fail at its next start"
+    } else {
+        "the firewall backend is set to nftables and the node is in a swarm: the engine cannot start"
     };
+
     let Some(finding) = out.report_all(host, summary, evidence) else {
         return Ok(());
     };
-    if !member && host.join.get().is_err() {
+    if !is_member && host.join.get().is_err() {
         finding.severity(Severity::Warning);
     }
-    finding.remedy(remedy(host, by_flag, running, running && !in_use));
+    finding.remedy(switch_to_iptables(host));
     Ok(())
+}
+
+fn dockerd_process(host: &Host) -> Option<&Process> {
+    host.engine.get().ok()?.process.as_ref()
+}
+
+fn is_engine_running(host: &Host) -> bool {
+    host.info.get().is_ok()
+        || host
+            .engine
+            .get()
+            .is_ok_and(|engine| engine.running().is_some())
+}
+
+/// With firewalld, the driver is `nftables+firewalld`.
+fn active_nftables_driver(host: &Host) -> Option<&str> {
+    let driver = host.info.get().ok()?.firewall_backend.as_deref()?;
+    driver.starts_with("nftables").then_some(driver)
 }
 
 /// Whether an option in daemon.json or a flag avoids the conflict.
 fn is_exempt(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
     let options = host.daemon_options()?;
     let option = |key: &str| options?.get(key);
-    let rules = option("iptables")
+    let writes_rules = option("iptables")
         .and_then(serde_json::Value::as_bool)
         .or_else(|| process?.switched_on("iptables"));
-    let is_feature = |arg: &String| {
-        let value = arg.strip_prefix("--feature=").unwrap_or(arg);
-        value.strip_suffix("=true").unwrap_or(value) == FEATURE
-    };
-    let feature = option("features").is_some_and(|features| features[FEATURE] == true)
-        || process.is_some_and(|process| process.args.iter().any(is_feature));
-    let knows_feature = || match EngineVersion::of_host(host) {
+    if writes_rules == Some(false) {
+        return Ok(true);
+    }
+
+    let has_feature = option("features").is_some_and(|features| features[FEATURE] == true)
+        || process.is_some_and(|process| process.args.iter().any(|arg| enables_feature(arg)));
+    if !has_feature {
+        return Ok(false);
+    }
+
+    match EngineVersion::of_host(host) {
         Some(version) => Ok(version >= EngineVersion(29, 6, 0)),
-        // A build without a version number is taken for a new one.
+        // A build without a version number is assumed to be new enough for the feature.
         None => host.version.get().map(|_| true),
-    };
-    Ok(rules == Some(false) || (feature && knows_feature()?))
+    }
 }
 
-/// The line of daemon.json that selects nftables.
-fn in_file(host: &Host) -> Option<Evidence> {
-    let seen = host.daemon_json.get().ok()?;
-    let file = seen.value.as_ref()?;
+fn enables_feature(arg: &str) -> bool {
+    let value = arg.strip_prefix("--feature=").unwrap_or(arg);
+    value.strip_suffix("=true").unwrap_or(value) == FEATURE
+}
+
+fn find_in_daemon_json(host: &Host) -> Option<Evidence> {
+    let daemon_json = host.daemon_json.get().ok()?;
+    let file = daemon_json.value.as_ref()?;
     (*file.key("firewall-backend")? == "nftables")
-        .then(|| quote_option(seen, file, "firewall-backend", "nftables"))
+        .then(|| quote_option(daemon_json, file, "firewall-backend", "nftables"))
 }
 
-/// `latent`: the running engine still uses iptables, so it need not be restarted.
-fn remedy(host: &Host, by_flag: bool, running: bool, latent: bool) -> Remedy {
-    let node = &host.name;
-    let load = if running {
-        Step::restart_engine(node)
+fn find_in_flags(host: &Host) -> Option<Evidence> {
+    let engine = host.engine.get().ok()?;
+    let process = engine.process.as_ref()?;
+    if process.flag("firewall-backend") != Some("nftables") {
+        return None;
+    }
+
+    let shown = format!(
+        "dockerd (pid {}) was started with --firewall-backend=nftables",
+        process.pid
+    );
+    Some(Evidence::value(engine, shown))
+}
+
+fn find_in_log(host: &Host) -> Option<Evidence> {
+    if is_engine_running(host) {
+        return None;
+    }
+    let log = host.log.get().ok()?;
+    let line = exit_message(log).filter(|line| line.message.contains(MESSAGE))?;
+    Some(Evidence::log(log, line))
+}
+
+fn switch_to_iptables(host: &Host) -> Remedy {
+    let by_flag = find_in_flags(host).is_some();
+    let load = if !is_engine_running(host) {
+        Some(Step::start_engine(&host.name))
+    } else if by_flag || active_nftables_driver(host).is_some() {
+        Some(Step::restart_engine(&host.name))
     } else {
-        Step::start_engine(node)
+        // The running engine still uses iptables, so it needs no restart.
+        None
     };
+
     let change = option_change(host, by_flag, "firewall-backend", "\"iptables\"");
-    with_change_and_load(
-        remedy!("engine/iptables-backend", host),
-        change,
-        (by_flag || !latent).then_some(load),
-    )
+    with_change_and_load(remedy!("engine/iptables-backend", host), change, load)
 }

@@ -9,7 +9,7 @@ check! {
     /// The systemd unit of the engine is not enabled on a member of a swarm.
     ///
     /// ## Why it matters
-    /// After a reboot dockerd does not start, and the node stays Down. Where `docker.socket` is enabled, the first `docker`
+    /// After a reboot dockerd does not start, and the node stays Down. If `docker.socket` is enabled, the first `docker`
     /// command on the node starts it, so the node looks healthy as soon as an operator logs in. Flatcar, Fedora CoreOS and the
     /// RPM packages do not enable the unit.
     ///
@@ -36,7 +36,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if host.swarm_state.get()?.value.is_none() {
         return Ok(());
     }
-    let (unit, node) = (&service.name, &host.name);
+
+    let unit = &service.name;
+    let node = &host.name;
     let evidence = Evidence::absent(
         engine,
         format!("no link to {unit} in a .wants directory of systemd"),
@@ -45,12 +47,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         node: host.into(),
         unit: unit.clone(),
     };
+
     let idle_since = host
         .log
         .get()
         .ok()
         .and_then(|log| idle_since_boot(engine, log));
-    if let (Some(booted), []) = (idle_since, service.masked.as_slice()) {
+    if let Some(booted) = idle_since
+        && service.masked.is_empty()
+    {
         let summary =
             format!("dockerd did not start when {node} booted, because {unit} is not enabled");
         out.report(host, summary, evidence)
@@ -65,11 +70,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             );
         return Ok(());
     }
+
     let summary = format!(
         "{node} will stay Down after a reboot until you start dockerd, because {unit} is not enabled"
     );
     let finding = out.report(host, summary, evidence);
-    // It breaks nothing before the next boot.
+    // Nothing breaks before the next boot, so this finding explains no other.
     finding.role = Role::NONE;
     finding
         .confidence(Confidence::Medium)

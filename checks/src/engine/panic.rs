@@ -3,34 +3,41 @@
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::log::Line;
 
-/// The most lines after a panic in which its goroutine is looked for.
+/// How many lines after a panic are searched for its stack trace.
 const MAX_TRACE_LINES: usize = 40;
 
 /// The lines of the goroutine that panicked, the innermost call first.
-pub(super) fn frames<'a>(lines: &'a [Line], panic: &Line) -> Vec<&'a str> {
-    let from = lines
+pub(super) fn stack_frames<'a>(lines: &'a [Line], panic: &Line) -> Vec<&'a str> {
+    let from_panic = lines
         .iter()
         .skip_while(|line| line.number != panic.number || line.file != panic.file);
-    let after = from
+    let trace = from_panic
         .skip(1)
         .take(MAX_TRACE_LINES)
         .filter(|line| line.program == panic.program);
-    let is_frame = |line: &&str| !line.starts_with("goroutine ");
-    after
+
+    // The first goroutine in the trace is the one that panicked.
+    trace
         .map(|line| line.message.as_str())
-        .skip_while(is_frame)
+        .skip_while(|line| !is_goroutine_header(line))
         .skip(1)
-        .take_while(is_frame)
+        .take_while(|line| !is_goroutine_header(line))
         .collect()
 }
 
-/// The package in which a panic happened, by the first frame of its goroutine that is not of the Go runtime.
-pub(super) fn package<'a>(lines: &'a [Line], panic: &Line) -> Option<&'a str> {
-    frames(lines, panic).into_iter().find_map(package_of_frame)
+fn is_goroutine_header(line: &str) -> bool {
+    line.starts_with("goroutine ")
 }
 
-/// Whether a panic is about a damaged database file. Its words count where the log has no goroutine.
-pub(super) fn is_of_database(panic: &Line, package: Option<&str>) -> bool {
+/// The package in which a panic happened, by the first frame of its goroutine that is not of the Go runtime.
+pub(super) fn panicking_package<'a>(lines: &'a [Line], panic: &Line) -> Option<&'a str> {
+    stack_frames(lines, panic)
+        .into_iter()
+        .find_map(package_of_frame)
+}
+
+/// Whether a panic is about a damaged database file. Without a stack trace, the message decides.
+pub(super) fn is_database_panic(panic: &Line, package: Option<&str>) -> bool {
     match package {
         Some(package) => package.split('/').any(|part| part.ends_with("bolt")),
         None => shows(Kind::DamagedDatabase, &panic.message),
@@ -45,8 +52,9 @@ fn package_of_frame(frame: &str) -> Option<&str> {
     if shows(Kind::RuntimeFrame, frame) {
         return None;
     }
-    let folder = path.rfind('/').map_or(0, |slash| slash + 1);
-    let end = folder + path.get(folder..)?.find('.')?;
+
+    let name_start = path.rfind('/').map_or(0, |slash| slash + 1);
+    let end = name_start + path.get(name_start..)?.find('.')?;
     path.get(..end).filter(|package| !package.is_empty())
 }
 

@@ -36,7 +36,7 @@ const START_GRACE: SignedDuration = SignedDuration::from_secs(5);
 struct SecondEngine {
     summary: String,
     evidence: Evidence,
-    /// False if it has only tried to start.
+    /// False if the second engine has only tried to start.
     is_serving: bool,
 }
 
@@ -80,13 +80,13 @@ fn find_running(
     let (second, evidence) = if let Some(rival) = rival
         && serves_default_socket(running, now)
     {
-        let whose = if is_snap(rival) {
+        let label = if is_snap(rival) {
             "the snap's"
         } else {
             "a second"
         };
         (
-            format!("{whose} dockerd (pid {})", rival.pid),
+            format!("{label} dockerd (pid {})", rival.pid),
             command_line(engine, rival),
         )
     } else if let Some(info) = info
@@ -127,6 +127,7 @@ fn serves_default_socket(process: &Process, now: Timestamp) -> bool {
     {
         return false;
     }
+
     let names_sockets = process
         .args
         .iter()
@@ -150,6 +151,7 @@ fn find_in_log(log: &Sourced<Log>, running: &Process, now: Timestamp) -> Option<
             lines.push(line);
         }
     }
+
     let other = line_of_other_engine(&lines, running)?;
     let pid = other
         .pid
@@ -196,10 +198,12 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
     {
         return Some(start);
     }
+
     // Without a line of the running engine, the pids in the log may be those of another namespace.
     if own.is_empty() {
         return None;
     }
+
     // The kernel gives the start of a process up to a second too early.
     let exact_start = logged_start.max(Some(started));
     for ready in others

@@ -10,7 +10,7 @@ check! {
     ///
     /// ## Why it matters
     /// A container that is to be stopped receives no SIGTERM. The engine waits for the grace period and kills it, so a database
-    /// is not closed and each update of a service takes longer. Where the engine itself is confined, as in a snap, the
+    /// is not closed and each update of a service takes longer. If the engine itself is confined, as in a snap, the
     /// container runs on beside its replacement.
     ///
     /// ## How to fix it
@@ -32,54 +32,60 @@ check! {
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let now = log.now(ctx.snapshot.taken);
-    let recent = |line: &&Line| {
-        line.at
-            .is_some_and(|at| now.duration_since(at) <= freshness::EVENT)
-    };
-    let of = |program| {
-        log.lines
-            .iter()
-            .filter(move |line| line.program == program)
-            .filter(recent)
-    };
-    let denials: Vec<&Line> = of(Program::Kernel)
-        .filter(|line| shows(Kind::SignalDenied, &line.message))
-        .collect();
-    let is_refused = |line: &&Line| {
-        line.error().contains("permission denied") && shows(Kind::StopFailed, &line.message)
-    };
-    let refused: Vec<&Line> = of(Program::Engine).filter(is_refused).collect();
-    let Some(last) = denials.last().or(refused.last()) else {
+
+    let mut denials: Vec<&Line> = Vec::new();
+    let mut failed_stops: Vec<&Line> = Vec::new();
+    for line in &log.lines {
+        let is_recent = line
+            .at
+            .is_some_and(|at| now.duration_since(at) <= freshness::EVENT);
+        if !is_recent {
+            continue;
+        }
+        match line.program {
+            Program::Kernel if shows(Kind::SignalDenied, &line.message) => denials.push(line),
+            Program::Engine if is_denied_stop(line) => failed_stops.push(line),
+            _ => {}
+        }
+    }
+    let Some(last) = denials.last().or(failed_stops.last()) else {
         return Ok(());
     };
+
     let denial = match_signature(Kind::SignalDenied, &last.message);
-    let peer = denial.as_ref().and_then(|it| it.value("peer"));
-    let times = counted(
+    let peer = denial.as_ref().and_then(|denial| denial.value("peer"));
+    let signals = counted(
         if denials.is_empty() {
-            refused.len()
+            failed_stops.len()
         } else {
             denials.len()
         },
         "signal",
     );
-    let by = peer
+    let from_profile = peer
         .map(|peer| format!(" from the profile {peer}"))
         .unwrap_or_default();
     let node = &host.name;
     let summary = format!(
-        "containers do not stop properly because AppArmor on {node} denied {times}{by} in the last hour"
+        "containers do not stop properly because AppArmor on {node} denied {signals}{from_profile} in the last hour"
     );
+
     let finding = out.report(host, summary, Evidence::log(log, last));
     if denials.is_empty() {
         finding.confidence(Confidence::Medium);
-    } else if let Some(line) = refused.last() {
+    } else if let Some(line) = failed_stops.last() {
         finding.with(Evidence::log(log, line));
     }
-    let snap = peer.is_some_and(|peer| peer.starts_with("snap."));
-    finding.remedy(if snap {
+
+    let is_snap = peer.is_some_and(|peer| peer.starts_with("snap."));
+    finding.remedy(if is_snap {
         remedy!("engine/replace-snap", host)
     } else {
         remedy!("engine/upgrade-apparmor-profile", host)
     });
     Ok(())
+}
+
+fn is_denied_stop(line: &Line) -> bool {
+    line.error().contains("permission denied") && shows(Kind::StopFailed, &line.message)
 }

@@ -27,13 +27,15 @@ check! {
 }
 
 /// The size in MiB at which engines on 32-bit nodes have failed (moby#39039).
-const LARGE: u64 = 500;
+const LARGE_MIB: u64 = 500;
 
 fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
-    let Some(size @ LARGE..) = disk.task_database_bytes.map(|bytes| bytes >> 20) else {
+    let size_mib = disk.task_database_bytes.map(|bytes| bytes >> 20);
+    let Some(size) = size_mib.filter(|size| *size >= LARGE_MIB) else {
         return Ok(());
     };
+
     let path = format!("{}/{}", disk.path, Disk::TASK_DATABASE);
     let pending = host
         .info
@@ -48,6 +50,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         "{effect} because tasks.db on {} has grown to {size} MiB",
         host.name
     );
+
     let finding = out.report(
         host,
         summary,

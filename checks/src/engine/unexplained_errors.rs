@@ -1,6 +1,6 @@
 use super::exit_reason::is_exit_message;
-use super::known_errors::{Known, known};
-use std::collections::BTreeMap;
+use super::known_errors::{Known, classify_error};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::link::{Attempt, Outcome, Probe};
@@ -38,25 +38,24 @@ check! {
     for each Remaining: run
 }
 
-/// How many times a line has to be written within [`OFTEN_WITHIN`] to count as repeated.
-const OFTEN: u32 = 3;
-const OFTEN_WITHIN: SignedDuration = SignedDuration::from_mins(30);
+/// How many times a line has to be written within [`REPEAT_WINDOW`] to count as repeated.
+const MIN_REPEATS: u32 = 3;
+const REPEAT_WINDOW: SignedDuration = SignedDuration::from_mins(30);
 /// How long a line has to be repeated: a race while services and networks change is over sooner.
 const MIN_ERROR_SPAN: SignedDuration = SignedDuration::from_secs(60);
-/// How long after its last line an error is over that repeats while its cause lasts, as a connection is tried and a rejected
-/// task replaced every few seconds, or that was not repeated: engines log races while services and networks change.
+/// A transient error is over this long after its last line. Connections and rejected tasks are retried every few seconds, so
+/// their errors repeat while the cause lasts. An error that is not repeated is usually a race while services change.
 const MAX_TRANSIENT_AGE: SignedDuration = SignedDuration::from_secs(60);
 /// The longest pause within one failure of tasks or networks. Races that come back with each deployment are further apart.
 const MAX_GAP_WITHIN_FAILURE: SignedDuration = SignedDuration::from_secs(30);
-/// The most groups that are quoted.
-const QUOTED: usize = 8;
+const MAX_QUOTED_GROUPS: usize = 8;
 
-/// Error lines with the same shape.
+/// Error lines with the same shape, which is their text without IDs and numbers.
 struct Group<'a> {
     last: &'a Line,
     first_at: Option<Timestamp>,
     count: u32,
-    /// The most that were written within [`OFTEN_WITHIN`] of the last one.
+    /// How many lines were logged within [`REPEAT_WINDOW`] of the last one.
     recent: u32,
     /// When the first and the last of these were written.
     span: Option<(Timestamp, Timestamp)>,
@@ -65,11 +64,54 @@ struct Group<'a> {
 
 impl Group<'_> {
     /// Whether the line was repeated over some time.
-    fn lasts(&self) -> bool {
-        self.recent >= OFTEN
+    fn is_persistent(&self) -> bool {
+        self.recent >= MIN_REPEATS
             && self
                 .span
                 .is_none_or(|(first, last)| last.duration_since(first) >= MIN_ERROR_SPAN)
+    }
+
+    /// Whether the error is of a kind that passes, and has not been logged for a while.
+    fn is_over(&self, now: Timestamp, ctx: &CheckContext<'_>) -> bool {
+        let is_transient = is_routine_unless_repeated(self.last, ctx)
+            || is_connection_error(self.last)
+            || is_task_error(self.last)
+            || self.recent < MIN_REPEATS;
+        let is_quiet = self
+            .last
+            .at
+            .is_some_and(|at| now.duration_since(at) > MAX_TRANSIENT_AGE);
+        is_transient && is_quiet && !self.fatal
+    }
+
+    fn deserves_warning(&self, now: Timestamp) -> bool {
+        let is_recent = self
+            .last
+            .at
+            .is_some_and(|at| now.duration_since(at) <= freshness::RECENT);
+        is_recent && (self.fatal || self.is_persistent())
+    }
+
+    /// Counts `line` as a repetition, unless it is too long before the group's last line.
+    fn count_repeat(&mut self, line: &Line, ctx: &CheckContext<'_>) {
+        if let (Some(last), Some(at)) = (self.last.at, line.at)
+            && last.duration_since(at) > REPEAT_WINDOW
+        {
+            return;
+        }
+
+        // After a pause, the line belongs to a new failure, so counting starts again.
+        let follows_pause = line.at.zip(self.span).is_some_and(|(at, (_, previous))| {
+            at.duration_since(previous) > MAX_GAP_WITHIN_FAILURE
+        });
+        if follows_pause && (is_task_error(line) || is_routine_unless_repeated(line, ctx)) {
+            self.recent = 0;
+            self.span = None;
+        }
+
+        self.recent += line.repeated;
+        let first = self.span.map(|(first, _)| first).or(line.at);
+        self.span = first.zip(line.at);
     }
 }
 
@@ -80,26 +122,48 @@ fn run(
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let log = host.log.get()?;
+    let now = log.now(ctx.snapshot.taken);
+
+    let mut groups = group_unexplained_errors(log, found, ctx);
+    count_recent(log, ctx, &mut groups);
+    groups.retain(|_, group| {
+        let is_harmless = is_routine_unless_repeated(group.last, ctx) && !group.is_persistent();
+        !group.is_over(now, ctx) && !is_harmless && !answers_again(group.last, host, now)
+    });
+
+    // Failing tasks cannot explain a failed connection, so the two kinds get separate findings.
+    let (connections, others): (Vec<_>, Vec<_>) = groups
+        .into_values()
+        .partition(|group| is_connection_error(group.last));
+    report(host, ctx, log, connections, Layer::Data, out);
+    report(host, ctx, log, others, Layer::Task, out);
+    super::unjudged_lines::report(host, log, found, out);
+    Log::gap_since(log, None)
+}
+
+/// Groups by shape the error lines that neither the catalogue nor another finding explains.
+fn group_unexplained_errors<'a>(
+    log: &'a Log,
+    found: &[Finding],
+    ctx: &CheckContext<'_>,
+) -> BTreeMap<String, Group<'a>> {
     let explained = quoted_shapes(found);
-    let of_tasks = quoted_task_errors(found);
-    let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
-    let failed = failed_starts(log);
-    let lines = log
-        .lines
-        .iter()
-        .enumerate()
-        .filter(|(at, _)| !failed.iter().any(|range| range.contains(at)));
-    // Where the tasks are known, `service/crash-loop` judges programs that exit. A worker knows none of them, and an application
-    // with a wrong setting exits.
-    let is_of_app =
-        |one: &Finding| one.check.starts_with("apps/") && one.severity == Severity::Error;
-    let exits_are_judged = ctx.snapshot.tasks.get().is_ok() || found.iter().any(is_of_app);
-    let is_exit = |line: &Line| line.is_task_failure() && shows(Kind::ProgramEnded, line.error());
-    for line in lines.map(|(_, line)| line).filter(|line| is_error(line)) {
-        if (exits_are_judged && is_exit(line)) || is_of_quoted_task(line, &of_tasks) {
+    let task_errors = quoted_task_errors(found);
+    let failed_starts = failed_starts(log);
+    // `service/crash-loop` judges exits if the tasks are known. A worker has no task list, but a wrong setting explains exits too.
+    let exits_are_judged =
+        ctx.snapshot.tasks.get().is_ok() || found.iter().any(is_application_error);
+
+    let mut groups = BTreeMap::new();
+    for (index, line) in log.lines.iter().enumerate() {
+        let is_in_failed_start = failed_starts.iter().any(|start| start.contains(&index));
+        if is_in_failed_start || !is_error(line) {
             continue;
         }
-        let known = known(line, ctx.errors);
+        if (exits_are_judged && is_task_exit(line)) || is_quoted_task_error(line, &task_errors) {
+            continue;
+        }
+        let known = classify_error(line, ctx.errors);
         if matches!(
             known,
             Some(Known::Routine | Known::Refusal | Known::JudgedBy(_))
@@ -110,6 +174,7 @@ fn run(
         if explained.contains(&shape) || explained.contains(&shape_of_text(&line.message)) {
             continue;
         }
+
         let group = groups.entry(shape).or_insert(Group {
             last: line,
             first_at: line.at,
@@ -122,90 +187,84 @@ fn run(
         group.count += line.repeated;
         group.fatal |= matches!(line.level, Level::Fatal | Level::Panic);
     }
-    count_recent(log, ctx, &mut groups);
-    let end = log.now(ctx.snapshot.taken);
-    groups.retain(|_, group| {
-        let routine = known(group.last, ctx.errors) == Some(Known::RoutineUnlessRepeated);
-        let passing = routine
-            || is_of_connection(group.last)
-            || is_of_task(group.last)
-            || group.recent < OFTEN;
-        if passing
-            && !group.fatal
-            && group
-                .last
-                .at
-                .is_some_and(|at| end.duration_since(at) > MAX_TRANSIENT_AGE)
-        {
-            return false;
-        }
-        (!routine || group.lasts()) && !answers_again(group.last, host, end)
-    });
-    let (connections, others): (Vec<_>, Vec<_>) = groups
-        .into_values()
-        .partition(|group| is_of_connection(group.last));
-    // A service without tasks is no reason for a connection that fails.
-    report(host, ctx, log, connections, Layer::Data, out);
-    report(host, ctx, log, others, Layer::Task, out);
-    super::unjudged_lines::report(host, log, found, out);
-    Log::gap_since(log, None)
+    groups
+}
+
+fn is_application_error(finding: &Finding) -> bool {
+    finding.check.starts_with("apps/") && finding.severity == Severity::Error
+}
+
+fn is_task_exit(line: &Line) -> bool {
+    line.is_task_failure() && shows(Kind::ProgramEnded, line.error())
+}
+
+fn is_routine_unless_repeated(line: &Line, ctx: &CheckContext<'_>) -> bool {
+    classify_error(line, ctx.errors) == Some(Known::RoutineUnlessRepeated)
 }
 
 /// Whether the line is about a port of another node that answers now, and the engine has stopped writing it.
 fn answers_again(line: &Line, host: &Host, now: Timestamp) -> bool {
     const MIN_QUIET_TIME: SignedDuration = SignedDuration::from_secs(10);
-    let is_named = |probe: &Probe| match probe.attempt {
-        Attempt::Connect { port, .. } => line.text().contains(&format!(
-            "dial tcp {}:",
-            SocketAddr::new(probe.peer.addr, port)
-        )),
-        Attempt::Echo => false,
+
+    let is_quiet = line
+        .at
+        .is_some_and(|at| now.duration_since(at) > MIN_QUIET_TIME);
+    if !is_connection_error(line) || !is_quiet {
+        return false;
+    }
+    let Ok(probes) = host.probes.get() else {
+        return false;
     };
-    is_of_connection(line)
-        && line
-            .at
-            .is_some_and(|at| now.duration_since(at) > MIN_QUIET_TIME)
-        && host.probes.get().is_ok_and(|probes| {
-            probes
-                .iter()
-                .any(|probe| probe.outcome == Outcome::Open && is_named(probe))
-        })
+    probes
+        .iter()
+        .any(|probe| probe.outcome == Outcome::Open && dials_same_port(line, probe))
 }
 
-fn is_of_task(line: &Line) -> bool {
+fn dials_same_port(line: &Line, probe: &Probe) -> bool {
+    let Attempt::Connect { port, .. } = probe.attempt else {
+        return false;
+    };
+    let address = SocketAddr::new(probe.peer.addr, port);
+    line.text().contains(&format!("dial tcp {address}:"))
+}
+
+fn is_task_error(line: &Line) -> bool {
     line.is_task_failure() || shows(Kind::InvalidTask, &line.message)
 }
 
-/// Whether an error is about a connection to another node. What a rejected task could not connect to is no node.
-fn is_of_connection(line: &Line) -> bool {
-    !is_of_task(line) && shows(Kind::Connection, &line.text())
+/// Whether an error is about a connection to another node. A rejected task failed to reach something other than a node.
+fn is_connection_error(line: &Line) -> bool {
+    !is_task_error(line) && shows(Kind::Connection, &line.text())
 }
 
-/// An error of the running or a former dockerd. The message with which it exits is judged by `engine/unreachable`.
+/// Whether dockerd logged an error, or a warning that describes a failure.
 fn is_error(line: &Line) -> bool {
-    let failure = || line.level == Level::Warning && shows(Kind::Failure, &line.text());
-    line.program == Program::Engine && (line.level >= Level::Error || failure())
+    if line.program != Program::Engine {
+        return false;
+    }
+    line.level >= Level::Error
+        || (line.level == Level::Warning && shows(Kind::Failure, &line.text()))
 }
 
-/// The lines of each start that failed, with the message of its exit: while the engine is down, `engine/unreachable` reports
-/// it, and a later start supersedes it.
+/// Finds the line ranges of failed starts. `engine/unreachable` reports these while the engine is down, and a later start
+/// makes them irrelevant.
 fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     let mut failed = Vec::new();
     let mut start = None;
-    for (at, line) in log
+    for (index, line) in log
         .lines
         .iter()
         .enumerate()
         .filter(|(_, line)| line.program == Program::Engine)
     {
         if line.is_engine_start() {
-            start = Some(at);
+            start = Some(index);
         } else if line.is_engine_ready() {
             start = None;
         } else if is_exit_message(line)
             && let Some(start) = start.take()
         {
-            failed.push(start..=at);
+            failed.push(start..=index);
         }
     }
     failed
@@ -215,7 +274,8 @@ fn count_recent(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String,
     if groups.is_empty() {
         return;
     }
-    // What an engine logs at each stop or start is not repeated, however often the host reboots.
+
+    // Count only since the last start, so that an error at each stop or start does not add up over many reboots.
     let ready = log
         .lines
         .iter()
@@ -223,31 +283,12 @@ fn count_recent(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String,
         .unwrap_or(0);
     for line in log.lines.iter().skip(ready).filter(|line| is_error(line)) {
         if let Some(group) = groups.get_mut(&shape_of(line)) {
-            let since = group
-                .last
-                .at
-                .zip(line.at)
-                .map(|(last, at)| last.duration_since(at));
-            if since.is_none_or(|since| since <= OFTEN_WITHIN) {
-                let paused = line.at.zip(group.span).is_some_and(|(at, (_, last))| {
-                    at.duration_since(last) > MAX_GAP_WITHIN_FAILURE
-                });
-                if paused
-                    && (is_of_task(line)
-                        || known(line, ctx.errors) == Some(Known::RoutineUnlessRepeated))
-                {
-                    (group.recent, group.span) = (0, None);
-                }
-                group.recent += line.repeated;
-                group.span = line
-                    .at
-                    .map(|at| (group.span.map_or(at, |(first, _)| first), at));
-            }
+            group.count_repeat(line, ctx);
         }
     }
 }
 
-/// Reports the groups, if there are any. What is broken up to the `highest` layer may be their cause.
+/// Reports the groups, if there are any. Any problem up to the `highest` layer may be their cause.
 fn report(
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -258,6 +299,7 @@ fn report(
 ) {
     groups.sort_by_key(|group| (!group.fatal, std::cmp::Reverse(group.recent), group.last.at));
     let Some(worst) = groups.first() else { return };
+
     let lines: u32 = groups.iter().map(|group| group.count).sum();
     let kinds = match groups.len() {
         1 => "1 kind of error".to_owned(),
@@ -268,91 +310,87 @@ fn report(
         "dockerd logged {kinds} that no check explains ({count}): {}",
         worst.last.text()
     );
-    let present = groups.iter().any(|group| {
-        let age = group
-            .last
-            .at
-            .map(|at| ctx.snapshot.taken.duration_since(at));
-        let recent = age.is_some_and(|age| age <= freshness::RECENT);
-        recent && (group.fatal || group.lasts())
-    });
+
     let finding = out.report(host, summary, Evidence::log(log, worst.last));
-    for (at, group) in groups.iter().take(QUOTED).enumerate() {
-        if at > 0 {
+    for (index, group) in groups.iter().take(MAX_QUOTED_GROUPS).enumerate() {
+        if index > 0 {
             finding.with(Evidence::log(log, group.last));
         }
-        finding.with(Evidence::value(log, times(group)));
+        finding.with(Evidence::value(log, describe_occurrences(group)));
     }
-    if present {
+    if groups
+        .iter()
+        .any(|group| group.deserves_warning(ctx.snapshot.taken))
+    {
         finding.severity(Severity::Warning);
     }
-    // What fails at the other end of a connection, or keeps a task from starting on every node, is felt here.
-    let of_elsewhere = |line: &&Line| is_of_connection(line) || is_of_task(line);
-    for line in groups.iter().map(|group| group.last).filter(of_elsewhere) {
+
+    // The cause of a failed connection or task may be on another node.
+    let may_be_remote = |line: &&Line| is_connection_error(line) || is_task_error(line);
+    for line in groups.iter().map(|group| group.last).filter(may_be_remote) {
         finding.also_affects(match line.dialled() {
             Some((addr, _)) => Subject::Node(ctx.name_of(addr.ip())),
             // The line does not say which node it is about.
             None => Subject::Cluster,
         });
     }
+
     finding.remedy(remedy!("engine/read-error-lines", host));
     finding.rests_on.extend(
         Condition::ALL
             .iter()
-            .filter(|it| it.layer() <= highest && **it != Condition::Ipvs),
+            .filter(|condition| condition.layer() <= highest && **condition != Condition::Ipvs),
     );
 }
 
-fn times(group: &Group<'_>) -> String {
-    let at = |at: Option<Timestamp>| at.map_or_else(|| "an unknown time".to_owned(), second);
+fn describe_occurrences(group: &Group<'_>) -> String {
+    let format_time =
+        |time: Option<Timestamp>| time.map_or_else(|| "an unknown time".to_owned(), second);
     if group.count == 1 {
-        return format!("1 line at {}", at(group.last.at));
+        return format!("1 line at {}", format_time(group.last.at));
     }
     format!(
         "{} lines between {} and {}",
         group.count,
-        at(group.first_at),
-        at(group.last.at)
+        format_time(group.first_at),
+        format_time(group.last.at)
     )
 }
 
 /// The shapes of what findings quote from the list of tasks.
 fn quoted_task_errors(found: &[Finding]) -> Vec<String> {
-    let shape = |evidence: &Evidence| match evidence {
-        Evidence::Value { source, shown } if source.need == FactGroup::Tasks => {
-            Some(shape_of_text(shown))
+    let mut shapes = Vec::new();
+    for evidence in found.iter().flat_map(Finding::evidence) {
+        if let Evidence::Value { source, shown } = evidence
+            && source.need == FactGroup::Tasks
+        {
+            shapes.push(shape_of_text(shown));
         }
-        _ => None,
-    };
-    found
-        .iter()
-        .flat_map(Finding::evidence)
-        .filter_map(shape)
-        .collect()
+    }
+    shapes
 }
 
-/// The engine logs the same error that it sends to the managers as that of the task.
-fn is_of_quoted_task(line: &Line, quoted: &[String]) -> bool {
-    let error =
-        (line.is_task_failure() && !line.error().is_empty()).then(|| shape_of_text(line.error()));
-    error.is_some_and(|error| quoted.iter().any(|shape| shape.ends_with(&error)))
+/// The engine logs the same task error that it sends to the managers, so a finding may already quote it from the task list.
+fn is_quoted_task_error(line: &Line, quoted: &[String]) -> bool {
+    if !line.is_task_failure() || line.error().is_empty() {
+        return false;
+    }
+    let error = shape_of_text(line.error());
+    quoted.iter().any(|shape| shape.ends_with(&error))
 }
 
 /// The shapes of the log lines that findings quote.
-fn quoted_shapes(found: &[Finding]) -> std::collections::BTreeSet<String> {
-    let quoted = found.iter().flat_map(|finding| finding.evidence());
-    let text = |evidence: &Evidence| match evidence {
-        Evidence::Line { text, .. } => Some(text.clone()),
-        Evidence::Value { .. } | Evidence::Absent { .. } => None,
-    };
-    // A message explains its kind with any error.
-    let shapes = |text: String| {
-        [
-            shape_of_text(&text),
-            shape_of_text(text.split(": ").next().unwrap_or_default()),
-        ]
-    };
-    quoted.filter_map(text).flat_map(shapes).collect()
+fn quoted_shapes(found: &[Finding]) -> BTreeSet<String> {
+    let mut shapes = BTreeSet::new();
+    for evidence in found.iter().flat_map(Finding::evidence) {
+        if let Evidence::Line { text, .. } = evidence {
+            // A quoted `message: error` also explains the same message with any other error.
+            let message = text.split(": ").next().unwrap_or_default();
+            shapes.insert(shape_of_text(text));
+            shapes.insert(shape_of_text(message));
+        }
+    }
+    shapes
 }
 
 fn shape_of(line: &Line) -> String {
@@ -361,11 +399,6 @@ fn shape_of(line: &Line) -> String {
 
 /// The text without what differs between lines of one kind: numbers, ids, addresses and quoted names.
 fn shape_of_text(text: &str) -> String {
-    let is_id = |word: &str| {
-        word.chars().any(|char| char.is_ascii_digit())
-            || (word.len() >= 12 && word.chars().all(|char| char.is_ascii_hexdigit()))
-            || (word.len() == 25 && word.chars().all(|char| char.is_ascii_lowercase()))
-    };
     let separator = |char: char| !(char.is_alphanumeric() || "._-/".contains(char));
     let mut shape = String::with_capacity(text.len());
     for piece in text.split_inclusive(separator) {
@@ -374,6 +407,13 @@ fn shape_of_text(text: &str) -> String {
         shape.push_str(&piece[word.len()..]);
     }
     shape
+}
+
+/// Matches any word with a digit, a hexadecimal ID, and a 25-letter swarm ID.
+fn is_id(word: &str) -> bool {
+    word.chars().any(|char| char.is_ascii_digit())
+        || (word.len() >= 12 && word.chars().all(|char| char.is_ascii_hexdigit()))
+        || (word.len() == 25 && word.chars().all(|char| char.is_ascii_lowercase()))
 }
 
 #[cfg(test)]

@@ -30,8 +30,9 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let Some(UnitMistake { kind, file, line }) = &engine.unit_mistake else {
         return Ok(());
     };
+
     let unit = host.engine_service().name;
-    let (has, does, remedy) = match kind {
+    let (problem, line_effect, remedy) = match kind {
         UnitMistakeKind::SecondCommand => (
             "two ExecStart= commands",
             "adds a command, and no empty ExecStart= comes before it",
@@ -57,16 +58,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             ),
         ),
     };
+
     let is_running = engine.running().is_some();
     let effect = if is_running {
         "will fail at its next start"
     } else {
         "cannot start"
     };
-    let evidence = Evidence::value(engine, format!("line {line} of {file} {does}"));
+    let evidence = Evidence::value(engine, format!("line {line} of {file} {line_effect}"));
     out.report(
         host,
-        format!("dockerd {effect} because {unit} has {has}"),
+        format!("dockerd {effect} because {unit} has {problem}"),
         evidence,
     )
     .remedy(remedy.then((!is_running).then(|| Step::start_engine(host))));

@@ -1,42 +1,36 @@
-//! Error lines in a copied log whose check needs an engine to ask. On a running host that check decides; here the line is all
-//! that there is.
+//! Reports error lines in a copied log that belong to a check that needs a running engine.
+//! That check cannot run on a copy, so the line is the only evidence.
 
 use super::{Known, known_line};
 use crate::built_in;
 use std::collections::BTreeMap;
 use swarm_catalogue::KnownErrors;
-use swarm_facts::log::{Level, Log, Program};
+use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{FactGroup, Host, Sourced};
 use swarm_model::freshness;
 use swarm_model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 
 /// Reports the last line for each such check.
 pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &mut Findings<'_>) {
-    let Some(end) = log.ends else { return };
-    let errors = log
-        .lines
-        .iter()
-        .filter(|line| line.program == Program::Engine && line.level >= Level::Error);
-    let judged = errors
-        .filter(|line| line.age(end) <= freshness::RECENT.as_secs())
-        .filter_map(|line| match known_line(line, KnownErrors::BUILT_IN)? {
-            Known::JudgedBy(check) => Some((check, line)),
-            _ => None,
-        });
-    for (check, line) in judged.collect::<BTreeMap<_, _>>() {
-        let Some(meta) = built_in().map(|it| &it.meta).find(|meta| meta.id == check) else {
+    for (check, line) in last_error_per_check(log) {
+        let Some(meta) = built_in()
+            .map(|built_in| &built_in.meta)
+            .find(|meta| meta.id == check)
+        else {
             continue;
         };
         let evidence = Evidence::log(log, line);
-        // A check that only shows a failure has other checks that read the log for it.
-        let is_left = !meta.needs.contains(&FactGroup::EngineLog) && !meta.role.explains.is_empty();
-        if !is_left
-            || found
-                .iter()
-                .any(|other| other.check == check || other.evidence().contains(&evidence))
-        {
+
+        // A check that explains nothing only shows a failure, and other checks read the log for its cause.
+        let misses_log =
+            !meta.needs.contains(&FactGroup::EngineLog) && !meta.role.explains.is_empty();
+        let is_reported = found
+            .iter()
+            .any(|other| other.check == check || other.evidence().contains(&evidence));
+        if !misses_log || is_reported {
             continue;
         }
+
         let summary = format!("the log shows that {}: {}", meta.title, line.text());
         let finding = out.report(host, summary, evidence);
         finding
@@ -44,4 +38,20 @@ pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &m
             .confidence(Confidence::Medium)
             .remedy(remedy!("engine/run-check", Target::AnyManager, check));
     }
+}
+
+fn last_error_per_check(log: &Log) -> BTreeMap<&'static str, &Line> {
+    let mut errors = BTreeMap::new();
+    let Some(end) = log.ends else { return errors };
+
+    for line in &log.lines {
+        let is_engine_error = line.program == Program::Engine && line.level >= Level::Error;
+        if is_engine_error
+            && line.age(end) <= freshness::RECENT.as_secs()
+            && let Some(Known::JudgedBy(check)) = known_line(line, KnownErrors::BUILT_IN)
+        {
+            errors.insert(check, line);
+        }
+    }
+    errors
 }

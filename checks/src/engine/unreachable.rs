@@ -4,9 +4,9 @@ mod hung;
 mod not_running;
 
 use super::lifecycle::{Phase, phase, unfinished_start, waits_for_boot};
-use denied::{BAD_CERTIFICATE, certificate_rejected, denied};
-use hung::{hung, no_endpoint, stuck_start};
-use not_running::{ended, last_start_failed, not_installed, not_running};
+use denied::{BAD_CERTIFICATE, report_denied, report_rejected_certificate};
+use hung::{report_hang, report_missing_endpoint, report_stuck_start};
+use not_running::{check_copied_log, last_start_failed, report_not_installed, report_not_running};
 use swarm_facts::{Gap, GapReason, Host};
 use swarm_model::engine::copied_log::is_copy;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
@@ -24,10 +24,9 @@ check! {
     /// doctor on the node, or name the engine with `-H` or `--context`.
     ///
     /// ## When it is wrong
-    /// An engine that starts or stops at this moment is reported as unknown, and so is one that a boot has yet to
-    /// start. Where its log cannot be read and dockerd has
-    /// run for more than a minute, a slow start or stop looks like a hang. For a copied log the finding is about the time at
-    /// which the log ends.
+    /// An engine that is starting or stopping is reported as unknown, and so is one that a booting host has yet to start.
+    /// If its log cannot be read and dockerd has run for more than a minute, a slow start or stop looks like a hang.
+    /// For a copied log, the finding describes the time at which the log ends.
     ///
     /// Source: moby `cmd/dockerd/daemon.go`; the rows of `crates/catalogue/errors/engine-exit.toml`.
     "engine/unreachable": Error, "the engine does not answer";
@@ -44,89 +43,41 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Ok(());
     };
     if is_copy(host, &gap) {
-        return ended(host, &gap, ctx, out);
+        return check_copied_log(host, &gap, ctx, out);
     }
-    let engine = host.engine.get();
-    let process = engine.as_ref().ok().and_then(|engine| engine.running());
-    if let Some(process) = process
-        && matches!(
-            gap.why,
-            GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
-        )
-    {
-        let pid = process.pid;
-        let why = match phase(process, host.log.get().ok(), ctx.snapshot.taken) {
-            Phase::Starting(age, _) => Some(GapReason::Starting {
-                what: format!(
-                    "dockerd (pid {pid}) started {} s ago and is still starting",
-                    age.as_secs()
-                ),
-            }),
-            Phase::Stopping(age, _) => Some(GapReason::Undecidable {
-                what: format!(
-                    "dockerd (pid {pid}) received a stop signal {} s ago and is stopping",
-                    age.as_secs()
-                ),
-            }),
-            Phase::Running => None,
-        };
-        if let Some(why) = why {
-            return Err(Gap {
-                source: gap.source,
-                why,
-            });
-        }
-    }
-    if let (Ok(engine), Ok(log)) = (&engine, host.log.get())
-        && let Some(uptime) = waits_for_boot(engine, log, ctx.snapshot.taken)
-    {
-        let (node, seconds) = (&host.name, uptime.as_secs());
-        return Err(engine.starting(format!(
-            "{node} booted {seconds} s ago, and systemd has yet to start dockerd"
-        )));
-    }
+    ensure_not_starting_or_stopping(host, &gap, ctx)?;
+    ensure_not_booting(host, ctx)?;
+
+    let engine = host.engine.get().ok();
+    let process = engine.and_then(|engine| engine.running());
     match &gap.why {
         GapReason::NotAsked { .. }
         | GapReason::NotApplicable { .. }
         | GapReason::Starting { .. } => {
             return Err(gap);
         }
-        // A dockerd that failed leaves its socket behind.
+        // A failed dockerd leaves its socket behind, so a permission error does not prove that it runs.
         GapReason::Denied { .. }
-            if engine.is_ok() && process.is_none() && last_start_failed(host) =>
+            if engine.is_some() && process.is_none() && last_start_failed(host) =>
         {
-            not_running(host, &gap, engine.as_ref().ok().copied(), ctx, out);
+            report_not_running(host, &gap, engine, ctx, out)
         }
-        GapReason::Denied { .. } => denied(host, &gap, engine.as_ref().ok().copied(), out),
+        GapReason::Denied { .. } => report_denied(host, &gap, engine, out),
         GapReason::TimedOut { after_ms } => {
-            let engine = engine.as_ref().ok().copied();
-            let start = process.zip(host.log.get().ok()).and_then(|(process, log)| {
-                let (since, last) = unfinished_start(process, log, ctx.snapshot.taken)?;
-                Some((process, since, log, last))
-            });
-            match start {
-                Some((process, since, log, last)) => {
-                    stuck_start(host, &gap, process.pid, since, log, last, out)
-                }
-                None => hung(host, &gap, *after_ms, engine, out),
+            if let Some(process) = process
+                && let Ok(log) = host.log.get()
+                && let Some((elapsed, last_line)) =
+                    unfinished_start(process, log, ctx.snapshot.taken)
+            {
+                report_stuck_start(host, &gap, process.pid, elapsed, log, last_line, out);
+            } else {
+                report_hang(host, &gap, *after_ms, engine, out);
             }
         }
         GapReason::Unreachable { what } if what.contains(BAD_CERTIFICATE) => {
-            certificate_rejected(host, &gap, what, engine.as_ref().ok().copied(), out);
+            report_rejected_certificate(host, &gap, what, engine, out)
         }
-        GapReason::Unreachable { .. } => match &engine {
-            Ok(engine) if process.is_some() => no_endpoint(host, &gap, engine, out),
-            Ok(engine) if engine.program.is_none() && engine.socket.is_none() && !is_snap(host) => {
-                not_installed(host, &gap, engine, out)
-            }
-            Ok(engine) => not_running(host, &gap, Some(*engine), ctx, out),
-            // A container that does not see the processes of its host cannot tell a dead engine from a missing socket.
-            Err(Gap {
-                why: GapReason::Unreachable { .. },
-                ..
-            }) => return Err(gap),
-            Err(_) => not_running(host, &gap, None, ctx, out),
-        },
+        GapReason::Unreachable { .. } => return report_no_connection(host, gap, ctx, out),
         GapReason::Refused { .. } | GapReason::Undecidable { .. } | GapReason::Malformed { .. } => {
             let summary = format!(
                 "the endpoint of the engine returns an invalid answer: {}",
@@ -134,6 +85,76 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             );
             out.report(host, summary, Evidence::gap(&gap));
         }
+    }
+    Ok(())
+}
+
+fn ensure_not_starting_or_stopping(host: &Host, gap: &Gap, ctx: &CheckContext<'_>) -> CheckResult {
+    let Some(process) = host.engine.get().ok().and_then(|engine| engine.running()) else {
+        return Ok(());
+    };
+    if !matches!(
+        gap.why,
+        GapReason::TimedOut { .. } | GapReason::Unreachable { .. }
+    ) {
+        return Ok(());
+    }
+
+    let pid = process.pid;
+    let why = match phase(process, host.log.get().ok(), ctx.snapshot.taken) {
+        Phase::Running => return Ok(()),
+        Phase::Starting(age, _) => GapReason::Starting {
+            what: format!(
+                "dockerd (pid {pid}) started {} s ago and is still starting",
+                age.as_secs()
+            ),
+        },
+        Phase::Stopping(age, _) => GapReason::Undecidable {
+            what: format!(
+                "dockerd (pid {pid}) received a stop signal {} s ago and is stopping",
+                age.as_secs()
+            ),
+        },
+    };
+    Err(Gap {
+        source: gap.source.clone(),
+        why,
+    })
+}
+
+fn ensure_not_booting(host: &Host, ctx: &CheckContext<'_>) -> CheckResult {
+    if let (Ok(engine), Ok(log)) = (host.engine.get(), host.log.get())
+        && let Some(uptime) = waits_for_boot(engine, log, ctx.snapshot.taken)
+    {
+        let node = &host.name;
+        let seconds = uptime.as_secs();
+        return Err(engine.starting(format!(
+            "{node} booted {seconds} s ago, and systemd has yet to start dockerd"
+        )));
+    }
+    Ok(())
+}
+
+fn report_no_connection(
+    host: &Host,
+    gap: Gap,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
+    match host.engine.get() {
+        Ok(engine) if engine.running().is_some() => {
+            report_missing_endpoint(host, &gap, engine, out)
+        }
+        Ok(engine) if engine.program.is_none() && engine.socket.is_none() && !is_snap(host) => {
+            report_not_installed(host, &gap, engine, out)
+        }
+        Ok(engine) => report_not_running(host, &gap, Some(engine), ctx, out),
+        // A container that does not see the processes of its host cannot tell a dead engine from a missing socket.
+        Err(Gap {
+            why: GapReason::Unreachable { .. },
+            ..
+        }) => return Err(gap),
+        Err(_) => report_not_running(host, &gap, None, ctx, out),
     }
     Ok(())
 }

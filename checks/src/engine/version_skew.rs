@@ -29,10 +29,10 @@ check! {
     for each Cluster: run
 }
 
-/// The distance in releases from which on managers are too far apart.
-const MANAGERS: usize = 3;
-/// The distance in releases from which on any nodes are too far apart.
-const NODES: usize = 4;
+/// Managers are reported if they are this many releases apart.
+const MANAGER_SKEW_LIMIT: usize = 3;
+/// Any two nodes are reported if they are this many releases apart.
+const NODE_SKEW_LIMIT: usize = 4;
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
@@ -45,15 +45,21 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         .filter(|(node, _)| node.manager.is_some())
         .copied()
         .collect();
+
     if let Some((leader, newer)) = older_leader(&managers) {
         report_older_leader(leader, newer, nodes, out);
         return Ok(());
     }
-    let (role, pair) = match (wide(&managers, MANAGERS), wide(&known, NODES)) {
+
+    let (role, pair) = match (
+        find_skew(&managers, MANAGER_SKEW_LIMIT),
+        find_skew(&known, NODE_SKEW_LIMIT),
+    ) {
         (Some(pair), _) => ("managers", pair),
         (None, Some(pair)) => ("nodes", pair),
         (None, None) => return Ok(()),
     };
+
     let ((oldest, old), (newest, new)) = pair;
     let summary = format!(
         "{role} run engines from {old} ({}) to {new} ({})",
@@ -73,17 +79,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-type Versions<'a> = (&'a Node, EngineVersion);
+type NodeVersion<'a> = (&'a Node, EngineVersion);
 
 /// The first version that asks the leader for the number of tasks.
 const COUNTS_TASKS: EngineVersion = EngineVersion(20, 10, 0);
 
-/// The leader, where it does not know a request of a newer manager, and that manager.
-fn older_leader<'a>(managers: &[Versions<'a>]) -> Option<(Versions<'a>, Versions<'a>)> {
-    let leads = |(node, _): &&Versions<'a>| node.is_leader();
+/// Finds a leader that is too old to count tasks, and a newer manager that would ask it to.
+fn older_leader<'a>(managers: &[NodeVersion<'a>]) -> Option<(NodeVersion<'a>, NodeVersion<'a>)> {
     let leader = managers
         .iter()
-        .find(leads)
+        .find(|(node, _)| node.is_leader())
         .filter(|(_, version)| *version < COUNTS_TASKS)?;
     let newer = managers
         .iter()
@@ -92,8 +97,8 @@ fn older_leader<'a>(managers: &[Versions<'a>]) -> Option<(Versions<'a>, Versions
 }
 
 fn report_older_leader(
-    (leader, old): Versions<'_>,
-    (newer, new): Versions<'_>,
+    (leader, old): NodeVersion<'_>,
+    (newer, new): NodeVersion<'_>,
     nodes: &Sourced<Vec<Node>>,
     out: &mut Findings<'_>,
 ) {
@@ -111,15 +116,18 @@ fn report_older_leader(
 }
 
 /// The node with the oldest and the one with the newest engine, if they are at least this many releases apart.
-fn wide<'a>(nodes: &[Versions<'a>], limit: usize) -> Option<(Versions<'a>, Versions<'a>)> {
+fn find_skew<'a>(
+    nodes: &[NodeVersion<'a>],
+    limit: usize,
+) -> Option<(NodeVersion<'a>, NodeVersion<'a>)> {
     let oldest = nodes.iter().min_by_key(|(_, version)| *version)?;
     let newest = nodes.iter().max_by_key(|(_, version)| *version)?;
-    let distance = release(newest.1)?.saturating_sub(release(oldest.1)?);
+    let distance = release_index(newest.1)?.saturating_sub(release_index(oldest.1)?);
     (distance >= limit).then_some((*oldest, *newest))
 }
 
 /// The position of a version among the releases.
-fn release(version: EngineVersion) -> Option<usize> {
+fn release_index(version: EngineVersion) -> Option<usize> {
     PROGRAMS
         .engine_releases
         .iter()
@@ -132,7 +140,7 @@ mod tests {
 
     #[test]
     fn counts_releases_between_versions() {
-        let of = |text: &str| release(EngineVersion::parse(text).unwrap()).unwrap();
+        let of = |text: &str| release_index(EngineVersion::parse(text).unwrap()).unwrap();
         assert_eq!(of("20.10.24") - of("19.03.15"), 1);
         assert_eq!(of("23.0.6") - of("20.10.24"), 1);
         assert_eq!(of("26.1.5"), of("26.0.0"));

@@ -4,7 +4,7 @@ use swarm_facts::engine::EngineProcess;
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::{Evidence, Findings, Severity};
 
-pub(super) fn denied(
+pub(super) fn report_denied(
     host: &Host,
     gap: &Gap,
     engine: Option<&Sourced<EngineProcess>>,
@@ -13,8 +13,10 @@ pub(super) fn denied(
     let summary =
         "most swarm checks are incomplete because this user has no permission to access the engine";
     let finding = out.report(host, summary, Evidence::gap(gap));
-    // The engine may work: what its log shows is no consequence of this.
-    finding.severity(Severity::Warning).role = swarm_model::conditions::Role::NONE;
+    finding.severity(Severity::Warning);
+    // The engine itself may work, so this finding must not explain the errors in its log.
+    finding.role = swarm_model::conditions::Role::NONE;
+
     if let Some(engine) = engine
         && let Some(socket) = &engine.socket
     {
@@ -25,6 +27,7 @@ pub(super) fn denied(
         );
         finding.with(Evidence::value(engine, shown));
     }
+
     // Without facts about the process this is a container, which has no sudo.
     finding.remedy(if engine.is_some() {
         remedy!("engine/run-with-sudo", host)
@@ -37,17 +40,18 @@ pub(super) fn denied(
 pub(super) const BAD_CERTIFICATE: &str = "invalid peer certificate: ";
 
 /// dockerd answers over TLS, and its certificate is expired, of another CA, or has another name.
-pub(super) fn certificate_rejected(
+pub(super) fn report_rejected_certificate(
     host: &Host,
     gap: &Gap,
-    what: &str,
+    tls_error: &str,
     engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
 ) {
-    let reason = what
+    let reason = tls_error
         .split_once(BAD_CERTIFICATE)
-        .map_or(what, |(_, reason)| reason);
+        .map_or(tls_error, |(_, reason)| reason);
     let reason = reason.split(": verification time").next().unwrap_or(reason);
+
     let args = engine
         .and_then(|engine| engine.running())
         .map(|process| process.args.as_slice());
@@ -61,6 +65,7 @@ pub(super) fn certificate_rejected(
     } else {
         remedy!("engine/use-api-ca", host, file)
     };
+
     let summary =
         format!("the engine answers, but the TLS certificate of its API is rejected: {reason}");
     out.report(host, summary, Evidence::gap(gap)).remedy(remedy);

@@ -2,9 +2,9 @@
 
 use crate::engine::exit_cause::{containerd_cause, exit_cause};
 use crate::engine::exit_reason::own_containerd_crash;
-use crate::engine::panic::{frames, is_of_database, package};
+use crate::engine::panic::{is_database_panic, panicking_package, stack_frames};
 use swarm_catalogue::engine_version::EngineVersion;
-use swarm_catalogue::{ErrorSource, Kind, shows};
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
 use swarm_facts::log::{Level, Line, Log, Program};
 use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::KnownRemedy as _;
@@ -12,7 +12,7 @@ use swarm_model::engine::copied_log::is_copy;
 use swarm_model::engine::regressions::fixed_panic;
 use swarm_model::phrase::because;
 use swarm_model::{
-    CheckContext, Condition, Confidence, Evidence, Finding, Findings, Step, Subject,
+    CheckContext, Condition, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject,
 };
 
 /// Reports how dockerd ended, with the line that shows it.
@@ -32,7 +32,7 @@ pub(super) fn report_exit<'f>(
         .with(Evidence::log(log, line))
 }
 
-/// Which program logged the reason, as it follows the state and stands before the message.
+/// The words that introduce a quoted message of this program.
 fn reported_by(program: Program) -> &'static str {
     match program {
         Program::Containerd => "the last message of containerd is",
@@ -41,8 +41,8 @@ fn reported_by(program: Program) -> &'static str {
     }
 }
 
-/// It exited with an error message, or its containerd or systemd keeps it from starting.
-pub(super) fn failed(
+/// dockerd exited with an error message, or containerd or systemd keeps it from starting.
+pub(super) fn report_failure(
     host: &Host,
     gap: &Gap,
     log: &Sourced<Log>,
@@ -52,33 +52,21 @@ pub(super) fn failed(
 ) {
     let mut messages = with_continuation(&log.lines, line);
     if line.message.contains("driver not supported")
-        && let Some(about) = about_storage(&log.lines, line)
+        && let Some(storage_error) = find_storage_error(&log.lines, line)
     {
-        messages = format!("{messages}\n{about}");
+        messages = format!("{messages}\n{storage_error}");
     }
+
     let crash = own_containerd_crash(log, line);
-    let known = crash
+    let mut known = crash
         .and_then(|crash| containerd_cause(&log.lines, crash, host, ctx))
-        .or_else(|| exit_cause(line.program, &messages, host, ctx))
-        .or_else(|| {
-            if line.program == Program::Containerd {
-                containerd_cause(&log.lines, line, host, ctx)
-            } else {
-                None
-            }
-        });
-    let (reporter, message) = (reported_by(line.program), &line.message);
-    let summary = match &known {
-        Some(cause) => format!(
-            "dockerd is not running{} ({reporter}: {message})",
-            because(&cause.cause())
-        ),
-        None if line.program == Program::Engine => {
-            format!("dockerd is not running because it exited with an error: {message}")
-        }
-        None => format!("dockerd is not running, and {reporter}: {message}"),
-    };
-    let starts = failed_starts(log, line);
+        .or_else(|| exit_cause(line.program, &messages, host, ctx));
+    if known.is_none() && line.program == Program::Containerd {
+        known = containerd_cause(&log.lines, line, host, ctx);
+    }
+
+    let summary = summarize_failure(line, known.as_ref());
+    let starts = count_failed_starts(log, line);
     let finding = report_exit(host, gap, summary, log, line, out);
     if let Some(crash) = crash {
         finding.with(Evidence::log(log, crash));
@@ -89,10 +77,11 @@ pub(super) fn failed(
             format!("{starts} starts failed with this message"),
         ));
     }
-    let of_module = ["driver not supported", "iptables"]
+
+    let may_lack_module = ["driver not supported", "iptables"]
         .iter()
         .any(|words| messages.contains(words));
-    if of_module
+    if may_lack_module
         && host
             .os
             .get()
@@ -103,7 +92,26 @@ pub(super) fn failed(
     finding
         .known_error(&known)
         .rests_on_those_of(ctx.errors.matching(ErrorSource::EngineExit, &messages));
-    finding.remedy(match &known {
+    finding.remedy(fix_and_start(host, known.as_ref()));
+}
+
+fn summarize_failure(line: &Line, known: Option<&ErrorMatch>) -> String {
+    let reporter = reported_by(line.program);
+    let message = &line.message;
+    match known {
+        Some(cause) => format!(
+            "dockerd is not running{} ({reporter}: {message})",
+            because(&cause.cause())
+        ),
+        None if line.program == Program::Engine => {
+            format!("dockerd is not running because it exited with an error: {message}")
+        }
+        None => format!("dockerd is not running, and {reporter}: {message}"),
+    }
+}
+
+fn fix_and_start(host: &Host, known: Option<&ErrorMatch>) -> Remedy {
+    match known {
         Some(cause) => {
             let steps = [cause.step(&host.name), Step::start_engine(&host.name)];
             remedy!(
@@ -115,21 +123,22 @@ pub(super) fn failed(
         }
         // The cause still exists, so a plain start would fail again.
         None => remedy!("engine/correct-and-start", host),
-    });
+    }
 }
 
-/// It crashed: an engine bug, which a start does not fix.
-pub(super) fn panicked(
+/// A panic is an engine bug, so starting dockerd again does not fix it.
+pub(super) fn report_panic(
     host: &Host,
     gap: &Gap,
     log: &Sourced<Log>,
     line: &Line,
     out: &mut Findings<'_>,
 ) {
-    let package = package(&log.lines, line);
-    if is_of_database(line, package) {
-        return damaged_database(host, gap, log, line, out);
+    let package = panicking_package(&log.lines, line);
+    if is_database_panic(line, package) {
+        return report_damaged_database(host, gap, log, line, out);
     }
+
     let version = EngineVersion::of_log(log);
     let place = package
         .map(|package| format!(" in {package}"))
@@ -141,9 +150,10 @@ pub(super) fn panicked(
         "{engine} crashed{place} because of an engine bug: {}",
         line.message
     );
+
     let finding = report_exit(host, gap, summary, log, line, out);
     finding.confidence(Confidence::Medium);
-    let target = match fixed_panic(&frames(&log.lines, line), version.as_ref()) {
+    let target = match fixed_panic(&stack_frames(&log.lines, line), version.as_ref()) {
         Some((row, fixed_in)) => {
             finding.with(Evidence::value(
                 log,
@@ -158,8 +168,8 @@ pub(super) fn panicked(
     finding.remedy(remedy!("engine/upgrade-crashing", host, target));
 }
 
-/// It crashed on a database file whose stack names none that `swarm/state-damaged` knows.
-fn damaged_database(
+/// Reports a crash on a database file that `swarm/state-damaged` does not recognise from the stack trace.
+fn report_damaged_database(
     host: &Host,
     gap: &Gap,
     log: &Sourced<Log>,
@@ -178,30 +188,30 @@ fn damaged_database(
 
 /// The exit message with the lines that continue it: iptables prints several.
 fn with_continuation(lines: &[Line], line: &Line) -> String {
-    let at = lines
+    let index = lines
         .iter()
         .position(|other| other.number == line.number && other.file == line.file);
-    let rest = at
-        .and_then(|at| lines.get(at + 1..))
+    let following = index
+        .and_then(|index| lines.get(index + 1..))
         .unwrap_or_default()
         .iter()
         .take(3);
-    let rest =
-        rest.take_while(|other| other.program == line.program && other.level == Level::Unknown);
+    let following = following
+        .take_while(|other| other.program == line.program && other.level == Level::Unknown);
     std::iter::once(line)
-        .chain(rest)
+        .chain(following)
         .map(|line| line.message.as_str())
         .collect::<Vec<_>>()
         .join("\n")
 }
 
-/// What dockerd logged about its storage driver before it exited: the last message names only the driver.
-fn about_storage<'a>(lines: &'a [Line], exit: &Line) -> Option<&'a str> {
-    let at = lines
+/// Finds dockerd's earlier error about its storage driver, because the exit message names only the driver.
+fn find_storage_error<'a>(lines: &'a [Line], exit: &Line) -> Option<&'a str> {
+    let index = lines
         .iter()
         .position(|other| other.number == exit.number && other.file == exit.file)?;
     let start = lines
-        .get(..at)?
+        .get(..index)?
         .iter()
         .rev()
         .filter(|line| line.program == Program::Engine);
@@ -212,7 +222,7 @@ fn about_storage<'a>(lines: &'a [Line], exit: &Line) -> Option<&'a str> {
 }
 
 /// How many starts ended with the same message.
-fn failed_starts(log: &Log, line: &Line) -> u32 {
+fn count_failed_starts(log: &Log, line: &Line) -> u32 {
     log.lines
         .iter()
         .filter(|other| other.message == line.message)

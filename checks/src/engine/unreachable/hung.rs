@@ -5,7 +5,7 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced};
 use swarm_model::{Evidence, Findings};
 
-pub(super) fn hung(
+pub(super) fn report_hang(
     host: &Host,
     gap: &Gap,
     after_ms: u64,
@@ -18,6 +18,7 @@ pub(super) fn hung(
         .unwrap_or_else(|| "$(pidof dockerd)".into());
     let name = process.map(|process| format!("dockerd (pid {})", process.pid));
     let name = name.unwrap_or_else(|| "the engine".into());
+
     let state = process.map(|process| process.state);
     let summary = match state {
         Some('T' | 't') => format!("{name} is stopped (SIGSTOP)"),
@@ -28,6 +29,7 @@ pub(super) fn hung(
         }
         _ => format!("{name} hangs after accepting a connection (no answer within {after_ms} ms)"),
     };
+
     let finding = out.report(host, summary, Evidence::gap(gap));
     if let (Some(engine), Some(process)) = (engine, process) {
         finding.with(Evidence::value(
@@ -42,7 +44,7 @@ pub(super) fn hung(
 }
 
 /// dockerd was started long ago and has not finished its start.
-pub(super) fn stuck_start(
+pub(super) fn report_stuck_start(
     host: &Host,
     gap: &Gap,
     pid: u32,
@@ -62,7 +64,7 @@ pub(super) fn stuck_start(
 }
 
 /// dockerd runs, and its endpoint refuses connections or does not exist.
-pub(super) fn no_endpoint(
+pub(super) fn report_missing_endpoint(
     host: &Host,
     gap: &Gap,
     engine: &Sourced<EngineProcess>,
@@ -77,10 +79,13 @@ pub(super) fn no_endpoint(
     let elsewhere = configured
         .iter()
         .find(|addr| addr.contains("://") && !addr.starts_with("fd:"));
+
     let state = format!(
         "dockerd (pid {pid}) is running but does not answer at {}",
         engine.endpoint
     );
+    let is_socket_removed = engine.socket.is_none()
+        && matches!(&gap.why, GapReason::Unreachable { what } if what.contains("No such file"));
     let (summary, remedy) = match elsewhere {
         Some(elsewhere) if *elsewhere != engine.endpoint => (
             format!(
@@ -89,21 +94,18 @@ pub(super) fn no_endpoint(
             ),
             remedy!("engine/use-endpoint", host, elsewhere),
         ),
-        // Its socket, or the one that systemd holds for it, was removed while it runs.
-        _ if engine.socket.is_none()
-            && matches!(&gap.why, GapReason::Unreachable { what } if what.contains("No such file")) =>
-        {
-            (
-                format!("{state}: its socket file was removed"),
-                remedy!(
-                    "engine/create-socket",
-                    host,
-                    shell_restart = host.engine_service().restart_with_socket()
-                ),
-            )
-        }
+        // The socket of dockerd, or the one that systemd holds for it, was removed while dockerd ran.
+        _ if is_socket_removed => (
+            format!("{state}: its socket file was removed"),
+            remedy!(
+                "engine/create-socket",
+                host,
+                shell_restart = host.engine_service().restart_with_socket()
+            ),
+        ),
         _ => (state, remedy!("engine/find-endpoint", host)),
     };
+
     out.report(host, summary, Evidence::gap(gap))
         .with(Evidence::value(
             engine,

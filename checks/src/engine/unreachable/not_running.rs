@@ -1,8 +1,8 @@
 //! dockerd does not run: it is not installed, was stopped, or its log has the reason.
 
-use super::exited::{failed, panicked, report_exit};
+use super::exited::{report_exit, report_failure, report_panic};
 use crate::engine::exit_reason::{
-    ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, is_outdated,
+    ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, is_outdated, time_between,
 };
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::Vantage;
@@ -12,7 +12,7 @@ use swarm_facts::{Gap, Host, Sourced};
 use swarm_model::engine_history::{idle_since_boot, start_limit};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 
-pub(super) fn not_installed(
+pub(super) fn report_not_installed(
     host: &Host,
     gap: &Gap,
     engine: &Sourced<EngineProcess>,
@@ -26,23 +26,24 @@ pub(super) fn not_installed(
         .remedy(remedy!("engine/run-elsewhere", host));
 }
 
-/// Of a copy only the log is known: whether the last start of its engine failed.
-pub(super) fn ended(
+/// A copied log has no engine to ask, so this only checks whether the engine's last start failed.
+pub(super) fn check_copied_log(
     host: &Host,
     gap: &Gap,
     ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> CheckResult {
     let log = host.log.get()?;
-    let reason = match exit_reason(log) {
-        reason @ (Some(ExitReason::Stopped(_)) | None) => blocking_containerd_exit(log)
-            .map(ExitReason::Failed)
-            .or(reason),
-        reason => reason,
-    };
+    let mut reason = exit_reason(log);
+    if matches!(reason, Some(ExitReason::Stopped(_)) | None)
+        && let Some(exit) = blocking_containerd_exit(log)
+    {
+        reason = Some(ExitReason::Failed(exit));
+    }
+
     match reason {
-        Some(ExitReason::Panicked(line)) => panicked(host, gap, log, line, out),
-        Some(ExitReason::Failed(line)) => failed(
+        Some(ExitReason::Panicked(line)) => report_panic(host, gap, log, line, out),
+        Some(ExitReason::Failed(line)) => report_failure(
             host,
             gap,
             log,
@@ -51,22 +52,22 @@ pub(super) fn ended(
             out,
         ),
         Some(ExitReason::Stopped(line))
-            if stopped_with_containerd(log, line) && left_stopped(log, line) =>
+            if stopped_with_containerd(log, line) && containerd_started_after(log, line) =>
         {
-            left_behind(host, gap, log, line, out);
+            report_stopped_by_upgrade(host, gap, log, line, out);
         }
         Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_))
             if host.vantage() == Vantage::File =>
         {
             return Err(log.undecidable("the log ends with dockerd stopped; run swarm-doctor on its host to see whether it runs again"));
         }
-        // The kernel's victim is started again, and who stops an engine knows it.
+        // dockerd is restarted after an OOM kill, and an operator who stopped it already knows.
         Some(ExitReason::OutOfMemory(_) | ExitReason::Stopped(_)) | None => return Err(gap.clone()),
     }
     Ok(())
 }
 
-pub(super) fn not_running(
+pub(super) fn report_not_running(
     host: &Host,
     gap: &Gap,
     engine: Option<&Sourced<EngineProcess>>,
@@ -74,25 +75,16 @@ pub(super) fn not_running(
     out: &mut Findings<'_>,
 ) {
     let log = host.log.get().ok();
-    let no_containerd = engine
-        .and_then(|engine| engine.containerd.as_ref())
-        .is_some_and(|found| found.is_empty());
-    let of_containerd = if no_containerd {
-        log.and_then(|log| containerd_exit(log))
-    } else {
-        None
-    };
-    let reason = of_containerd
-        .map(ExitReason::Failed)
-        .or_else(|| log.and_then(|log| exit_reason(log)));
+    let reason = log.and_then(|log| find_exit_reason(log, engine));
     let subject = Subject::Node(host.name.clone());
     let masked = engine
         .and_then(|engine| engine.service.as_ref())
         .filter(|service| !service.masked.is_empty());
+
     match (log, reason) {
-        (Some(log), Some(ExitReason::Panicked(line))) => panicked(host, gap, log, line, out),
+        (Some(log), Some(ExitReason::Panicked(line))) => report_panic(host, gap, log, line, out),
         (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
-            failed(host, gap, log, line, ctx, out)
+            report_failure(host, gap, log, line, ctx, out)
         }
         _ => {
             let summary = if engine.is_none() {
@@ -109,9 +101,11 @@ pub(super) fn not_running(
             if let (Some(log), Some(reason)) = (log, reason) {
                 finding.with(Evidence::log(log, reason.line()));
             }
-            finding.remedy(start(host, engine.is_some(), masked));
+            finding.remedy(start_engine(host, engine, masked));
         }
     }
+
+    // Each branch above has reported one finding. Add the evidence that all of them share.
     let Some(finding) = out.found.last_mut() else {
         return;
     };
@@ -124,16 +118,33 @@ pub(super) fn not_running(
             ));
         }
     }
-    if let Some((log, line)) = log.and_then(|log| Some((log, start_limit(log)?))) {
+    if let Some(log) = log
+        && let Some(line) = start_limit(log)
+    {
         finding.with(Evidence::log(log, line));
     }
 }
 
-/// The summary where nothing is known to keep dockerd from starting.
+/// dockerd cannot start without containerd, so an exit of containerd takes precedence.
+fn find_exit_reason<'a>(
+    log: &'a Log,
+    engine: Option<&Sourced<EngineProcess>>,
+) -> Option<ExitReason<'a>> {
+    let lacks_containerd = engine
+        .and_then(|engine| engine.containerd.as_ref())
+        .is_some_and(|processes| processes.is_empty());
+    if lacks_containerd && let Some(exit) = containerd_exit(log) {
+        return Some(ExitReason::Failed(exit));
+    }
+    exit_reason(log)
+}
+
+/// The summary for a dockerd that is down, although nothing is known to keep it from starting.
 fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
     let Some((engine, log)) = host.engine.peek().zip(host.log.peek()) else {
         return "dockerd is not running".to_owned();
     };
+
     let because = match reason {
         None if start_limit(log).is_none() => return "dockerd is not running".to_owned(),
         Some(ExitReason::Failed(_)) => {
@@ -145,7 +156,7 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
         Some(ExitReason::OutOfMemory(line)) => {
             format!(
                 "the kernel killed it{} when memory was exhausted",
-                at(line, host)
+                describe_time(line, host)
             )
         }
         Some(ExitReason::Stopped(line)) if start_limit(log).is_none() => {
@@ -154,7 +165,10 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
             } else {
                 ""
             };
-            format!("it received a stop signal{}{with}", at(line, host))
+            format!(
+                "it received a stop signal{}{with}",
+                describe_time(line, host)
+            )
         }
         _ => "it was started too often, and hit systemd's start limit".to_owned(),
     };
@@ -164,16 +178,13 @@ fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
 /// Whether systemd stopped containerd together with dockerd, as for an update of its package.
 fn stopped_with_containerd(log: &Log, signal: &Line) -> bool {
     log.lines.iter().any(|line| {
-        let near = line
-            .at
-            .zip(signal.at)
-            .is_some_and(|(one, other)| one.duration_since(other).abs().as_secs() <= 30);
+        let near = time_between(line, signal).is_some_and(|delay| delay.as_secs() <= 30);
         line.program == Program::Systemd && near && shows(Kind::ContainerdStops, &line.message)
     })
 }
 
 /// Whether containerd was started again after dockerd had received this signal.
-fn left_stopped(log: &Log, signal: &Line) -> bool {
+fn containerd_started_after(log: &Log, signal: &Line) -> bool {
     let later = log
         .lines
         .iter()
@@ -183,16 +194,26 @@ fn left_stopped(log: &Log, signal: &Line) -> bool {
 }
 
 /// An update of containerd stops dockerd, whose unit requires it, and starts containerd alone (docker/for-linux#1155).
-fn left_behind(host: &Host, gap: &Gap, log: &Sourced<Log>, signal: &Line, out: &mut Findings<'_>) {
+fn report_stopped_by_upgrade(
+    host: &Host,
+    gap: &Gap,
+    log: &Sourced<Log>,
+    signal: &Line,
+    out: &mut Findings<'_>,
+) {
     let summary = format!(
         "dockerd was stopped{} together with containerd, but only containerd was started again, as happens in a package upgrade",
-        at(signal, host)
+        describe_time(signal, host)
     );
     report_exit(host, gap, summary, log, signal, out)
         .remedy(remedy!("engine/start-after-containerd", host));
 }
 
-fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
+fn start_engine(
+    host: &Host,
+    engine: Option<&Sourced<EngineProcess>>,
+    masked: Option<&EngineService>,
+) -> Remedy {
     if host.vantage() == Vantage::Api {
         return remedy!(
             "engine/reach-engine",
@@ -202,12 +223,13 @@ fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
     }
 
     let Some(service) = masked else {
-        return if seen {
+        return if engine.is_some() {
             remedy!("engine/start", host)
         } else {
             remedy!("engine/start-and-read-log", host)
         };
     };
+
     let commands = service
         .masked
         .iter()
@@ -219,7 +241,7 @@ fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
     remedy
 }
 
-fn at(line: &Line, host: &Host) -> String {
+fn describe_time(line: &Line, host: &Host) -> String {
     let date = host.log.peek().and_then(|log| log.date_of(line));
     date.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string())
         .unwrap_or_default()

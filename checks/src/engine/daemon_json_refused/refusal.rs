@@ -1,0 +1,284 @@
+//! Predicts which keys of daemon.json dockerd rejects, and how to correct them.
+
+use crate::engine::directives::{
+    Directive, closest_option, count_closest_options, directive, flattened, is_daemon_option,
+    json_pointer,
+};
+use serde_json::{Map, Value};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::Host;
+use swarm_facts::engine::{DaemonJson, Process};
+use swarm_model::Step;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reason {
+    /// The key is not in our table of options.
+    Unlisted,
+    /// This engine version does not have the option, or the value is wrong.
+    Invalid,
+    /// The option is also set as a flag.
+    AlsoFlag,
+}
+
+/// A key that dockerd rejects.
+pub(super) struct Refusal {
+    pub(super) key: String,
+    pub(super) reason: Reason,
+    pub(super) problem: String,
+    pub(super) advice: String,
+    /// Empty unless exactly one correction is possible.
+    edits: Vec<Edit>,
+}
+
+struct Edit {
+    pointer: String,
+    /// The new value as JSON, or `None` to remove the key.
+    to: Option<String>,
+}
+
+impl Edit {
+    fn remove(key: &str) -> Self {
+        Self {
+            pointer: json_pointer(key),
+            to: None,
+        }
+    }
+
+    fn set(pointer: String, value: &Value) -> Self {
+        Self {
+            pointer,
+            to: Some(value.to_string()),
+        }
+    }
+}
+
+impl Refusal {
+    fn fixed_by_removal(key: &str, reason: Reason, problem: String) -> Self {
+        Self {
+            key: key.to_owned(),
+            reason,
+            problem,
+            advice: "remove the key".to_owned(),
+            edits: vec![Edit::remove(key)],
+        }
+    }
+
+    /// dockerd also reads keys inside a group, but the edits only point to top-level keys.
+    pub(super) fn is_editable(&self, file: &DaemonJson) -> bool {
+        let is_top_level = file
+            .parsed
+            .as_ref()
+            .is_ok_and(|config| config.contains_key(&self.key));
+        is_top_level && !self.edits.is_empty()
+    }
+
+    pub(super) fn steps(&self, host: &Host, file: &DaemonJson) -> Vec<Step> {
+        self.edits
+            .iter()
+            .map(|edit| Step::EditJson {
+                node: host.name.clone().into(),
+                file: file.path.clone(),
+                pointer: edit.pointer.clone(),
+                to: edit.to.clone(),
+                rejected: self.reason != Reason::AlsoFlag,
+            })
+            .collect()
+    }
+}
+
+/// Finds the first problem of each key.
+pub(super) fn find_refusals(
+    config: &Map<String, Value>,
+    version: Option<EngineVersion>,
+    process: Option<&Process>,
+) -> Vec<Refusal> {
+    let mut refusals = Vec::new();
+    for (key, value) in flattened(config) {
+        let refusal = match directive(key) {
+            Some(option) => check_version(key, value, option, version)
+                .or_else(|| check_type(key, value, option))
+                .or_else(|| check_labels(key, value))
+                .or_else(|| check_flag_conflict(key, value, option, process?)),
+            // dockerd ignores a key that is the name of a flag.
+            None if is_daemon_option(key) => None,
+            None => Some(refuse_unknown_key(key, value, config, version)),
+        };
+        refusals.extend(refusal);
+    }
+    refusals
+}
+
+fn refuse_unknown_key(
+    key: &str,
+    value: &Value,
+    config: &Map<String, Value>,
+    version: Option<EngineVersion>,
+) -> Refusal {
+    let problem = format!("\"{key}\" is not a dockerd option");
+    let Some(closest) = closest_option(key) else {
+        return Refusal::fixed_by_removal(key, Reason::Unlisted, problem);
+    };
+
+    let can_rename = is_safe_to_set(closest, value, version)
+        && !config.contains_key(closest)
+        && count_closest_options(key) == 1;
+    let edits = if can_rename {
+        vec![Edit::remove(key), Edit::set(json_pointer(closest), value)]
+    } else {
+        Vec::new()
+    };
+    Refusal {
+        key: key.to_owned(),
+        reason: Reason::Unlisted,
+        problem: format!("{problem}; did you mean \"{closest}\"?"),
+        advice: format!("rename it to \"{closest}\", or remove it"),
+        edits,
+    }
+}
+
+fn is_safe_to_set(key: &str, value: &Value, version: Option<EngineVersion>) -> bool {
+    // Live restore would keep the engine of a swarm node from starting.
+    if key == "live-restore" && *value == true {
+        return false;
+    }
+    let Some(option) = directive(key) else {
+        return false;
+    };
+
+    let is_available = match version {
+        Some(version) => {
+            option.since.is_none_or(|since| version >= since)
+                && option.until.is_none_or(|until| version.0 < until)
+        }
+        // The version of an engine that does not run is unknown.
+        None => option.is_in_every_version(),
+    };
+    is_available && option.kind.rejects(value).is_none()
+}
+
+fn check_version(
+    key: &str,
+    value: &Value,
+    option: &Directive,
+    version: Option<EngineVersion>,
+) -> Option<Refusal> {
+    let version = version?;
+    let when = if let Some(since) = option.since
+        && version < since
+    {
+        format!("it was added in {since}")
+    } else if option.is_removed(version, value) {
+        format!("it was removed in {}", option.until.unwrap_or_default())
+    } else {
+        return None;
+    };
+
+    let problem = format!("dockerd {version} does not have the option \"{key}\": {when}");
+    Some(Refusal::fixed_by_removal(key, Reason::Invalid, problem))
+}
+
+fn check_type(key: &str, value: &Value, option: &Directive) -> Option<Refusal> {
+    let wanted = option.kind.rejects(value)?;
+    let edits = option
+        .kind
+        .corrected(value)
+        .into_iter()
+        .map(|(suffix, to)| Edit::set(json_pointer(key) + &suffix, &to))
+        .collect();
+    Some(Refusal {
+        key: key.to_owned(),
+        reason: Reason::Invalid,
+        problem: format!("\"{key}\" must be {wanted}, and is {value}"),
+        advice: format!("make it {wanted}"),
+        edits,
+    })
+}
+
+fn check_labels(key: &str, value: &Value) -> Option<Refusal> {
+    if key != "labels" {
+        return None;
+    }
+
+    // A label that was redacted with `*` may have had its equals sign.
+    let label = value
+        .as_array()?
+        .iter()
+        .filter_map(Value::as_str)
+        .find(|label| !label.contains(['=', '*']))?;
+    Some(Refusal {
+        key: key.to_owned(),
+        reason: Reason::Invalid,
+        problem: format!("the label \"{label}\" needs the form NAME=VALUE"),
+        advice: format!("give the label a value, such as \"{label}=true\""),
+        edits: Vec::new(),
+    })
+}
+
+fn check_flag_conflict(
+    key: &str,
+    value: &Value,
+    option: &Directive,
+    process: &Process,
+) -> Option<Refusal> {
+    // dockerd merges the runtimes from the file and from flags.
+    if key == "runtimes" {
+        return None;
+    }
+    let name = option.flag.as_deref().unwrap_or(key);
+    let flag = find_flag(process, name)?;
+
+    let is_redundant =
+        !value.is_array() && process.flag(name) == Some(as_flag_value(value).as_str());
+    let edits = if is_redundant {
+        vec![Edit::remove(key)]
+    } else {
+        Vec::new()
+    };
+    Some(Refusal {
+        key: key.to_owned(),
+        reason: Reason::AlsoFlag,
+        problem: format!(
+            "\"{key}\" is set in the file and as the flag {flag} of dockerd, which accepts only one of them"
+        ),
+        advice: format!(
+            "remove \"{key}\" from the file, or {flag} from the unit that starts dockerd"
+        ),
+        edits,
+    })
+}
+
+fn as_flag_value(value: &serde_json::Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Finds a flag and its value, as written in the arguments of dockerd.
+pub(super) fn find_flag(process: &Process, flag: &str) -> Option<String> {
+    let short = match flag {
+        "host" => "-H",
+        "debug" => "-D",
+        "log-level" => "-l",
+        "group" => "-G",
+        "bridge" => "-b",
+        "graph" => "-g",
+        _ => "",
+    };
+
+    let long = format!("--{flag}");
+    let mut args = process.args.iter().skip(1);
+    while let Some(arg) = args.next() {
+        let is_short = !short.is_empty() && arg.starts_with(short) && !arg.starts_with("--");
+        let is_long = arg
+            .strip_prefix(&long)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('='));
+        if is_long || is_short {
+            let is_bare = *arg == long || arg == short;
+            let value = args
+                .next()
+                .filter(|value| is_bare && !value.starts_with('-'));
+            return Some(value.map_or_else(|| arg.clone(), |value| format!("{arg} {value}")));
+        }
+    }
+    None
+}
