@@ -34,51 +34,56 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if swarm.state == LocalState::Inactive {
         return Ok(());
     }
+
     let certificate = host
         .certificate
         .get()
         .ok()
-        .and_then(|seen| seen.value.as_ref());
-    let cluster = swarm
+        .and_then(|source| source.value.as_ref());
+    let current_swarm = swarm
         .cluster_id
         .clone()
         .filter(|id| !id.is_empty())
         .or_else(|| certificate.map(|certificate| certificate.organisation.clone()));
-    let target = super::tls_answer(join)
+    let target_swarm = super::tls_answer(join)
         .ok()
         .and_then(|answer| answer.certificate.as_ref())
         .map(|certificate| &certificate.organisation);
-    let of = match &cluster {
-        Some(id) if target == Some(id) => format!("the swarm to join, {id}"),
+
+    let which_swarm = match &current_swarm {
+        Some(id) if target_swarm == Some(id) => format!("the swarm to join, {id}"),
         Some(id) => format!("swarm {id}"),
         None => "a swarm".to_owned(),
     };
     let summary = match swarm.state {
-        LocalState::Active => format!("this host is already a member of {of}"),
-        LocalState::Pending => format!("this host is already joining {of}"),
+        LocalState::Active => format!("this host is already a member of {which_swarm}"),
+        LocalState::Pending => format!("this host is already joining {which_swarm}"),
         ref other => format!(
-            "this host is already a member of {of}, in state {}",
+            "this host is already a member of {which_swarm}, in state {}",
             other.as_str()
         ),
     };
+
     let mut shown = format!("LocalNodeState {}", swarm.state.as_str());
     if !swarm.managers.is_empty() {
         let managers = joined(swarm.managers.iter().map(|manager| manager.addr));
         shown.push_str(&format!(", RemoteManagers {managers}"));
     }
     let finding = out.report(host, summary, Evidence::value(info, shown));
-    if let Ok(seen) = host.certificate.get()
+    if let Ok(source) = host.certificate.get()
         && let Some(certificate) = certificate
     {
         let shown = format!(
             "the node certificate: O={}, OU={}",
             certificate.organisation, certificate.unit
         );
-        finding.with(Evidence::value(seen, shown));
+        finding.with(Evidence::value(source, shown));
     }
-    let has_arrived =
-        swarm.state == LocalState::Active && target.is_some() && target == cluster.as_ref();
-    finding.remedy(if has_arrived {
+
+    let is_in_target_swarm = swarm.state == LocalState::Active
+        && target_swarm.is_some()
+        && target_swarm == current_swarm.as_ref();
+    finding.remedy(if is_in_target_swarm {
         remedy!("join/stay", host)
     } else {
         leave_first(host)

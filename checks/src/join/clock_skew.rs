@@ -36,25 +36,26 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         RootCa::Unavailable { .. } => None,
     };
     let now = ctx.snapshot.taken;
-    let of = [("root CA", root), ("manager", answer.certificate.as_ref())];
-    let invalid = of
-        .into_iter()
-        .filter_map(|(name, one)| Some((name, one?, problem(one?, now)?)));
-    let invalid: Vec<(&str, &Certificate, String)> = invalid.collect();
-    let Some((name, _, problem)) = invalid.first() else {
+
+    let mut first_problem = None;
+    let mut evidence = Vec::new();
+    for (name, certificate) in [("root CA", root), ("manager", answer.certificate.as_ref())] {
+        if let Some(certificate) = certificate
+            && let Some(problem) = find_validity_problem(certificate, now)
+        {
+            first_problem.get_or_insert(format!(
+                "by this host's clock, the {name} certificate {problem}"
+            ));
+            evidence.push(Evidence::value(
+                join,
+                describe_validity(name, certificate, now),
+            ));
+        }
+    }
+
+    let Some(summary) = first_problem else {
         return Ok(());
     };
-    let summary = format!("by this host's clock, the {name} certificate {problem}");
-    let shown = |name: &str, one: &Certificate| {
-        let (from, to) = (minute(one.not_before), minute(one.not_after));
-        format!(
-            "the {name} certificate is valid from {from} to {to}; the clock of this host shows {}",
-            minute(now)
-        )
-    };
-    let evidence = invalid
-        .iter()
-        .map(|(name, one, _)| Evidence::value(join, shown(name, one)));
     let Some(finding) = out.report_all(host, summary, evidence) else {
         return Ok(());
     };
@@ -63,7 +64,16 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     Ok(())
 }
 
-fn problem(certificate: &Certificate, now: Timestamp) -> Option<String> {
+fn describe_validity(name: &str, certificate: &Certificate, now: Timestamp) -> String {
+    let from = minute(certificate.not_before);
+    let to = minute(certificate.not_after);
+    format!(
+        "the {name} certificate is valid from {from} to {to}; the clock of this host shows {}",
+        minute(now)
+    )
+}
+
+fn find_validity_problem(certificate: &Certificate, now: Timestamp) -> Option<String> {
     if certificate.not_before > now {
         Some(format!(
             "is not valid before {}",

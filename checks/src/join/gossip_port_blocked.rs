@@ -34,10 +34,12 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         (manager.addr.ip(), GOSSIP_PORT).into(),
         &manager.gossip,
     )?;
-    // An unreachable manager port is join/manager-unreachable.
+
+    // `join/manager-unreachable` reports a closed manager port.
     if manager.port != Outcome::Open || manager.gossip == Outcome::Open {
         return Ok(());
     }
+
     let summary = format!(
         "7946/tcp of {} is {}",
         manager.addr.ip(),
@@ -50,10 +52,15 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         manager.gossip
     );
     out.report(
-        super::link(host, join),
+        super::link_to_manager(host, join),
         summary,
         Evidence::value(join, shown),
     )
-    .remedy(super::open(host, manager, &manager.gossip, GOSSIP_PORT));
+    .remedy(super::unblock_port(
+        host,
+        manager,
+        &manager.gossip,
+        GOSSIP_PORT,
+    ));
     Ok(())
 }

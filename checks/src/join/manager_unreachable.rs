@@ -40,7 +40,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             let summary = format!("the manager's hostname {} cannot be resolved", join.target);
             let shown = format!("looking up {}: {what}", join.target);
             out.report(
-                super::link(host, join),
+                super::link_to_manager(host, join),
                 summary,
                 Evidence::value(join, shown),
             )
@@ -52,6 +52,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     tested(join, manager.addr, &manager.port)?;
+
     let port = manager.addr.port();
     let shown = format!("{port}/tcp {}, 7946/tcp {}", manager.port, manager.gossip);
     if manager.gossip != Outcome::Open
@@ -59,7 +60,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     {
         let summary = format!("{port}/tcp is not reachable, and {}", failure.story);
         out.report(
-            super::link(host, join),
+            super::link_to_manager(host, join),
             summary,
             Evidence::value(join, shown),
         )
@@ -67,8 +68,23 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         .remedy(retry_join(host, None, None, &failure));
         return Ok(());
     }
-    let answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });
-    let (why, remedy) = match (&manager.port, &manager.gossip) {
+
+    let (why, remedy) = explain_closed_port(host, manager);
+    let summary = format!("{port}/tcp of {} is {why}", manager.addr.ip());
+    out.report(
+        super::link_to_manager(host, join),
+        summary,
+        Evidence::value(join, shown),
+    )
+    .remedy(remedy);
+    Ok(())
+}
+
+/// Compares the manager port with the gossip port, to tell a firewall from a worker or a stopped engine.
+fn explain_closed_port(host: &Host, manager: &Manager) -> (&'static str, Remedy) {
+    let port = manager.addr.port();
+    let gossip_answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });
+    match (&manager.port, &manager.gossip) {
         (Outcome::Unreachable { .. }, _) if manager.from.is_none() => (
             "unreachable: this host has no route to it",
             find_a_route(host, manager),
@@ -79,34 +95,27 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         ),
         (Outcome::Refused { .. }, Outcome::Refused { .. }) => (
             "refused, and so is 7946/tcp: dockerd is stopped or not in a swarm, or a firewall rejects both",
-            restore(manager),
+            start_manager(manager),
         ),
-        (Outcome::Filtered, _) if !answers => (
+        (Outcome::Filtered, _) if !gossip_answers => (
             "not answered, and neither is 7946/tcp: the host is down, or a firewall drops both",
-            open_all(manager),
+            open_swarm_ports(manager),
         ),
         (outcome, _) => (
             describe_outcome(outcome),
-            super::open(host, manager, outcome, port),
+            super::unblock_port(host, manager, outcome, port),
         ),
-    };
-    let summary = format!("{port}/tcp of {} is {why}", manager.addr.ip());
-    out.report(
-        super::link(host, join),
-        summary,
-        Evidence::value(join, shown),
-    )
-    .remedy(remedy);
-    Ok(())
+    }
 }
 
 fn find_a_route(host: &Host, manager: &Manager) -> Remedy {
     remedy!("join/add-route", host, ip = manager.addr.ip())
 }
 
-/// A host with a stopped dockerd would refuse the connection.
-fn open_all(manager: &Manager) -> Remedy {
-    let (addr, port) = (manager.addr.ip(), manager.addr.port());
+/// A host with a stopped dockerd would refuse the connection, so silence points to a firewall.
+fn open_swarm_ports(manager: &Manager) -> Remedy {
+    let addr = manager.addr.ip();
+    let port = manager.addr.port();
     remedy!(
         "join/open-manager",
         Target::Peer(addr.to_string()),
@@ -115,7 +124,7 @@ fn open_all(manager: &Manager) -> Remedy {
     )
 }
 
-fn restore(manager: &Manager) -> Remedy {
+fn start_manager(manager: &Manager) -> Remedy {
     remedy!(
         "join/start-manager",
         Target::Peer(manager.addr.ip().to_string()),

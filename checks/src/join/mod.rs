@@ -17,7 +17,6 @@ use swarm_facts::{Gap, Host, NodeName, Sourced};
 use swarm_model::links::open_port::{Direction, open_port};
 use swarm_model::{BuiltIn, Remedy, Subject};
 
-/// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &already_a_member::CHECK,
     &token_malformed::CHECK,
@@ -31,32 +30,31 @@ pub const CHECKS: &[&BuiltIn] = &[
     &gossip_port_blocked::CHECK,
 ];
 
-/// The manager, where its hostname resolves.
-fn manager(seen: &Sourced<Join>) -> Result<&Manager, Gap> {
-    match &seen.found {
+/// The manager to join, if its hostname resolves.
+fn manager(join: &Sourced<Join>) -> Result<&Manager, Gap> {
+    match &join.found {
         Resolution::Resolved(manager) => Ok(manager),
         Resolution::Unresolved { .. } => {
-            Err(not_applicable(seen, "its hostname cannot be resolved"))
+            Err(not_applicable(join, "its hostname cannot be resolved"))
         }
     }
 }
 
-/// The TLS answer of the manager.
-fn tls_answer(seen: &Sourced<Join>) -> Result<&TlsAnswer, Gap> {
-    match &manager(seen)?.greeting {
+fn tls_answer(join: &Sourced<Join>) -> Result<&TlsAnswer, Gap> {
+    match &manager(join)?.greeting {
         Some(TlsHandshake::Tls(answer)) => Ok(answer),
-        _ => Err(not_applicable(seen, "no manager answers there")),
+        _ => Err(not_applicable(join, "no manager answers there")),
     }
 }
 
-/// A question that another finding has answered.
-fn not_applicable(seen: &Sourced<Join>, reason: &str) -> Gap {
-    let reason = format!("{}: {reason}", seen.target);
-    seen.not_applicable(reason)
+/// Skips a check whose precondition is missing. Another check reports that.
+fn not_applicable(join: &Sourced<Join>, reason: &str) -> Gap {
+    let reason = format!("{}: {reason}", join.target);
+    join.not_applicable(reason)
 }
 
 /// The path from this host to the manager, by the name on the command line.
-fn link(host: &Host, join: &Join) -> Subject {
+fn link_to_manager(host: &Host, join: &Join) -> Subject {
     let to = join
         .target
         .rsplit_once(':')
@@ -65,13 +63,13 @@ fn link(host: &Host, join: &Join) -> Subject {
 }
 
 /// Opens a port of the manager, on the host that blocks it.
-fn open(host: &Host, manager: &Manager, outcome: &Outcome, port: u16) -> Remedy {
-    let local = matches!(outcome, Outcome::NotSent { .. });
-    let there = || NodeName(manager.addr.ip().to_string());
+fn unblock_port(host: &Host, manager: &Manager, outcome: &Outcome, port: u16) -> Remedy {
     let port = swarm_model::Flow::tcp(port);
-    if local {
+    let is_blocked_locally = matches!(outcome, Outcome::NotSent { .. });
+    if is_blocked_locally {
         open_port(host.name.clone(), port, Direction::Out, host)
     } else {
-        open_port(there(), port, Direction::InOnPeer, host)
+        let peer = NodeName(manager.addr.ip().to_string());
+        open_port(peer, port, Direction::InOnPeer, host)
     }
 }

@@ -32,6 +32,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let join = host.join.get()?;
     let manager = super::manager(join)?;
     let endpoint = manager.addr;
+
     let (summary, shown) = match &manager.greeting {
         None if endpoint.port() == GOSSIP_PORT => (
             format!("{endpoint} is the gossip port, not the manager port (2377)"),
@@ -62,6 +63,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             ),
         },
     };
+
     let (summary, remedy) = match endpoint.port() {
         2375 | 2376 => (
             format!("{summary}; this is the port of the Docker API"),
@@ -70,7 +72,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         _ => (summary, name_a_manager()),
     };
     out.report(
-        super::link(host, join),
+        super::link_to_manager(host, join),
         summary,
         Evidence::value(join, shown),
     )

@@ -32,6 +32,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if super::tls_answer(join)?.protocol.is_some() {
         return Ok(());
     }
+
     let version = host.version.get()?;
     let major = version
         .engine
@@ -41,16 +42,17 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if major.is_none_or(|major| major < REQUIRES_ALPN) {
         return Ok(());
     }
+
     let summary = format!(
         "engine {} cannot join because the manager at {} selects no TLS ALPN protocol",
         version.engine, join.target
     );
     let address = super::manager(join)?.addr.ip().to_string();
-    let first = Evidence::absent(
+    let evidence = Evidence::absent(
         join,
         "an ALPN protocol in the manager's answer; h2 was offered",
     );
-    out.report(super::link(host, join), summary, first)
+    out.report(super::link_to_manager(host, join), summary, evidence)
         .with(Evidence::value(
             version,
             format!("engine {}", version.engine),

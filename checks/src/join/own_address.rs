@@ -34,6 +34,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let Some(interface) = holder else {
         return Ok(());
     };
+
     let summary = format!(
         "{} is an address of this host, not of a manager to join",
         join.target

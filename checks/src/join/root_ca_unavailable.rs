@@ -29,13 +29,14 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     let RootCa::Unavailable { what } = &super::tls_answer(join)?.root_ca else {
         return Ok(());
     };
+
     let address = super::manager(join)?.addr.ip().to_string();
     let summary = format!(
         "the manager at {} does not return its root CA: {what}",
         join.target
     );
     out.report(
-        super::link(host, join),
+        super::link_to_manager(host, join),
         summary,
         Evidence::value(join, what),
     )

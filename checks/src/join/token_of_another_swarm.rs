@@ -38,6 +38,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     else {
         return Ok(());
     };
+
     let answer = super::tls_answer(join)?;
     let RootCa::Returned { digest, .. } = &answer.root_ca else {
         return Err(super::not_applicable(join, "its root CA is not known"));
@@ -45,6 +46,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if digest == expected {
         return Ok(());
     }
+
     let swarm = answer
         .certificate
         .as_ref()
@@ -56,6 +58,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     );
     let shown =
         format!("root CA digest in the token: sha256:{expected}; of the manager: sha256:{digest}");
+
     let mut remedy = print_token();
     remedy.title = format!("Print the join token on the manager {}", join.target).into();
     out.report(host, summary, Evidence::value(join, shown))

@@ -32,6 +32,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             continue;
         }
         let Some(pools) = pools else { continue };
+
         let summary = format!(
             "overlay networks take their subnets from 10.0.0.0/8, not from daemon.json of {}",
             host.name

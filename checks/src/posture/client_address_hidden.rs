@@ -1,4 +1,5 @@
 use swarm_model::apps::workload::base_name;
+use swarm_model::phrase::joined;
 use swarm_model::remedies::host_mode::publish_in_host_mode;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
@@ -25,22 +26,23 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for service in services
-        .iter()
-        .filter(|service| is_proxy(&service.image) && service.ports.iter().any(|port| port.ingress))
-    {
-        let commands = service
-            .ports
-            .iter()
-            .filter(|port| port.ingress)
-            .flat_map(|port| {
-                publish_in_host_mode(&service.name, port, port.published, port.target, &[])
-            });
+    for service in services.iter().filter(|service| is_proxy(&service.image)) {
+        let ports: Vec<_> = service.ports.iter().filter(|port| port.ingress).collect();
+        if ports.is_empty() {
+            continue;
+        }
+
+        let commands = ports.iter().flat_map(|port| {
+            publish_in_host_mode(&service.name, port, port.published, port.target, &[])
+        });
         let summary = format!(
             "{} sees addresses of the ingress network instead of the addresses of its clients",
             service.name
         );
-        let shown = format!("ports in ingress mode: {}", ports(service));
+        let shown = format!(
+            "ports in ingress mode: {}",
+            joined(ports.iter().map(|port| port.published))
+        );
         out.report(service, summary, Evidence::value(services, shown))
             .remedy(remedy!("posture/pass-client-address", Target::AnyManager).running(commands));
     }
@@ -59,14 +61,4 @@ fn is_proxy(image: &str) -> bool {
         "httpd",
     ];
     proxies.contains(&base_name(image))
-}
-
-fn ports(service: &swarm_facts::service::Service) -> String {
-    let ports: Vec<String> = service
-        .ports
-        .iter()
-        .filter(|port| port.ingress)
-        .map(|port| port.published.to_string())
-        .collect();
-    ports.join(", ")
 }

@@ -23,10 +23,11 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for (service, socket) in services
-        .iter()
-        .filter_map(|service| Some((service, socket(service)?)))
-    {
+    for service in services.iter() {
+        let Some(socket) = mounted_socket_path(service) else {
+            continue;
+        };
+
         let summary = format!("{} mounts the Docker socket", service.name);
         let shown = format!("mount {socket}");
         out.report(service, summary, Evidence::value(services, shown))
@@ -39,8 +40,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The path of the socket that the service mounts.
-fn socket(service: &swarm_facts::service::Service) -> Option<&str> {
+fn mounted_socket_path(service: &swarm_facts::service::Service) -> Option<&str> {
     let mount = service
         .mounts
         .iter()

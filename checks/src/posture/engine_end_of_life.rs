@@ -25,16 +25,13 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let old: Vec<String> = nodes
         .iter()
-        .filter(|node| {
-            !node.engine.contains("dfsg")
-                && EngineVersion::parse(&node.engine)
-                    .is_some_and(|version| is_old(version, ctx.snapshot.taken))
-        })
+        .filter(|node| is_end_of_life(&node.engine, ctx.snapshot.taken))
         .map(|node| format!("{}: {}", node.name, node.engine))
         .collect();
     if old.is_empty() {
         return Ok(());
     }
+
     let summary = format!(
         "{} of {} nodes run an engine release that no longer gets updates",
         old.len(),
@@ -52,7 +49,15 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 /// The end of 2026-12-04, the last day of the long-term support of 25.0.
 const END_OF_25: Timestamp = Timestamp::constant(1_796_428_800, 0);
 
-/// Whether a release gets no updates at this time.
-fn is_old(version: EngineVersion, now: Timestamp) -> bool {
-    version < EngineVersion(29, 0, 0) && (version.0 != 25 || now >= END_OF_25)
+fn is_end_of_life(engine: &str, now: Timestamp) -> bool {
+    // Debian maintains its own builds.
+    if engine.contains("dfsg") {
+        return false;
+    }
+    let Some(version) = EngineVersion::parse(engine) else {
+        return false;
+    };
+
+    let has_long_term_support = version.0 == 25 && now < END_OF_25;
+    version < EngineVersion(29, 0, 0) && !has_long_term_support
 }

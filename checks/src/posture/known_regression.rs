@@ -7,13 +7,13 @@ check! {
     ///
     /// ## Why it matters
     /// Some releases broke a function of swarm mode that worked before and works again in a later release. This check names
-    /// what can still happen. Where another check finds the effect, its finding names the version.
+    /// what can still happen. If another check finds the effect, its finding names the version.
     ///
     /// ## How to fix it
     /// Upgrade to the version named, one node at a time and managers last.
     ///
     /// ## When it is wrong
-    /// Where a distribution applied the fix to its own build of the version.
+    /// If a distribution applied the fix to its own build of the version.
     ///
     /// Source: the address in each row of `crates/model/src/engine/regressions.toml`.
     "posture/known-regression": Info, "this engine or kernel version has a regression that can hit this swarm";

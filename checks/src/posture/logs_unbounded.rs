@@ -26,6 +26,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     let file = host.daemon_json.get()?;
     let key = |name| file.value.as_ref().and_then(|file| file.key(name));
     let limited = key("log-opts").is_some_and(|options| options.get("max-size").is_some());
@@ -33,9 +34,10 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if limited || driver.is_some_and(|driver| driver != "json-file") {
         return Ok(());
     }
+
     let summary = format!("container logs on {} have no size limit", host.name);
-    let first = Evidence::absent(file, "log-opts with max-size");
-    out.report(host, summary, first)
+    let evidence = Evidence::absent(file, "log-opts with max-size");
+    out.report(host, summary, evidence)
         .remedy(remedy!("posture/limit-logs", host));
     Ok(())
 }

@@ -1,5 +1,6 @@
 use swarm_facts::TaskState;
 use swarm_facts::service::Service;
+use swarm_facts::swarm::Node;
 use swarm_model::placement::has_to_run;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target, shell_quote};
 
@@ -23,62 +24,69 @@ check! {
     for each Cluster: run
 }
 
+const MAX_SERVICES_LISTED: usize = 8;
+
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let services = ctx.snapshot.services.get()?;
     let tasks = ctx.snapshot.tasks.get()?;
-    let workers = nodes.iter().filter(|node| node.manager.is_none()).count();
-    for node in nodes
-        .iter()
-        .filter(|node| node.manager.is_some() && workers > 0)
-    {
-        let here = |service| {
-            let mut own = ctx
-                .tasks_of(service)
-                .filter(|task| task.state == TaskState::Running);
-            own.any(|task| task.node.as_ref() == Some(&node.id))
-        };
-        let run: Vec<_> = services
+    if nodes.iter().all(|node| node.manager.is_some()) {
+        return Ok(());
+    }
+
+    for manager in nodes.iter().filter(|node| node.manager.is_some()) {
+        let hosted: Vec<_> = services
             .iter()
-            .filter(|service| service.replicas.is_some() && here(*service))
+            .filter(|service| service.replicas.is_some() && runs_on(service, manager, ctx))
             .collect();
-        if run.is_empty() {
+        if hosted.is_empty() {
             continue;
         }
-        // Draining the manager would stop what has to run there.
-        let fits_worker = |service: &&&Service| {
-            nodes
-                .iter()
-                .any(|node| node.manager.is_none() && has_to_run(service, node))
-                && service.mounts.iter().all(|mount| mount.kind == "tmpfs")
-        };
-        let constrain = |service: &&Service| {
-            format!(
-                "docker service update -d --constraint-add node.role==worker {}",
-                shell_quote(&service.name)
-            )
-        };
-        let public = run.iter().any(|service| !service.ports.is_empty());
-        let names: Vec<&str> = run
-            .iter()
-            .take(8)
-            .map(|service| service.name.as_str())
-            .collect();
-        let what = if public {
+
+        let publishes_port = hosted.iter().any(|service| !service.ports.is_empty());
+        let note = if publishes_port {
             ", one of which publishes a port"
         } else {
             ""
         };
         let summary = format!(
-            "manager {} runs tasks of {}{what}",
-            node.name,
-            swarm_model::phrase::counted(run.len(), "service")
+            "manager {} runs tasks of {}{note}",
+            manager.name,
+            swarm_model::phrase::counted(hosted.len(), "service")
         );
-        out.report(node, summary, Evidence::value(tasks, names.join(", ")))
-            .remedy(
-                remedy!("posture/move-tasks-to-workers", Target::AnyManager)
-                    .running(run.iter().filter(fits_worker).take(8).map(constrain)),
-            );
+        let names: Vec<&str> = hosted
+            .iter()
+            .take(MAX_SERVICES_LISTED)
+            .map(|service| service.name.as_str())
+            .collect();
+
+        // Draining the manager would stop services that must run there, so move only those that can move.
+        let commands = hosted
+            .into_iter()
+            .filter(|service| can_move_to_worker(service, nodes))
+            .take(MAX_SERVICES_LISTED)
+            .map(constrain_to_workers);
+        out.report(manager, summary, Evidence::value(tasks, names.join(", ")))
+            .remedy(remedy!("posture/move-tasks-to-workers", Target::AnyManager).running(commands));
     }
     Ok(())
+}
+
+fn runs_on(service: &Service, node: &Node, ctx: &CheckContext<'_>) -> bool {
+    ctx.tasks_of(service)
+        .any(|task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id))
+}
+
+fn can_move_to_worker(service: &Service, nodes: &[Node]) -> bool {
+    let fits_worker = nodes
+        .iter()
+        .any(|node| node.manager.is_none() && has_to_run(service, node));
+    fits_worker && service.mounts.iter().all(|mount| mount.kind == "tmpfs")
+}
+
+fn constrain_to_workers(service: &Service) -> String {
+    format!(
+        "docker service update -d --constraint-add node.role==worker {}",
+        shell_quote(&service.name)
+    )
 }

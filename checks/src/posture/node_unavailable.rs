@@ -23,12 +23,12 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let left = |node: &&swarm_facts::swarm::Node| {
-        node.state == NodeState::Ready
-            && node.availability != Availability::Active
-            && node.manager.is_none()
-    };
-    for node in nodes.iter().filter(left) {
+    for node in nodes.iter() {
+        let is_ready_worker = node.state == NodeState::Ready && node.manager.is_none();
+        if !is_ready_worker || node.availability == Availability::Active {
+            continue;
+        }
+
         let summary = format!(
             "{} is Ready, but its availability is {}",
             node.name, node.availability

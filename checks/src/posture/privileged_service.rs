@@ -4,7 +4,7 @@ check! {
     /// A service has all capabilities, or SYS_ADMIN, or mounts the root directory of the node.
     ///
     /// ## Why it matters
-    /// A program that is broken into then controls the node, and on a manager the swarm.
+    /// An attacker who breaks into the program controls the node, and on a manager the whole swarm.
     ///
     /// ## How to fix it
     /// Add only the capability that the program needs, and mount only the directories that it needs.
@@ -21,12 +21,13 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for (service, right) in services
-        .iter()
-        .filter_map(|service| Some((service, right(service)?)))
-    {
-        let summary = format!("{} has {right}", service.name);
-        out.report(service, summary, Evidence::value(services, right))
+    for service in services.iter() {
+        let Some(privilege) = find_privilege(service) else {
+            continue;
+        };
+
+        let summary = format!("{} has {privilege}", service.name);
+        out.report(service, summary, Evidence::value(services, privilege))
             .remedy(remedy!(
                 "posture/reduce-rights",
                 Target::AnyManager,
@@ -36,21 +37,16 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// What gives the service rights over the node.
-fn right(service: &swarm_facts::service::Service) -> Option<String> {
-    let wide = |name: &&String| matches!(name.trim_start_matches("CAP_"), "ALL" | "SYS_ADMIN");
-    let capability = service
-        .capabilities
+fn find_privilege(service: &swarm_facts::service::Service) -> Option<String> {
+    for name in &service.capabilities {
+        if matches!(name.trim_start_matches("CAP_"), "ALL" | "SYS_ADMIN") {
+            return Some(format!("the capability {name}"));
+        }
+    }
+
+    let root = service
+        .mounts
         .iter()
-        .find(wide)
-        .map(|name| format!("the capability {name}"));
-    let root = || {
-        service
-            .mounts
-            .iter()
-            .find(|mount| mount.kind == "bind" && mount.source == "/")
-    };
-    capability.or_else(|| {
-        root().map(|mount| format!("the root directory of the node at {}", mount.target))
-    })
+        .find(|mount| mount.kind == "bind" && mount.source == "/")?;
+    Some(format!("the root directory of the node at {}", root.target))
 }

@@ -24,14 +24,18 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let public: Vec<String> = nodes
-        .iter()
-        .filter_map(|node| Some((node, node.addr.filter(|addr| is_public(*addr))?)))
-        .map(|(node, addr)| format!("{} {addr}", node.name))
-        .collect();
+    let mut public = Vec::new();
+    for node in nodes.iter() {
+        if let Some(addr) = node.addr
+            && is_public(addr)
+        {
+            public.push(format!("{} {addr}", node.name));
+        }
+    }
     if public.is_empty() {
         return Ok(());
     }
+
     let summary = format!(
         "{} of {} nodes advertise a public address",
         public.len(),

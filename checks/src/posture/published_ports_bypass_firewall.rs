@@ -27,6 +27,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
+
     let firewall = host.firewall.get()?;
     let networks = host.networks.get()?;
     let ufw = firewall
@@ -44,6 +45,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         return Ok(());
     }
     let Some(ufw) = ufw else { return Ok(()) };
+
     let summary = format!(
         "published ports on {} bypass the rules of ufw: {}",
         host.name,

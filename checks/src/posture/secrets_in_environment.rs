@@ -22,10 +22,15 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let services = ctx.snapshot.services.get()?;
-    for (service, variable) in services
-        .iter()
-        .filter_map(|service| Some((service, variable(service)?)))
-    {
+    for service in services.iter() {
+        let Some((variable, _)) = service
+            .env
+            .iter()
+            .find(|(name, value)| is_secret(name, value))
+        else {
+            continue;
+        };
+
         let summary = format!(
             "{} has the variable {variable} in its environment",
             service.name
@@ -41,25 +46,18 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// A variable with the name of a secret and a value that is not a path.
-fn variable(service: &swarm_facts::service::Service) -> Option<&str> {
-    let secret = |name: &str| {
-        let name = name.to_ascii_uppercase();
-        let words = [
-            "PASSWORD",
-            "PASSWD",
-            "SECRET",
-            "TOKEN",
-            "API_KEY",
-            "PRIVATE_KEY",
-            "ACCESS_KEY",
-        ];
-        words.iter().any(|word| name.ends_with(word))
-    };
-    let set = |value: &str| !value.is_empty() && !value.starts_with('/');
-    service
-        .env
-        .iter()
-        .find(|(name, value)| secret(name) && set(value))
-        .map(|(name, _)| name.as_str())
+/// Whether a variable is named like a secret, and has a value that is not a path.
+fn is_secret(name: &str, value: &str) -> bool {
+    let name = name.to_ascii_uppercase();
+    let words = [
+        "PASSWORD",
+        "PASSWD",
+        "SECRET",
+        "TOKEN",
+        "API_KEY",
+        "PRIVATE_KEY",
+        "ACCESS_KEY",
+    ];
+    let has_secret_name = words.iter().any(|word| name.ends_with(word));
+    has_secret_name && !value.is_empty() && !value.starts_with('/')
 }

@@ -23,13 +23,14 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let mut managers = nodes.iter().filter(|node| node.manager.is_some());
-    let (Some(manager), None) = (managers.next(), managers.next()) else {
+    let managers: Vec<_> = nodes.iter().filter(|node| node.manager.is_some()).collect();
+    let [manager] = managers[..] else {
         return Ok(());
     };
     if nodes.len() < 2 {
         return Ok(());
     }
+
     let summary = format!(
         "{} is the only manager among {} nodes",
         manager.name,

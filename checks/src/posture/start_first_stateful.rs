@@ -30,9 +30,12 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "updates of {} start the new task while the old one uses {}",
             service.name,
-            volume(service)
+            first_volume(service)
         );
-        let shown = format!("UpdateConfig.Order: start-first; mount {}", volume(service));
+        let shown = format!(
+            "UpdateConfig.Order: start-first; mount {}",
+            first_volume(service)
+        );
         out.report(service, summary, Evidence::value(services, shown))
             .remedy(remedy!(
                 "posture/stop-first",
@@ -43,8 +46,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The first volume of the service.
-fn volume(service: &swarm_facts::service::Service) -> &str {
+fn first_volume(service: &swarm_facts::service::Service) -> &str {
     service
         .mounts
         .first()

@@ -1,7 +1,8 @@
 use swarm_facts::network::Network;
+use swarm_facts::service::Service;
 use swarm_model::links::local_addresses::is_public;
 use swarm_model::remedies::remove_network::create_again_in_use;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Target};
 
 check! {
     /// An overlay network is not encrypted while the nodes have public addresses.
@@ -25,32 +26,30 @@ check! {
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
     let services = ctx.snapshot.services.get()?;
-    let public = nodes.iter().find(|node| node.addr.is_some_and(is_public));
+    let public_node = nodes.iter().find(|node| node.addr.is_some_and(is_public));
+
     for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
-        let Some(public) = public else { continue };
+        let Some(public_node) = public_node else {
+            continue;
+        };
         for network in networks
             .iter()
             .filter(|network| network.driver == "overlay" && !network.ingress && !network.encrypted)
         {
-            let used = |service: &&swarm_facts::service::Service| {
-                service
-                    .networks
-                    .iter()
-                    .any(|one| *one == network.id.as_str() || *one == network.name)
-            };
             let users: Vec<&str> = services
                 .iter()
-                .filter(used)
+                .filter(|service| is_attached(service, network))
                 .take(8)
                 .map(|service| service.name.as_str())
                 .collect();
             if users.is_empty() {
                 continue;
             }
+
             let summary = format!(
                 "{} is not encrypted, and {} has a public address",
-                network.name, public.name
+                network.name, public_node.name
             );
             out.report(
                 network,
@@ -61,18 +60,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
                 services,
                 format!("services on it: {}", users.join(", ")),
             ))
-            .remedy(
-                remedy!("posture/encrypt-overlay", Target::AnyManager).running(
-                    create_again_in_use(
-                        &[Network {
-                            encrypted: true,
-                            ..network.clone()
-                        }],
-                        ctx,
-                    ),
-                ),
-            );
+            .remedy(encrypt(network, ctx));
         }
     }
     Ok(())
+}
+
+fn is_attached(service: &Service, network: &Network) -> bool {
+    service
+        .networks
+        .iter()
+        .any(|target| *target == network.id.as_str() || *target == network.name)
+}
+
+fn encrypt(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
+    let encrypted = Network {
+        encrypted: true,
+        ..network.clone()
+    };
+    remedy!("posture/encrypt-overlay", Target::AnyManager)
+        .running(create_again_in_use(&[encrypted], ctx))
 }
