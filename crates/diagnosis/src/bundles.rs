@@ -14,43 +14,53 @@ use swarm_terminal::error::ExpectedError;
 
 /// Examines bundles: one node as if swarm-doctor ran there, several as one swarm.
 pub fn offline(paths: &[PathBuf], policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let (first, profiles) = skim(paths)?;
-    let judged = match first {
-        Some(bundle) => together(vec![Member::of(bundle)], policy),
-        None => {
-            // The names of all nodes are known now. The bundles are read again, to have few of them in memory at a time.
-            let checks = policy.catalogue.checks();
-            let extracts = Mutex::default();
-            let read = |judge: &mut dyn FnMut(_)| {
-                each(paths, &mut |bundle| judge(Noted(bundle, &extracts)))
-            };
-            let judged = judge_each(checks, profiles, read, policy)?;
-            let extracts = extracts
-                .into_inner()
-                .unwrap_or_else(PoisonError::into_inner);
-            let timeline = Timeline::recent(&extracts.iter().collect::<Vec<_>>());
-            judged.map(|(snapshot, diagnosis)| {
-                (
-                    snapshot,
-                    Diagnosis {
-                        timeline,
-                        ..diagnosis
-                    },
-                )
-            })
-        }
+    let judged = match skim(paths)? {
+        Contents::OneNode(bundle) => together(vec![Member::of(*bundle)], policy),
+        Contents::Profiles(profiles) => judge_while_reading(paths, profiles, policy)?,
     };
     judged.ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
 }
 
-/// A bundle that leaves its part of the timeline behind when it is parsed.
-struct Noted<'a>(Bundle, &'a Mutex<Vec<Snapshot>>);
+/// Reads the bundles a second time, now that all node names are known, so that only a few are in memory at once.
+fn judge_while_reading(
+    paths: &[PathBuf],
+    profiles: Vec<Profile>,
+    policy: &Policy,
+) -> Result<Option<(Snapshot, Diagnosis)>, ExpectedError> {
+    let extracts = Mutex::default();
+    let read = |judge: &mut dyn FnMut(_)| {
+        for_each_bundle(paths, &mut |bundle| {
+            judge(UnparsedMember {
+                bundle,
+                timeline_extracts: &extracts,
+            })
+        })
+    };
+    let Some((snapshot, mut diagnosis)) =
+        judge_each(policy.catalogue.checks(), profiles, read, policy)?
+    else {
+        return Ok(None);
+    };
 
-impl From<Noted<'_>> for Member {
-    fn from(Noted(bundle, extracts): Noted<'_>) -> Self {
-        let member = Self::of(bundle);
+    let extracts = extracts
+        .into_inner()
+        .unwrap_or_else(PoisonError::into_inner);
+    diagnosis.timeline = Timeline::recent(&extracts.iter().collect::<Vec<_>>());
+    Ok(Some((snapshot, diagnosis)))
+}
+
+/// A bundle that saves the facts for the timeline when it is parsed into a [`Member`].
+struct UnparsedMember<'a> {
+    bundle: Bundle,
+    timeline_extracts: &'a Mutex<Vec<Snapshot>>,
+}
+
+impl From<UnparsedMember<'_>> for Member {
+    fn from(unparsed: UnparsedMember<'_>) -> Self {
+        let member = Self::of(unparsed.bundle);
         let extract = timeline::extract(&member.snapshot);
-        extracts
+        unparsed
+            .timeline_extracts
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .push(extract);
@@ -58,88 +68,87 @@ impl From<Noted<'_>> for Member {
     }
 }
 
-/// The bundle of a node that is alone, which is judged without a second reading; otherwise the profiles of all nodes.
-fn skim(paths: &[PathBuf]) -> Result<(Option<Bundle>, Vec<Profile>), ExpectedError> {
+/// The result of a first pass over the bundles.
+enum Contents {
+    /// A single node, which can be judged without a second pass.
+    OneNode(Box<Bundle>),
+    Profiles(Vec<Profile>),
+}
+
+fn skim(paths: &[PathBuf]) -> Result<Contents, ExpectedError> {
     let (sender, bundles) = mpsc::sync_channel(4);
     thread::scope(|scope| {
         let reader = scope.spawn(move || {
-            paths.iter().try_for_each(|path| {
-                swarm_bundle::skim(path, &mut |bundle| drop(sender.send(bundle)))
-            })
+            let mut send = |bundle| {
+                let _ = sender.send(bundle);
+            };
+            paths
+                .iter()
+                .try_for_each(|path| swarm_bundle::skim(path, &mut send))
         });
-        let (mut first, mut profiles) = (None, Vec::new());
-        for bundle in bundles {
-            match first.take() {
-                None if profiles.is_empty() => first = Some(bundle),
-                before => {
-                    profiles.extend(before.into_iter().chain([bundle]).map(Profile::of_bundle))
-                }
-            }
-        }
-        reader
-            .join()
-            .unwrap_or_else(|panic| resume_unwind(panic))
-            .map(|()| (first, profiles))
+
+        let contents = collect_contents(bundles.into_iter());
+        reader.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+        Ok(contents)
     })
 }
 
-/// Reads the nodes in these bundles, one after the other.
-fn each(paths: &[PathBuf], each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    paths
-        .iter()
-        .try_for_each(|path| swarm_bundle::each(path, each))
+fn collect_contents(mut bundles: impl Iterator<Item = Bundle>) -> Contents {
+    let Some(first) = bundles.next() else {
+        return Contents::Profiles(Vec::new());
+    };
+    let Some(second) = bundles.next() else {
+        return Contents::OneNode(Box::new(first));
+    };
+
+    let bundles = [first, second].into_iter().chain(bundles);
+    Contents::Profiles(bundles.map(Profile::of_bundle).collect())
 }
 
-/// Judges nodes together; `None` where there are none.
+/// Reads the nodes in these bundles, one after the other.
+fn for_each_bundle(paths: &[PathBuf], visit: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
+    paths
+        .iter()
+        .try_for_each(|path| swarm_bundle::each(path, visit))
+}
+
+/// Judges nodes as one swarm. Returns `None` if there are none.
 pub fn together(mut members: Vec<Member>, policy: &Policy) -> Option<(Snapshot, Diagnosis)> {
     if members.len() == 1 {
         return Some(alone(members.pop()?, None, policy));
     }
-    let timeline = Timeline::recent(
-        &members
-            .iter()
-            .map(|member| &member.snapshot)
-            .collect::<Vec<_>>(),
-    );
-    let (snapshot, diagnosis) = judge_swarm(policy.catalogue.checks(), members, policy)?;
-    Some((
-        snapshot,
-        Diagnosis {
-            timeline,
-            ..diagnosis
-        },
-    ))
+
+    let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
+    let timeline = Timeline::recent(&snapshots);
+    let (snapshot, mut diagnosis) = judge_swarm(policy.catalogue.checks(), members, policy)?;
+    diagnosis.timeline = timeline;
+    Some((snapshot, diagnosis))
 }
 
 /// Judges one node, with a further check that brings its own facts.
 pub fn alone(
     member: Member,
-    further: Option<&dyn Check>,
+    extra_check: Option<&dyn Check>,
     policy: &Policy,
 ) -> (Snapshot, Diagnosis) {
     let Member { snapshot, manifest } = member;
     let checks = || {
-        further
+        extra_check
             .into_iter()
             .chain(policy.catalogue.checks().map(|check| check as &dyn Check))
     };
-    let (diagnosis, timeline) = parallel::both(
+    let (mut diagnosis, timeline) = parallel::both(
         || judge(checks(), &snapshot, &manifest, policy),
         || Timeline::recent(&[&snapshot]),
     );
-    (
-        snapshot,
-        Diagnosis {
-            timeline,
-            ..diagnosis
-        },
-    )
+    diagnosis.timeline = timeline;
+    (snapshot, diagnosis)
 }
 
 /// The nodes in these bundles. The bytes of each are dropped before the next is read, to bound the memory.
 pub fn members(paths: &[PathBuf]) -> Result<Vec<Member>, ExpectedError> {
     let mut members = Vec::new();
-    each(paths, &mut |bundle| members.push(Member::of(bundle)))?;
+    for_each_bundle(paths, &mut |bundle| members.push(Member::of(bundle)))?;
     Ok(members)
 }
 

@@ -13,7 +13,7 @@ pub fn bundle() -> Result<Bundle, ExpectedError> {
     embedded(BUNDLE)
 }
 
-/// Its diagnosis.
+/// The diagnosis of the recorded bundle.
 pub fn diagnosis() -> Result<Diagnosis, ExpectedError> {
     Ok(diagnose(&bundle()?))
 }

@@ -14,26 +14,26 @@ pub struct Examination {
     pub diagnosis: Diagnosis,
     /// The manifest of the first node.
     pub manifest: Manifest,
-    /// All facts of each node, where there are several.
-    several: Vec<Snapshot>,
+    /// The complete facts of each node. Empty for a single node, whose facts are in `snapshot`.
+    node_snapshots: Vec<Snapshot>,
 }
 
 impl Examination {
     /// Judges these nodes with the built-in checks.
     ///
     /// # Errors
-    /// If there is none.
+    /// If there is no node.
     pub fn of(members: Vec<Member>) -> Result<Self, ExpectedError> {
         Self::with_policy(members, &Policy::default())
     }
 
-    /// Judges them under the user's configuration.
+    /// Judges these nodes with the user's configuration.
     ///
     /// # Errors
     /// If there is no node.
     pub fn with_policy(members: Vec<Member>, policy: &Policy) -> Result<Self, ExpectedError> {
         let manifest = members.first().map(|member| member.manifest.clone());
-        let several = if members.len() > 1 {
+        let node_snapshots = if members.len() > 1 {
             members
                 .iter()
                 .map(|member| member.snapshot.clone())
@@ -41,23 +41,26 @@ impl Examination {
         } else {
             Vec::new()
         };
-        let judged = manifest.zip(crate::together(members, policy));
-        let (manifest, (snapshot, diagnosis)) =
-            judged.ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
+
+        let (Some(manifest), Some((snapshot, diagnosis))) =
+            (manifest, crate::together(members, policy))
+        else {
+            return Err(ExpectedError::usage("no node could be examined"));
+        };
         Ok(Self {
             snapshot,
             diagnosis,
             manifest,
-            several,
+            node_snapshots,
         })
     }
 
     /// All facts of each node.
     pub fn nodes(&self) -> &[Snapshot] {
-        if self.several.is_empty() {
+        if self.node_snapshots.is_empty() {
             std::slice::from_ref(&self.snapshot)
         } else {
-            &self.several
+            &self.node_snapshots
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a drain, a reboot or an upgrade would break, or else its steps.
+//! Predicts what a drain, a reboot or an upgrade would break. If nothing would, lists the steps to carry it out.
 
 use crate::Examination;
 use crate::judge::{Diagnosis, judge};
@@ -12,30 +12,19 @@ use swarm_terminal::spelling::hint;
 /// Fails if the change names no node of the swarm, or no version.
 pub fn predict(
     asked: &swarm_options::Change,
-    seen: &Examination,
+    examination: &Examination,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
     let Examination {
         snapshot,
-        diagnosis: now,
+        diagnosis: current,
         manifest,
         ..
-    } = seen;
-    let change = match (
-        &asked.drain,
-        &asked.reboot,
-        asked.upgrade.as_deref().unwrap_or_default(),
-    ) {
-        (Some(node), ..) => Change::Drain(node_id(node, snapshot)?),
-        (_, Some(node), _) => Change::Reboot(node_id(node, snapshot)?),
-        (.., version) => Change::upgrade(version).ok_or_else(|| {
-            ExpectedError::usage(format!(
-                "{version:?} is not an engine version, such as 29.1.3"
-            ))
-        })?,
-    };
+    } = examination;
+    let change = parse_change(asked, snapshot)?;
+
     // The forecast reads facts of single hosts, which the merged snapshot no longer has.
-    let hosts = seen
+    let hosts = examination
         .nodes()
         .iter()
         .flat_map(|node| node.hosts.clone())
@@ -46,11 +35,14 @@ pub fn predict(
     };
     let predictions = change.predictions();
     let mut diagnosis = judge(
-        predictions.iter().map(|it| it as &dyn Check),
+        predictions
+            .iter()
+            .map(|prediction| prediction as &dyn Check),
         snapshot,
         manifest,
         policy,
     );
+
     let changes = [
         ("drain", &asked.drain),
         ("reboot", &asked.reboot),
@@ -60,7 +52,8 @@ pub fn predict(
         .into_iter()
         .find_map(|(verb, object)| Some(format!("{verb} {}", object.as_ref()?)));
     diagnosis.services = None;
-    diagnosis.header = now.header.clone();
+    diagnosis.header = current.header.clone();
+
     if diagnosis
         .all_findings()
         .all(|finding| finding.severity < Severity::Error)
@@ -70,8 +63,27 @@ pub fn predict(
     Ok(diagnosis)
 }
 
+fn parse_change(
+    asked: &swarm_options::Change,
+    snapshot: &Snapshot,
+) -> Result<Change, ExpectedError> {
+    if let Some(node) = &asked.drain {
+        return Ok(Change::Drain(resolve_node(node, snapshot)?));
+    }
+    if let Some(node) = &asked.reboot {
+        return Ok(Change::Reboot(resolve_node(node, snapshot)?));
+    }
+
+    let version = asked.upgrade.as_deref().unwrap_or_default();
+    Change::upgrade(version).ok_or_else(|| {
+        ExpectedError::usage(format!(
+            "{version:?} is not an engine version, such as 29.1.3"
+        ))
+    })
+}
+
 /// The node with this hostname or id. Without a node list each prediction is unknown, whatever the id.
-fn node_id(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
+fn resolve_node(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
     let Ok(nodes) = snapshot.nodes.get() else {
         return Ok(NodeId::default());
     };
@@ -87,8 +99,8 @@ fn node_id(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
                 "the swarm has no node {name:?}{hint}"
             )))
         }
-        all => {
-            let ids: Vec<&str> = all.iter().map(|node| node.id.as_str()).collect();
+        several => {
+            let ids: Vec<&str> = several.iter().map(|node| node.id.as_str()).collect();
             Err(ExpectedError::usage(format!(
                 "several nodes are called {name:?}; name one by its ID: {}",
                 ids.join(", ")

@@ -19,11 +19,8 @@ pub const PRESENT: &str = "present";
 /// What changed from one bundle to another.
 #[derive(Clone, Debug, Serialize)]
 pub struct Difference {
-    /// The first bundle.
     pub before: Side,
-    /// The second.
     pub after: Side,
-    /// Notes on the comparison.
     pub notes: Vec<String>,
     /// Findings of the second bundle only.
     pub new: Vec<KnownFinding>,
@@ -38,35 +35,27 @@ pub struct Difference {
 /// One of the two bundles.
 #[derive(Clone, Debug, Serialize)]
 pub struct Side {
-    /// Its nodes.
     pub nodes: Vec<NodeName>,
     /// When the facts of the first node were collected.
     pub taken: Timestamp,
 }
 
-/// A finding, as far as it is the same at another time.
+/// The parts of a finding that can be compared between runs.
 #[derive(Clone, Debug, Serialize)]
 pub struct KnownFinding {
-    /// The check.
     pub check: String,
-    /// Its severity.
     pub severity: &'static str,
-    /// Its subject.
     pub subject: String,
-    /// Its summary.
     pub summary: String,
-    /// It is a consequence of another finding.
+    /// Whether the finding follows from another one.
     pub consequence: bool,
 }
 
 /// A fact that differs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Change {
-    /// The node.
     pub node: NodeName,
-    /// What it is about.
     pub area: Area,
-    /// Which fact.
     pub key: String,
     /// Its value in the first bundle, if it is there.
     pub before: Option<String>,
@@ -76,24 +65,24 @@ pub struct Change {
 
 /// Compares two bundles.
 pub fn of_files(before: &Path, after: &Path) -> Result<Difference, ExpectedError> {
-    let (before, after) = (Read::of(before)?, Read::of(after)?);
+    let before = Read::of(before)?;
+    let after = Read::of(after)?;
     of(before, after).ok_or_else(|| ExpectedError::usage("the bundle contains no node"))
 }
 
-/// A bundle, read.
+/// A parsed bundle, ready to be compared.
 pub struct Read {
     portraits: BTreeMap<NodeName, Portrait>,
     members: Vec<Member>,
 }
 
 impl Read {
-    /// Reads a bundle.
     pub fn of(path: &Path) -> Result<Self, ExpectedError> {
         let mut read = Self {
             portraits: BTreeMap::new(),
             members: Vec::new(),
         };
-        swarm_bundle::each(path, &mut |bundle| read.take(bundle))?;
+        swarm_bundle::each(path, &mut |bundle| read.add_node(bundle))?;
         Ok(read)
     }
 
@@ -103,11 +92,11 @@ impl Read {
             portraits: BTreeMap::new(),
             members: Vec::new(),
         };
-        read.take(bundle);
+        read.add_node(bundle);
         read
     }
 
-    fn take(&mut self, bundle: swarm_facts::bundle::Bundle) {
+    fn add_node(&mut self, bundle: swarm_facts::bundle::Bundle) {
         let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
         let portrait = Portrait::of(&bundle, &snapshot);
         self.portraits.insert(portrait.host.clone(), portrait);
@@ -115,76 +104,82 @@ impl Read {
     }
 }
 
-/// Compares two bundles; `None` where one has no node.
+/// Compares two bundles. Returns `None` if one of them has no node.
 pub fn of(before: Read, after: Read) -> Option<Difference> {
-    let (first, second) = (before.portraits, after.portraits);
-    let side = |portraits: &BTreeMap<NodeName, Portrait>| {
-        let taken = portraits.values().map(|portrait| portrait.taken).min()?;
-        Some(Side {
-            nodes: portraits.keys().cloned().collect(),
-            taken,
-        })
-    };
-    let (from, to) = (side(&first)?, side(&second)?);
+    let first = describe_side(&before)?;
+    let second = describe_side(&after)?;
+
     let mut notes = Vec::new();
-    if to.taken < from.taken {
+    if second.taken < first.taken {
         notes
             .push("the second bundle is older than the first: new and resolved are swapped".into());
     }
-    let names = |one: &BTreeMap<NodeName, Portrait>, other: &BTreeMap<NodeName, Portrait>| {
-        let only = one
-            .keys()
-            .filter(|name| !other.contains_key(name))
-            .map(ToString::to_string);
-        only.collect::<Vec<_>>().join(", ")
-    };
-    for (which, only) in [
-        ("first", names(&first, &second)),
-        ("second", names(&second, &first)),
-    ] {
-        if !only.is_empty() {
-            notes.push(format!(
-                "only the {which} bundle has {only}, which is not compared"
-            ));
-        }
-    }
+    notes.extend(note_unmatched_nodes("first", &before, &after));
+    notes.extend(note_unmatched_nodes("second", &after, &before));
+
     let mut changes = Vec::new();
     let mut compared = BTreeSet::new();
-    for (name, before) in &first {
-        if let Some(after) = second.get(name) {
-            compare(before, after, &mut compared, &mut changes, &mut notes);
+    for (name, earlier) in &before.portraits {
+        if let Some(later) = after.portraits.get(name) {
+            compare_facts(earlier, later, &mut compared, &mut changes, &mut notes);
         }
     }
-    let was = findings(&crate::together(before.members, &Policy::default())?.1);
-    let is = findings(&crate::together(after.members, &Policy::default())?.1);
-    let without = |some: &BTreeMap<Key, KnownFinding>, others: &BTreeMap<Key, KnownFinding>| {
-        some.iter()
-            .filter(|(key, _)| !others.contains_key(key))
-            .map(|(_, known)| known.clone())
-            .collect()
-    };
-    let (new, resolved) = (without(&is, &was), without(&was, &is));
-    let unchanged = is
-        .iter()
-        .filter(|(key, _)| was.contains_key(key))
-        .map(|(_, known)| known.clone())
-        .collect();
+
+    let (_, earlier) = crate::together(before.members, &Policy::default())?;
+    let (_, later) = crate::together(after.members, &Policy::default())?;
+    let mut resolved = index_findings(&earlier);
+    let mut new = Vec::new();
+    let mut unchanged = Vec::new();
+    for (key, finding) in index_findings(&later) {
+        match resolved.remove(&key) {
+            Some(_) => unchanged.push(finding),
+            None => new.push(finding),
+        }
+    }
+
     Some(Difference {
-        before: from,
-        after: to,
+        before: first,
+        after: second,
         notes,
         new,
-        resolved,
+        resolved: resolved.into_values().collect(),
         unchanged,
         changes,
     })
 }
 
-/// In the order of a report: causes first, then by severity.
-type Key = (bool, std::cmp::Reverse<Severity>, String, Subject);
+fn describe_side(bundle: &Read) -> Option<Side> {
+    Some(Side {
+        nodes: bundle.portraits.keys().cloned().collect(),
+        taken: bundle
+            .portraits
+            .values()
+            .map(|portrait| portrait.taken)
+            .min()?,
+    })
+}
 
-fn findings(diagnosis: &Diagnosis) -> BTreeMap<Key, KnownFinding> {
-    let mut all = BTreeMap::new();
+fn note_unmatched_nodes(which: &str, bundle: &Read, other: &Read) -> Option<String> {
+    let only = swarm_model::phrase::joined(
+        bundle
+            .portraits
+            .keys()
+            .filter(|name| !other.portraits.contains_key(name)),
+    );
+    (!only.is_empty()).then(|| format!("only the {which} bundle has {only}, which is not compared"))
+}
+
+/// Identifies a finding across runs, and sorts as a report does: causes first, then by severity.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    is_consequence: bool,
+    severity: std::cmp::Reverse<Severity>,
+    check: String,
+    subject: Subject,
+}
+
+fn index_findings(diagnosis: &Diagnosis) -> BTreeMap<Key, KnownFinding> {
+    let mut by_key = BTreeMap::new();
     for cause in &diagnosis.findings {
         let findings = std::iter::once((&cause.finding, false))
             .chain(cause.consequences.iter().map(|finding| (finding, true)));
@@ -196,19 +191,19 @@ fn findings(diagnosis: &Diagnosis) -> BTreeMap<Key, KnownFinding> {
                 summary: finding.summary.clone(),
                 consequence,
             };
-            let key = (
-                consequence,
-                std::cmp::Reverse(finding.severity),
-                finding.check.to_string(),
-                finding.subject.clone(),
-            );
-            all.entry(key).or_insert(known);
+            let key = Key {
+                is_consequence: consequence,
+                severity: std::cmp::Reverse(finding.severity),
+                check: finding.check.to_string(),
+                subject: finding.subject.clone(),
+            };
+            by_key.entry(key).or_insert(known);
         }
     }
-    all
+    by_key
 }
 
-fn compare(
+fn compare_facts(
     before: &Portrait,
     after: &Portrait,
     compared: &mut BTreeSet<Area>,
@@ -228,33 +223,33 @@ fn compare(
             }
         }
     }
+
     // Facts about the swarm are the same from every manager and are compared once.
     let areas: BTreeSet<Area> = after
         .facts
         .keys()
         .map(|(area, _)| *area)
         .collect::<BTreeSet<_>>();
-    skipped.extend(
-        areas
-            .iter()
-            .filter(|area| area.of_cluster() && compared.contains(area)),
-    );
-    compared.extend(
-        areas
-            .into_iter()
-            .filter(|area| area.of_cluster() && !skipped.contains(area)),
-    );
+    for area in areas.into_iter().filter(|area| area.is_cluster_wide()) {
+        if compared.contains(&area) {
+            skipped.insert(area);
+        } else if !skipped.contains(&area) {
+            compared.insert(area);
+        }
+    }
+
     let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).collect();
     for key in keys.into_iter().filter(|(area, _)| !skipped.contains(area)) {
-        let (was, is) = (before.facts.get(key), after.facts.get(key));
-        if was != is {
+        let old_value = before.facts.get(key);
+        let new_value = after.facts.get(key);
+        if old_value != new_value {
             let (area, name) = key.clone();
             let change = Change {
                 node: node.clone(),
                 area,
                 key: name,
-                before: was.cloned(),
-                after: is.cloned(),
+                before: old_value.cloned(),
+                after: new_value.cloned(),
             };
             changes.push(change);
         }

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::bundle::Bundle;
 use swarm_facts::firewall::Chain;
-use swarm_facts::host::Interface;
-use swarm_facts::{Fact, FactGroup, NodeName, Snapshot, Timestamp};
+use swarm_facts::host::{Interface, Owner};
+use swarm_facts::{Fact, FactGroup, Host, NodeName, Snapshot, Timestamp};
 
 /// What a fact is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -17,7 +17,6 @@ use swarm_facts::{Fact, FactGroup, NodeName, Snapshot, Timestamp};
 pub enum Area {
     /// The engine and the operating system.
     Engine,
-    /// daemon.json.
     DaemonJson,
     /// The node's membership of the swarm.
     Swarm,
@@ -25,30 +24,24 @@ pub enum Area {
     Nodes,
     /// The specs of the services.
     Services,
-    /// The networks.
     Networks,
     /// Interfaces and addresses.
     Interfaces,
-    /// Routes.
     Routes,
-    /// Firewall rules.
     Firewall,
     /// Listening sockets on the swarm's ports.
     Sockets,
-    /// Kernel settings.
     Sysctls,
-    /// Kernel modules.
     Modules,
     /// The paths to other nodes.
     Paths,
     /// Files of /etc.
     Files,
-    /// The clock.
     Clock,
 }
 
 impl Area {
-    /// What it is called in a report.
+    /// The area's name in a report.
     pub fn name(self) -> &'static str {
         match self {
             Self::Engine => "engine",
@@ -69,8 +62,7 @@ impl Area {
         }
     }
 
-    /// Whether it is about the swarm and not about one node.
-    pub(super) fn of_cluster(self) -> bool {
+    pub(super) fn is_cluster_wide(self) -> bool {
         matches!(self, Self::Nodes | Self::Services)
     }
 }
@@ -78,9 +70,7 @@ impl Area {
 /// The facts of one node.
 #[derive(Clone, Debug)]
 pub struct Portrait {
-    /// The node.
     pub host: NodeName,
-    /// When they were collected.
     pub taken: Timestamp,
     pub(super) facts: BTreeMap<(Area, String), String>,
     /// Areas without facts, and why.
@@ -96,11 +86,19 @@ impl Portrait {
             facts: BTreeMap::new(),
             unseen: BTreeMap::new(),
         };
-        portrait.cluster(bundle, snapshot);
+        portrait.add_nodes(snapshot);
+        portrait.add_services(bundle, snapshot);
+        portrait.add_networks(bundle, snapshot);
         if let Some(host) = snapshot.hosts.first() {
-            portrait.engine(host);
-            portrait.network(host);
-            portrait.kernel(host);
+            portrait.add_engine(host);
+            portrait.add_daemon_json(host);
+            portrait.add_membership(host);
+            portrait.add_interfaces(host);
+            portrait.add_routes(host);
+            portrait.add_firewall(host);
+            portrait.add_sockets(host);
+            portrait.add_paths(host);
+            portrait.add_system(host);
         }
         portrait
     }
@@ -109,7 +107,8 @@ impl Portrait {
         self.facts.insert((area, key.into()), value.to_string());
     }
 
-    fn seen<'a, T>(&mut self, area: Area, fact: &'a Fact<T>) -> Option<&'a T> {
+    /// Returns the fact's value, or records why its area cannot be compared.
+    fn require<'a, T>(&mut self, area: Area, fact: &'a Fact<T>) -> Option<&'a T> {
         match fact.get() {
             Ok(seen) => Some(&seen.value),
             Err(gap) => {
@@ -119,8 +118,8 @@ impl Portrait {
         }
     }
 
-    fn engine(&mut self, host: &swarm_facts::Host) {
-        if let Some(version) = self.seen(Area::Engine, &host.version) {
+    fn add_engine(&mut self, host: &Host) {
+        if let Some(version) = self.require(Area::Engine, &host.version) {
             self.put(Area::Engine, "version", &version.engine);
             self.put(Area::Engine, "API", &version.api);
         }
@@ -146,7 +145,10 @@ impl Portrait {
                 args.unwrap_or_else(|| "not running".into()),
             );
         }
-        if let Some(file) = self.seen(Area::DaemonJson, &host.daemon_json) {
+    }
+
+    fn add_daemon_json(&mut self, host: &Host) {
+        if let Some(file) = self.require(Area::DaemonJson, &host.daemon_json) {
             match file.as_ref().map(|file| &file.parsed) {
                 Some(Ok(keys)) => flatten(
                     &Value::Object(keys.clone()),
@@ -159,7 +161,10 @@ impl Portrait {
                 None => {}
             }
         }
-        if let Some(info) = self.seen(Area::Swarm, &host.info) {
+    }
+
+    fn add_membership(&mut self, host: &Host) {
+        if let Some(info) = self.require(Area::Swarm, &host.info) {
             let swarm = &info.swarm;
             self.put(Area::Swarm, "state", swarm.state.as_str());
             self.put(
@@ -199,6 +204,7 @@ impl Portrait {
                 self.put(Area::Swarm, "error", &swarm.error);
             }
         }
+
         if let Ok(state) = host.swarm_state.get()
             && let Some(state) = &state.value
         {
@@ -215,9 +221,12 @@ impl Portrait {
         }
     }
 
-    fn network(&mut self, host: &swarm_facts::Host) {
-        if let Some(interfaces) = self.seen(Area::Interfaces, &host.interfaces) {
-            for interface in interfaces.iter().filter(|interface| lasts(interface)) {
+    fn add_interfaces(&mut self, host: &Host) {
+        if let Some(interfaces) = self.require(Area::Interfaces, &host.interfaces) {
+            for interface in interfaces
+                .iter()
+                .filter(|interface| belongs_to_host(interface))
+            {
                 let state = if interface.up { "up" } else { "down" };
                 let addresses: BTreeSet<String> = interface
                     .addresses
@@ -235,61 +244,82 @@ impl Portrait {
                 }
             }
         }
-        let fleeting = |name: &str| name.starts_with("veth");
-        if let Some(routes) = self.seen(Area::Routes, &host.routes) {
-            for route in routes
-                .iter()
-                .filter(|route| !route.interface.as_deref().is_some_and(fleeting))
-            {
-                let by = [
-                    ("via", route.gateway.map(|it| it.to_string())),
-                    ("dev", route.interface.clone()),
-                ];
-                let by: Vec<_> = by
-                    .into_iter()
-                    .filter_map(|(word, it)| Some(format!("{word} {}", it?)))
-                    .collect();
-                let key = format!("{}/{} {}", route.network, route.prefix, by.join(" "));
-                self.put(Area::Routes, key, PRESENT);
+    }
+
+    fn add_routes(&mut self, host: &Host) {
+        let Some(routes) = self.require(Area::Routes, &host.routes) else {
+            return;
+        };
+        for route in routes {
+            let is_to_container = route
+                .interface
+                .as_deref()
+                .is_some_and(|name| name.starts_with("veth"));
+            if is_to_container {
+                continue;
             }
+
+            let mut next_hop = Vec::new();
+            if let Some(gateway) = route.gateway {
+                next_hop.push(format!("via {gateway}"));
+            }
+            if let Some(interface) = &route.interface {
+                next_hop.push(format!("dev {interface}"));
+            }
+            let key = format!("{}/{} {}", route.network, route.prefix, next_hop.join(" "));
+            self.put(Area::Routes, key, PRESENT);
         }
-        if let Some(ruleset) = self.seen(Area::Firewall, &host.firewall) {
-            for table in &ruleset.tables {
-                for chain in &table.chains {
-                    let name = format!("{} {} {}", table.family, table.name, chain.name);
-                    if let Some(policy) = policy(chain) {
-                        self.put(Area::Firewall, format!("{name} policy"), policy);
-                    }
-                    let mut times: BTreeMap<String, usize> = BTreeMap::new();
-                    for rule in &chain.rules {
-                        *times.entry(rule.as_nft(table)).or_default() += 1;
-                    }
-                    for (rule, times) in times {
-                        let value = if times == 1 {
-                            PRESENT.to_owned()
-                        } else {
-                            format!("{times} times")
-                        };
-                        self.put(Area::Firewall, format!("{name}: {rule}"), value);
-                    }
+    }
+
+    fn add_firewall(&mut self, host: &Host) {
+        let Some(ruleset) = self.require(Area::Firewall, &host.firewall) else {
+            return;
+        };
+        for table in &ruleset.tables {
+            for chain in &table.chains {
+                let name = format!("{} {} {}", table.family, table.name, chain.name);
+                if let Some(policy) = policy(chain) {
+                    self.put(Area::Firewall, format!("{name} policy"), policy);
+                }
+
+                let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+                for rule in &chain.rules {
+                    *counts.entry(rule.as_nft(table)).or_default() += 1;
+                }
+                for (rule, times) in counts {
+                    let value = if times == 1 {
+                        PRESENT.to_owned()
+                    } else {
+                        format!("{times} times")
+                    };
+                    self.put(Area::Firewall, format!("{name}: {rule}"), value);
                 }
             }
         }
-        if let Some(listeners) = self.seen(Area::Sockets, &host.listeners) {
-            for it in listeners {
-                let owner = match &it.owner {
-                    swarm_facts::host::Owner::Process { name, .. } => name.as_str(),
-                    swarm_facts::host::Owner::Kernel => "the kernel",
-                    swarm_facts::host::Owner::Unknown => "unknown",
+    }
+
+    fn add_sockets(&mut self, host: &Host) {
+        if let Some(listeners) = self.require(Area::Sockets, &host.listeners) {
+            for listener in listeners {
+                let owner = match &listener.owner {
+                    Owner::Process { name, .. } => name.as_str(),
+                    Owner::Kernel => "the kernel",
+                    Owner::Unknown => "unknown",
                 };
                 self.put(
                     Area::Sockets,
-                    format!("{}/{} on {}", it.port, it.protocol, it.addr),
+                    format!(
+                        "{}/{} on {}",
+                        listener.port, listener.protocol, listener.addr
+                    ),
                     owner,
                 );
             }
         }
-        if let Some(probes) = self.seen(Area::Paths, &host.probes) {
+    }
+
+    fn add_paths(&mut self, host: &Host) {
+        if let Some(probes) = self.require(Area::Paths, &host.probes) {
             for probe in probes {
                 self.put(
                     Area::Paths,
@@ -298,6 +328,7 @@ impl Portrait {
                 );
             }
         }
+
         for overlay in host.overlays.items() {
             for peer in overlay.data_plane.iter().flat_map(|plane| &plane.peers) {
                 let answer = if peer.small.answered() {
@@ -314,13 +345,13 @@ impl Portrait {
         }
     }
 
-    fn kernel(&mut self, host: &swarm_facts::Host) {
-        if let Some(sysctls) = self.seen(Area::Sysctls, &host.sysctls) {
+    fn add_system(&mut self, host: &Host) {
+        if let Some(sysctls) = self.require(Area::Sysctls, &host.sysctls) {
             for (key, value) in sysctls.0.iter().filter(|(key, _)| !key.ends_with("_count")) {
                 self.put(Area::Sysctls, key, value.trim());
             }
         }
-        if let Some(modules) = self.seen(Area::Modules, &host.modules) {
+        if let Some(modules) = self.require(Area::Modules, &host.modules) {
             for (name, module) in &modules.0 {
                 self.put(
                     Area::Modules,
@@ -329,7 +360,7 @@ impl Portrait {
                 );
             }
         }
-        if let Some(clock) = self.seen(Area::Clock, &host.clock) {
+        if let Some(clock) = self.require(Area::Clock, &host.clock) {
             self.put(Area::Clock, "synchronised", clock.synchronised);
             self.put(
                 Area::Clock,
@@ -337,7 +368,7 @@ impl Portrait {
                 clock.service.as_deref().unwrap_or("none"),
             );
         }
-        if let Some(hosts) = self.seen(Area::Files, &host.hosts_file) {
+        if let Some(hosts) = self.require(Area::Files, &host.hosts_file) {
             for line in &hosts.0 {
                 self.put(
                     Area::Files,
@@ -348,18 +379,19 @@ impl Portrait {
         }
     }
 
-    fn cluster(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
-        if let Some(nodes) = self.seen(Area::Nodes, &snapshot.nodes) {
+    fn add_nodes(&mut self, snapshot: &Snapshot) {
+        if let Some(nodes) = self.require(Area::Nodes, &snapshot.nodes) {
             for node in nodes {
-                // Of two nodes with one name, one would hide the other.
-                let twice = nodes.iter().filter(|other| other.name == node.name).count() > 1;
-                let name = if twice {
+                // Two nodes with the same name would overwrite each other, so add their IDs.
+                let is_duplicate = nodes.iter().filter(|other| other.name == node.name).count() > 1;
+                let name = if is_duplicate {
                     format!("{} {}", node.name, node.id)
                 } else {
                     node.name.to_string()
                 };
-                let mut put = |what: &str, value: String| {
-                    self.put(Area::Nodes, format!("{name} {what}"), value)
+
+                let mut put = |key: &str, value: String| {
+                    self.put(Area::Nodes, format!("{name} {key}"), value)
                 };
                 put("state", node.state.as_str().to_owned());
                 put("availability", node.availability.to_string());
@@ -368,22 +400,25 @@ impl Portrait {
                     node.addr.map(|addr| addr.to_string()).unwrap_or_default(),
                 );
                 put("engine", node.engine.clone());
-                let manager = node
-                    .manager
-                    .as_ref()
-                    .map(|it| match (it.leader, it.reachable) {
-                        (true, _) => "leader",
-                        (false, true) => "manager",
-                        (false, false) => "unreachable manager",
-                    });
+                let manager =
+                    node.manager
+                        .as_ref()
+                        .map(|status| match (status.leader, status.reachable) {
+                            (true, _) => "leader",
+                            (false, true) => "manager",
+                            (false, false) => "unreachable manager",
+                        });
                 put("role", manager.unwrap_or("worker").to_owned());
                 for (key, value) in node.labels.iter().chain(&node.engine_labels) {
                     put(&format!("label {key}"), value.clone());
                 }
             }
         }
-        if let Some(_services) = self.seen(Area::Services, &snapshot.services) {
-            for service in list(bundle, artifact::Services::PATH) {
+    }
+
+    fn add_services(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
+        if self.require(Area::Services, &snapshot.services).is_some() {
+            for service in read_json_list(bundle, artifact::Services::PATH) {
                 let name = service["Spec"]["Name"]
                     .as_str()
                     .unwrap_or_default()
@@ -393,6 +428,9 @@ impl Portrait {
                 });
             }
         }
+    }
+
+    fn add_networks(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
         if bundle
             .entries(FactGroup::Networks)
             .all(|entry| !bundle.artifacts.contains_key(&entry.artifact))
@@ -400,11 +438,12 @@ impl Portrait {
             self.unseen
                 .insert(Area::Networks, "not in the bundle".into());
         }
-        let all = snapshot.nodes.get().is_ok();
-        for network in list(bundle, artifact::Networks::PATH) {
+
+        let is_manager = snapshot.nodes.get().is_ok();
+        for network in read_json_list(bundle, artifact::Networks::PATH) {
             let name = network["Name"].as_str().unwrap_or_default().to_owned();
             // On a worker an overlay comes and goes with the tasks that are on it.
-            if !all && network["Scope"] == "swarm" {
+            if !is_manager && network["Scope"] == "swarm" {
                 continue;
             }
             for key in [
@@ -426,7 +465,7 @@ impl Portrait {
 }
 
 /// Whether an interface belongs to the host, and not to a container.
-fn lasts(interface: &Interface) -> bool {
+fn belongs_to_host(interface: &Interface) -> bool {
     !interface.name.starts_with("veth") && interface.kind != "vxlan"
 }
 
@@ -437,16 +476,16 @@ fn policy(chain: &Chain) -> Option<&'static str> {
         .map(|base| if base.drops { "drop" } else { "accept" })
 }
 
-fn list(bundle: &Bundle, artifact: &str) -> Vec<Value> {
+fn read_json_list(bundle: &Bundle, artifact: &str) -> Vec<Value> {
     let content = bundle.artifacts.get(artifact);
     content
         .and_then(|content| serde_json::from_slice(content).ok())
         .unwrap_or_default()
 }
 
-/// Every single value in it, with the way that leads to it. What is empty says nothing.
+/// Calls `put` with the dotted path and the value of each JSON leaf, except `null`.
 fn flatten(value: &Value, path: String, put: &mut impl FnMut(String, String)) {
-    let below = |key: &str| {
+    let child_path = |key: &str| {
         if path.is_empty() {
             key.to_owned()
         } else {
@@ -455,17 +494,19 @@ fn flatten(value: &Value, path: String, put: &mut impl FnMut(String, String)) {
     };
     match value {
         Value::Null => {}
-        Value::Object(map) => map
-            .iter()
-            .for_each(|(key, value)| flatten(value, below(key), put)),
+        Value::Object(map) => {
+            for (key, value) in map {
+                flatten(value, child_path(key), put);
+            }
+        }
         Value::Array(list) => {
-            for (at, value) in list.iter().enumerate() {
+            for (index, value) in list.iter().enumerate() {
                 // An environment is a map that is written as a list.
                 match value.as_str().and_then(|text| text.split_once('=')) {
                     Some((name, value)) if !name.contains(char::is_whitespace) => {
-                        put(below(name), value.to_owned());
+                        put(child_path(name), value.to_owned());
                     }
-                    _ => flatten(value, below(&at.to_string()), put),
+                    _ => flatten(value, child_path(&index.to_string()), put),
                 }
             }
         }

@@ -1,6 +1,6 @@
-//! Asks the checks about a text. It is the only fact that they get, and they are told that it is an excerpt of a log.
+//! Runs the checks on a pasted text. The text is their only fact, and is marked as an excerpt of a log.
 
-use super::paste::{Entry, ORIGIN, Paste, parsed};
+use super::paste::{Entry, ORIGIN, Paste};
 use super::{Advice, ExplainedError};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,19 +13,18 @@ use swarm_facts::parse::log::{Reading, read};
 use swarm_facts::{Fact, FactGroup, GapReason, SignedDuration, Snapshot, Source, Timestamp};
 use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
 
-/// The name of a host that the text does not name.
-const NODE: &str = "NODE";
+const UNNAMED_HOST: &str = "NODE";
 /// The most hosts of a paste whose lines are judged as a log.
-const HOSTS: usize = 16;
+const MAX_PASTED_HOSTS: usize = 16;
 /// The most hosts of a log that a gate judges. [`engine_logs`] returns one more if there are more.
 pub(crate) const MAX_ENGINES: usize = 64;
 
-/// The time of all lines in a text without any. Checks only compare it, and print no time of an excerpt.
+/// The timestamp for lines in a text that has none. Checks only compare it, and never print it.
 const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
 
-/// What the checks find in the lines of each host, read as its log.
-pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> {
-    // A stamp of syslog has no year, and gets the last one in which it lies before this time.
+/// Reads the paste as a log. A line without a timestamp gets that of the line before it.
+fn parse_dated_lines(paste: &Paste) -> Vec<Line> {
+    // A syslog timestamp has no year, so the parser picks the latest year that puts it before this time.
     let written = paste
         .end
         .and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok())
@@ -40,28 +39,36 @@ pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> 
         },
     )
     .lines;
+
     let mut last = lines.iter().find_map(|line| line.at).unwrap_or(UNDATED);
     for line in &mut lines {
         last = *line.at.get_or_insert(last);
         line.number += u32::try_from(paste.unread_lines).unwrap_or(0);
     }
+    lines
+}
+
+/// Runs the checks on the lines of each host, as that host's log.
+pub(super) fn explain_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> {
+    let lines = parse_dated_lines(paste);
     let entry_at = |number| {
         paste
             .entries
             .iter()
             .find(|entry| entry.numbers.binary_search(&number).is_ok())
     };
+
     let hosts: BTreeSet<_> = lines.iter().map(|line| &line.host).collect();
     let mut answers = Vec::new();
-    for host in hosts.into_iter().take(HOSTS) {
-        let own = lines
+    for host in hosts.into_iter().take(MAX_PASTED_HOSTS) {
+        let host_lines = lines
             .iter()
             .filter(|line| line.host == *host)
             .cloned()
             .collect();
-        for finding in judged(own, Extent::Pasted, errors) {
+        for finding in run_log_checks(host_lines, Extent::Pasted, errors) {
             if let Some(entry) = quoted_lines(&finding).find_map(entry_at) {
-                answers.push(answer(&finding, entry));
+                answers.push(answer_from_finding(&finding, entry));
             }
         }
     }
@@ -81,9 +88,9 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
     let Ok(paste) = Paste::read(text) else {
         return Vec::new();
     };
-    let is_of_engine = |line: &Line| line.program == Program::Engine;
+    let is_from_engine = |line: &Line| line.program == Program::Engine;
     let mut of_nodes = paste.entries.iter().filter(|entry| entry.service.is_none());
-    if !of_nodes.any(|entry| entry.logged.as_ref().is_some_and(is_of_engine)) {
+    if !of_nodes.any(|entry| entry.logged.as_ref().is_some_and(is_from_engine)) {
         return Vec::new();
     }
 
@@ -98,11 +105,11 @@ pub(crate) fn engine_logs(text: &[u8]) -> Vec<PastedLog> {
     let mut hosts = BTreeSet::from_iter(
         lines
             .iter()
-            .filter(|line| is_of_engine(line))
+            .filter(|line| is_from_engine(line))
             .filter_map(writer_of),
     );
     if hosts.is_empty() {
-        hosts.insert(NODE);
+        hosts.insert(UNNAMED_HOST);
     }
 
     let log_of = |host: &str| PastedLog {
@@ -137,37 +144,26 @@ fn without_other_hosts(log: &str, lines: &[Line], host: &str) -> String {
         .map(|line| line.number)
         .collect();
 
-    let mut own = String::new();
+    let mut kept = String::new();
     for (text, number) in log.lines().zip(1..) {
         if !foreign.contains(&number) {
-            own.push_str(text);
+            kept.push_str(text);
         }
-        own.push('\n');
+        kept.push('\n');
     }
-    own
+    kept
 }
 
-/// What the checks know about one message, however often it came.
-pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError> {
-    let as_line = || {
-        Some(Line {
-            message: entry.text.clone(),
-            ..parsed("level=error msg=error")?
-        })
-    };
-    let Some(line) = entry.logged.clone().or_else(as_line) else {
+/// Runs the checks on a single message, regardless of how often it was logged.
+pub(super) fn explain_message(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError> {
+    let Some(mut line) = entry.to_log_line() else {
         return Vec::new();
     };
+    line.at = line.at.or(Some(UNDATED));
+
     let mut answers = Vec::new();
-    for finding in judged(
-        vec![Line {
-            at: line.at.or(Some(UNDATED)),
-            ..line
-        }],
-        Extent::OneMessage,
-        errors,
-    ) {
-        let mut answer = answer(&finding, entry);
+    for finding in run_log_checks(vec![line], Extent::OneMessage, errors) {
+        let mut answer = answer_from_finding(&finding, entry);
         if let (Some(gist), Some(check)) = (&finding.gist, answer.check) {
             let sign = super::sign_of(check);
             answer.summary = if gist.is_empty() {
@@ -183,17 +179,20 @@ pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError
 }
 
 /// The findings that quote one of the lines, which are all from one host.
-fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding> {
+fn run_log_checks(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding> {
     let Some(taken) = lines.iter().filter_map(|line| line.at).max() else {
         return Vec::new();
     };
-    let mut snapshot =
-        Snapshot::from_bundle(&blank(lines[0].host.as_deref().unwrap_or(NODE), taken));
-    let source = |need| Source {
-        need,
+    let mut snapshot = Snapshot::from_bundle(&blank(
+        lines[0].host.as_deref().unwrap_or(UNNAMED_HOST),
+        taken,
+    ));
+    let source = Source {
+        need: FactGroup::EngineLog,
         artifact: String::new(),
         origin: ORIGIN.into(),
     };
+
     if let Some(host) = snapshot.hosts.first_mut() {
         let value = Log {
             lines,
@@ -201,25 +200,25 @@ fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding>
             ends: Some(taken),
             extent,
         };
-        host.log = Fact::Seen(swarm_facts::Sourced {
-            value,
-            source: source(FactGroup::EngineLog),
-        });
+        host.log = Fact::Seen(swarm_facts::Sourced { value, source });
     }
+
     let mut ctx = CheckContext::new(&snapshot);
     ctx.errors = errors;
-    let found = |check: &'static BuiltIn| {
-        let mut out = Findings::new(&check.meta);
-        // A check that panics has judged nothing.
-        catch_unwind(AssertUnwindSafe(|| check.judge(&ctx, &mut out)))
-            .map(|()| out.found)
-            .unwrap_or_default()
-    };
-    let all = built_in()
-        .filter(|it| !it.meta.remaining && it.meta.needs.contains(&FactGroup::EngineLog))
-        .flat_map(found);
-    all.filter(|finding| quoted_lines(finding).next().is_some())
+    built_in()
+        .filter(|check| !check.meta.remaining && check.meta.needs.contains(&FactGroup::EngineLog))
+        .flat_map(|check| run_check(check, &ctx))
+        .filter(|finding| quoted_lines(finding).next().is_some())
         .collect()
+}
+
+/// Discards the findings of a check that panics.
+fn run_check(check: &'static BuiltIn, ctx: &CheckContext<'_>) -> Vec<Finding> {
+    let mut out = Findings::new(&check.meta);
+    match catch_unwind(AssertUnwindSafe(|| check.judge(ctx, &mut out))) {
+        Ok(()) => out.found,
+        Err(_) => Vec::new(),
+    }
 }
 
 /// A bundle without facts.
@@ -270,9 +269,9 @@ fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
 }
 
 /// A finding as an answer, with the harmless part of its remedy.
-fn answer(finding: &Finding, entry: &Entry) -> ExplainedError {
+fn answer_from_finding(finding: &Finding, entry: &Entry) -> ExplainedError {
     let mut answer = ExplainedError::new(
-        super::meta(&finding.check),
+        super::find_check(&finding.check),
         finding.severity,
         finding.summary.clone(),
         entry,

@@ -17,35 +17,42 @@ const FIELDS: [&str; 7] = [
 pub(super) fn join_records(lines: &mut [String]) {
     if !lines
         .iter()
-        .any(|line| field(line).is_some_and(|(name, _)| name == "MESSAGE"))
+        .any(|line| parse_field(line).is_some_and(|(name, _)| name == "MESSAGE"))
     {
         return;
     }
-    let (mut record, mut message) = (Map::new(), None);
-    for at in 0..=lines.len() {
-        if let Some((name, value)) = lines.get(at).and_then(|line| field(line)) {
+
+    let mut record = Map::new();
+    let mut message_index = None;
+    // Go one past the end, so that the last record is finished too.
+    for index in 0..=lines.len() {
+        if let Some((name, value)) = lines.get(index).and_then(|line| parse_field(line)) {
             if name == "MESSAGE" {
-                message = Some(at);
+                message_index = Some(index);
             }
             if FIELDS.contains(&name) {
                 record.insert(name.to_owned(), value);
             }
-            lines[at].clear();
-        } else if let Some(at) = message.take() {
-            lines[at] = Value::Object(std::mem::take(&mut record)).to_string();
+            lines[index].clear();
+        } else if let Some(index) = message_index.take() {
+            lines[index] = Value::Object(std::mem::take(&mut record)).to_string();
         }
-        // What stands between two records.
-        if let Some(line) = lines
-            .get_mut(at)
-            .filter(|it| matches!(it.trim(), "{" | "}") || it.contains(" [s="))
+
+        if let Some(line) = lines.get_mut(index)
+            && is_record_separator(line)
         {
             line.clear();
         }
     }
 }
 
-/// `NAME=value`, or `"NAME" : "value",`.
-fn field(line: &str) -> Option<(&str, Value)> {
+/// Matches the braces of json-pretty, and the cursor line of verbose.
+fn is_record_separator(line: &str) -> bool {
+    matches!(line.trim(), "{" | "}") || line.contains(" [s=")
+}
+
+/// Parses `NAME=value`, or `"NAME" : "value",`.
+fn parse_field(line: &str) -> Option<(&str, Value)> {
     let line = line.trim_start();
     let (name, value) = match line.strip_prefix('"') {
         Some(line) => {
@@ -59,6 +66,7 @@ fn field(line: &str) -> Option<(&str, Value)> {
             .split_once('=')
             .map(|(name, value)| (name, value.into()))?,
     };
-    let is_letter = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
-    (!name.is_empty() && name.bytes().all(is_letter)).then_some((name, value))
+    let is_name_byte =
+        |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_';
+    (!name.is_empty() && name.bytes().all(is_name_byte)).then_some((name, value))
 }

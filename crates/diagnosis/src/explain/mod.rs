@@ -28,22 +28,22 @@ use swarm_terminal::error::ExpectedError;
 pub use self::ExplainedError as Answer;
 
 /// The most different messages that are looked up.
-const MESSAGES: usize = 400;
+const MAX_MESSAGES: usize = 400;
 /// The most bytes that these messages have together.
-const MESSAGE_BYTES: usize = 256 << 10;
+const MAX_MESSAGE_BYTES: usize = 256 << 10;
 /// The check that names a state file as the reason why dockerd does not start.
-const DAMAGED: &str = "swarm/state-damaged";
+const STATE_DAMAGED_CHECK: &str = "swarm/state-damaged";
 /// The check that reads the last lines of a program.
-const CRASHING: &str = "service/crashing-container";
+const CRASHING_CONTAINER_CHECK: &str = "service/crashing-container";
 
-/// What a text says.
+/// The explanation of a whole text.
 #[derive(Debug, Default)]
 pub struct Explained {
     /// The root cause first.
     pub answers: Vec<ExplainedError>,
     /// How many lines healthy nodes log, too.
     pub routine: usize,
-    /// The errors that nothing knows.
+    /// The errors that neither the catalogue nor a check knows.
     pub unknown: Vec<String>,
     /// How many different messages were not looked up.
     pub skipped: usize,
@@ -56,11 +56,10 @@ pub struct Explained {
 /// One problem.
 #[derive(Debug)]
 pub struct ExplainedError {
-    /// The check that judges it on a node.
+    /// The check that looks for this problem on a node.
     pub check: Option<&'static Meta>,
-    /// The row of the catalogue that it is from, if it is not from the check.
+    /// The catalogue row that matched, unless the answer comes from a check.
     pub row: Option<&'static Row>,
-    /// How bad it is.
     pub severity: Severity,
     /// What is wrong, with the values of the text.
     pub summary: String,
@@ -68,7 +67,7 @@ pub struct ExplainedError {
     pub line: u32,
     /// The message in that line.
     pub quote: String,
-    /// What it can mean, the most common first.
+    /// The possible causes, the most common first.
     pub meanings: Vec<Meaning>,
     /// What to do, in order.
     pub advice: Vec<Advice>,
@@ -78,30 +77,29 @@ pub struct ExplainedError {
     pub follows: bool,
     /// The line in which dockerd is ready again, for a problem that kept it from running.
     pub over: Option<u32>,
+    /// The message is a symptom with several possible causes.
     is_vague: bool,
-    /// It sends the reader to another text for the reason.
+    /// The message only says that something failed, and the reason is in another text.
     is_pointer: bool,
-    /// Whether it holds only if the engine wrote a line that any program may have written.
+    /// The answer assumes that the engine wrote the line, although any program may have.
     is_assumed: bool,
-    /// The level that its line names, where that is not one of the engine.
-    own_level: Option<Level>,
-    /// The level that its line names, in whatever format.
+    /// The log level, if the line is in the format of a program other than the engine.
+    program_level: Option<Level>,
+    /// The log level, in any format.
     level: Option<Level>,
     /// Whether dockerd wrote its line.
-    is_of_engine: bool,
+    is_from_engine: bool,
 }
 
 /// One thing to do.
 #[derive(Debug)]
 pub struct Advice {
-    /// The instruction.
     pub text: String,
-    /// Its commands.
     pub commands: Vec<String>,
 }
 
 impl Advice {
-    /// An instruction that says what it costs. Anyone may have written the text, so it gets no command that widens access.
+    /// Adds the effect's warning to the text. A pasted text is untrusted, so commands that widen access are dropped.
     fn new(mut text: String, effect: Effect, mut commands: Vec<String>) -> Self {
         if effect == Effect::GrantsAccess {
             commands.clear();
@@ -136,9 +134,9 @@ impl ExplainedError {
             is_vague: false,
             is_pointer: false,
             is_assumed: false,
-            own_level: entry.own_level,
+            program_level: entry.program_level,
             level: entry.named_level(),
-            is_of_engine: entry
+            is_from_engine: entry
                 .logged
                 .as_ref()
                 .is_some_and(|line| line.program == swarm_facts::log::Program::Engine),
@@ -153,12 +151,15 @@ impl ExplainedError {
             .unwrap_or_default()
     }
 
-    /// How much it weighs in a log of the engine in which the checks have found no outage. Healthy engines log warnings,
-    /// and go on after errors. What is fatal for another program is no outage of the node.
+    /// The severity in an engine log in which the checks found no outage.
+    ///
+    /// Healthy engines log warnings and carry on after errors. A fatal line of another program is no outage of the node.
     pub(crate) fn weight_in_engine_log(&self) -> Option<Severity> {
+        if self.is_vague {
+            return None;
+        }
         match self.level? {
-            _ if self.is_vague => None,
-            Level::Fatal if self.is_of_engine => Some(self.severity),
+            Level::Fatal if self.is_from_engine => Some(self.severity),
             Level::Fatal | Level::Error => Some(self.severity.min(Severity::Warning)),
             _ => None,
         }
@@ -167,6 +168,22 @@ impl ExplainedError {
     /// Whether the program went on after its line.
     fn is_mild(&self) -> bool {
         self.level.is_some_and(|level| level < Level::Error)
+    }
+
+    /// Whether the answer is too weak to be the reason why a program ended.
+    fn is_minor(&self) -> bool {
+        self.is_pointer
+            || self.severity == Severity::Info
+            || (self.is_mild() && self.program_level.is_some())
+    }
+
+    fn claims_engine_is_down(&self) -> bool {
+        self.role().shows.contains(&Condition::Engine)
+    }
+
+    fn is_from_registry(&self) -> bool {
+        self.row
+            .is_some_and(|row| row.place() == Some(ErrorSource::Pull))
     }
 
     fn role(&self) -> Role {
@@ -191,7 +208,7 @@ fn sign_of(check: &Meta) -> String {
     format!("this can be a sign that {}", check.title)
 }
 
-fn meta(id: &str) -> Option<&'static Meta> {
+fn find_check(id: &str) -> Option<&'static Meta> {
     built_in()
         .map(|check| &check.meta)
         .find(|meta| meta.id == id)
@@ -202,13 +219,11 @@ fn meta(id: &str) -> Option<&'static Meta> {
 /// # Errors
 /// If it is empty.
 pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedError> {
-    let bug = |error: &dyn std::error::Error| {
-        ExpectedError::usage(format!("a bug in swarm-doctor: {error}"))
-    };
     if text.trim_ascii().is_empty() {
         return Err(ExpectedError::usage("the text to explain is empty"));
     }
-    let paste = Paste::read(text).map_err(|error| bug(error))?;
+    let paste = Paste::read(text)
+        .map_err(|error| ExpectedError::usage(format!("a bug in swarm-doctor: {error}")))?;
     let entries = most_important(&paste);
     let skipped = paste.entries.len() - entries.len();
     let mut explained = Explained {
@@ -218,17 +233,22 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     };
 
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
-    let of_engine = entries
+    let has_engine_lines = entries
         .iter()
-        .any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
-    let asked = Asked { errors, of_engine };
-    let mut of_log = asked.possible(by_checks::of_log(&paste, errors));
+        .any(|entry| is_start(entry) || rows::is_from_engine(entry, errors));
+    let lookup = Lookup {
+        errors,
+        has_engine_lines,
+    };
+    let mut log_answers = lookup.keep_plausible(by_checks::explain_log(&paste, errors));
     for entry in entries {
         let is_here = |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
-        let of_log: Vec<_> = of_log.extract_if(.., is_here).collect();
-        explained.add(entry, asked, of_log);
+        let log_answers: Vec<_> = log_answers.extract_if(.., is_here).collect();
+        explained.add(entry, lookup, log_answers);
     }
-    explained.answers.append(&mut of_log);
+    explained.answers.append(&mut log_answers);
+
+    // Without a clear answer, the message may have been wrapped or only partly copied.
     if explained.answers.iter().all(|answer| answer.is_vague) {
         explained.add_wrapped(&paste, errors);
     }
@@ -236,22 +256,22 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         && explained.answers.is_empty()
         && explained.routine == 0
     {
-        explained.answers.extend(rows::of_fragment(entry, errors));
+        explained
+            .answers
+            .extend(rows::explain_fragment(entry, errors));
         if !explained.answers.is_empty() {
             explained.unknown.clear();
         }
     }
-    explained.drop_vague_twins();
+
+    explained.drop_vague_duplicates();
     explained.mark_over(&paste);
-    explained.add_unknown_end(&paste);
-    let mut answers = order::ordered(explained.answers);
-    if let Some(first) = answers.first_mut() {
+    explained.add_unknown_fatal_line(&paste);
+    explained.answers = order::ordered(explained.answers);
+    if let Some(first) = explained.answers.first_mut() {
         order::sort_meanings(first, &paste);
     }
-    Ok(Explained {
-        answers,
-        ..explained
-    })
+    Ok(explained)
 }
 
 /// As many entries as the budget allows, in the order of the text. The gravest and the latest are kept.
@@ -271,105 +291,102 @@ fn most_important(paste: &Paste) -> Vec<&Entry> {
 
 fn within_budget<E: Borrow<Entry>>(entries: impl Iterator<Item = E>) -> impl Iterator<Item = E> {
     let mut bytes = 0;
-    entries.take(MESSAGES).take_while(move |entry| {
+    entries.take(MAX_MESSAGES).take_while(move |entry| {
         bytes += entry.borrow().text.len();
-        bytes <= MESSAGE_BYTES
+        bytes <= MAX_MESSAGE_BYTES
     })
 }
 
-/// What holds for all messages of a paste.
+/// The settings for looking up all messages of one paste.
 #[derive(Clone, Copy)]
-struct Asked {
+struct Lookup {
     errors: KnownErrors,
     /// Whether a line shows that it is from dockerd. Other programs log in the same format.
-    of_engine: bool,
+    has_engine_lines: bool,
 }
 
-impl Asked {
-    /// Without the answers that take the last words of any program for those of dockerd.
-    fn possible(self, mut answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
-        answers
-            .retain(|answer| self.of_engine || !answer.role().shows.contains(&Condition::Engine));
+impl Lookup {
+    /// Drops answers that say dockerd is down, unless some line is known to be from dockerd.
+    fn keep_plausible(self, mut answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
+        answers.retain(|answer| self.has_engine_lines || !answer.claims_engine_is_down());
         answers
     }
 }
 
-/// The answers of the source that knows most about a message.
-fn best(
+/// Tries the sources from the most to the least specific, and returns the answers of the first that knows the message.
+fn best_answers(
     entry: &Entry,
-    asked: Asked,
-    of_log: Vec<ExplainedError>,
+    lookup: Lookup,
+    log_answers: Vec<ExplainedError>,
     is_routine: bool,
 ) -> Vec<ExplainedError> {
-    let errors = asked.errors;
+    let errors = lookup.errors;
     let is_exact = |answer: &ExplainedError| !answer.is_vague;
-    let is_error = entry.level() >= Level::Warning && !(is_routine && entry.logged.is_some());
-    let output = rows::of_output(entry, errors);
+    let is_routine_log_line = is_routine && entry.logged.is_some();
+    let is_error = entry.level() >= Level::Warning && !is_routine_log_line;
+
+    let output = rows::explain_output(entry, errors);
     if output.as_ref().is_some_and(is_exact) {
         return Vec::from_iter(output);
     }
-    // A routine error of the engine may pass on the answer of a registry, which no later line has.
-    let counts = |explained_error: &ExplainedError| {
-        is_error
-            || explained_error
-                .row
-                .is_some_and(|row| row.place() == Some(ErrorSource::Pull))
-    };
-    let named = (entry.level() >= Level::Warning).then(|| rows::of_named_place(entry, errors));
-    if let Some(named) = named.flatten().filter(counts) {
-        return vec![named];
-    }
-    if let Some(cut) = output
-        .is_none()
-        .then(|| rows::of_cut(entry, errors))
-        .flatten()
+
+    // Even a routine error counts if it passes on a registry's answer, because no later line repeats that answer.
+    if entry.level() >= Level::Warning
+        && let Some(answer) = rows::explain_in_named_place(entry, errors)
+        && (is_error || answer.is_from_registry())
     {
-        return vec![cut];
+        return vec![answer];
     }
-    // What the checks conclude from the whole log is worth more than a symptom.
-    if of_log.iter().any(is_exact) || !of_log.is_empty() && output.is_none() {
-        return of_log;
+    if output.is_none()
+        && let Some(answer) = rows::explain_truncated(entry, errors)
+    {
+        return vec![answer];
+    }
+
+    // A conclusion from the whole log is worth more than a symptom.
+    if log_answers.iter().any(is_exact) || (!log_answers.is_empty() && output.is_none()) {
+        return log_answers;
     }
     if output.is_some() || entry.level() < Level::Info {
         return Vec::from_iter(output);
     }
-    let mut of_checks = asked.possible(by_checks::of_entry(entry, errors));
-    // The checks take the message for a line of the log, where the same words may be the last ones of dockerd.
-    if rows::is_of_running_engine(entry, errors) {
-        let ends_engine = |explained_error: &ExplainedError| {
-            explained_error.role().shows.contains(&Condition::Engine)
-                || explained_error.id() == DAMAGED
-        };
-        of_checks.retain(|answer| !ends_engine(answer));
+
+    let mut check_answers = lookup.keep_plausible(by_checks::explain_message(entry, errors));
+    // The checks read the message as a log line, and may mistake the answer of a running engine for its exit message.
+    if rows::is_from_running_engine(entry, errors) {
+        check_answers
+            .retain(|answer| !answer.claims_engine_is_down() && answer.id() != STATE_DAMAGED_CHECK);
     }
-    if of_checks
+    if check_answers
         .iter()
         .any(|answer| is_exact(answer) && !answer.advice.is_empty())
     {
-        return of_checks;
+        return check_answers;
     }
-    match is_error
-        .then(|| rows::of_any_place(entry, errors))
-        .flatten()
-    {
-        Some(answer) => vec![answer],
-        None if is_routine => Vec::new(),
-        None if of_checks.is_empty() && is_error => {
-            let guesses = [rows::of_inner_error, rows::of_similar, rows::of_known_step];
-            Vec::from_iter(guesses.iter().find_map(|guess| guess(entry, errors)))
-        }
-        None => of_checks,
+
+    if is_error && let Some(answer) = rows::explain_in_any_place(entry, errors) {
+        return vec![answer];
     }
+    if is_routine {
+        return Vec::new();
+    }
+    if check_answers.is_empty() && is_error {
+        let guess = rows::explain_inner_error(entry, errors)
+            .or_else(|| rows::explain_similar(entry, errors))
+            .or_else(|| rows::name_failed_step(entry, errors));
+        return Vec::from_iter(guess);
+    }
+    check_answers
 }
 
 impl Explained {
     /// Adds the first error that shows only when lines that a terminal has wrapped are joined again.
     fn add_wrapped(&mut self, paste: &Paste, errors: KnownErrors) {
         for joined in within_budget(paste.unwrapped()) {
-            let Some(answer) = rows::of_wrapped(&joined, errors) else {
+            let Some(answer) = rows::explain_wrapped(&joined, errors) else {
                 continue;
             };
-            // Joined lines add nothing to one that has an answer and all the words of the row.
+            // Joining adds nothing if a single line that is already explained matches the same row.
             if paste
                 .entries
                 .iter()
@@ -394,8 +411,8 @@ impl Explained {
             .any(|answer| entry.numbers.contains(&answer.line))
     }
 
-    /// Drops a vague answer where a specific one has the same id.
-    fn drop_vague_twins(&mut self) {
+    /// Drops a vague answer if a specific one has the same id.
+    fn drop_vague_duplicates(&mut self) {
         let specific: Vec<_> = self
             .answers
             .iter()
@@ -403,84 +420,78 @@ impl Explained {
             .map(ExplainedError::id)
             .collect();
         // Several services may have failed, each in its own way.
-        let is_of_task = |answer: &ExplainedError| {
+        let is_task_error = |answer: &ExplainedError| {
             answer.row.is_some() && answer.role().layer() >= Some(Layer::Task)
         };
         self.answers.retain(|answer| {
-            !answer.is_vague || is_of_task(answer) || !specific.contains(&answer.id())
+            !answer.is_vague || is_task_error(answer) || !specific.contains(&answer.id())
         });
     }
 
     /// Adds what is known about a message, from the source that knows most.
-    fn add(&mut self, entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>) {
-        let as_line = || {
-            Some(Line {
-                message: entry.text.clone(),
-                ..paste::parsed("level=error msg=error")?
-            })
-        };
+    fn add(&mut self, entry: &Entry, lookup: Lookup, log_answers: Vec<ExplainedError>) {
+        let is_command_error = entry.logged.is_none() && entry.is_daemon_response();
         let known = entry
-            .logged
-            .clone()
-            .or_else(as_line)
+            .to_log_line()
             .filter(|line| line.program != Program::Kernel)
-            .and_then(|line| known_line(&line, asked.errors));
+            .and_then(|line| known_line(&line, lookup.errors));
         let is_routine = match known {
             // A command that ends with an error has failed, whatever the same words mean in a log.
-            _ if entry.logged.is_none() && entry.is_answer() => false,
+            _ if is_command_error => false,
             Some(Known::RoutineUnlessRepeated) => entry.numbers.len() < 3,
             known => known == Some(Known::Routine),
         };
-        let mut answers = best(entry, asked, of_log, is_routine);
+
+        let mut answers = best_answers(entry, lookup, log_answers, is_routine);
         // Debug lines, and the command line of a unit, have the words of errors without any error.
         let may_be_sign = entry.level() >= Level::Info && !entry.text.contains("ExecStart=");
         if answers.is_empty()
             && may_be_sign
             && let Some(Known::JudgedBy(check)) = known
         {
-            answers.extend(meta(check).map(|check| ExplainedError::of_sign(check, entry)));
+            answers.extend(find_check(check).map(|check| ExplainedError::of_sign(check, entry)));
         }
-        answers.retain(|answer| !entry.is_foreign || !answer.check.is_some_and(rows::is_of_gossip));
+        if entry.is_foreign {
+            answers.retain(|answer| !answer.check.is_some_and(rows::is_gossip_check));
+        }
+
         let level = entry
             .logged
             .as_ref()
             .map(|line| line.level)
-            .or(entry.own_level);
-        let is_error = level >= Some(Level::Error) || entry.logged.is_none() && entry.is_answer();
+            .or(entry.program_level);
+        let is_error = level >= Some(Level::Error) || is_command_error;
         if answers.is_empty() && is_routine {
             self.routine += entry.numbers.len();
         } else if answers.is_empty() && is_error {
             self.unknown.push(entry.quote.clone());
         }
+
         self.is_cut |=
             entry.text.ends_with('…') || entry.logged.as_ref().is_some_and(|line| line.truncated);
         for answer in answers {
             if !self
                 .answers
                 .iter()
-                .any(|it| it.id() == answer.id() && it.summary == answer.summary)
+                .any(|earlier| earlier.id() == answer.id() && earlier.summary == answer.summary)
             {
                 self.answers.push(answer);
             }
         }
     }
 
-    /// Makes a fatal line that nothing knows an answer, where a warning or an exit code would else pass for the cause.
-    fn add_unknown_end(&mut self, paste: &Paste) {
-        let is_minor = |explained_error: &ExplainedError| {
-            explained_error.is_pointer
-                || explained_error.severity == Severity::Info
-                || explained_error.is_mild() && explained_error.own_level.is_some()
-        };
-        if self.answers.is_empty() || !self.answers.iter().all(is_minor) {
+    /// Reports an unknown fatal line if all other answers are minor, so that a warning or an exit code is not taken for the cause.
+    fn add_unknown_fatal_line(&mut self, paste: &Paste) {
+        if self.answers.is_empty() || !self.answers.iter().all(ExplainedError::is_minor) {
             return;
         }
         let is_end = |entry: &&Entry| {
-            entry.own_level == Some(Level::Fatal) && self.unknown.contains(&entry.quote)
+            entry.program_level == Some(Level::Fatal) && self.unknown.contains(&entry.quote)
         };
         let Some(entry) = paste.entries.iter().rfind(is_end) else {
             return;
         };
+
         self.unknown.retain(|quote| *quote != entry.quote);
         let summary = format!(
             "a program fails with an error that the doctor does not know: {}",
@@ -493,11 +504,16 @@ impl Explained {
         }];
         self.answers.push(ExplainedError {
             advice,
-            ..ExplainedError::new(meta(CRASHING), Severity::Error, summary, entry)
+            ..ExplainedError::new(
+                find_check(CRASHING_CONTAINER_CHECK),
+                Severity::Error,
+                summary,
+                entry,
+            )
         });
     }
 
-    /// Marks what kept dockerd from running, where it serves its API further down.
+    /// Marks the problems that kept dockerd from running as over, if a later line shows that it serves its API again.
     fn mark_over(&mut self, paste: &Paste) {
         let last = |entry: &Entry| entry.numbers.last().copied();
         let ready = paste
@@ -506,10 +522,11 @@ impl Explained {
             .filter(|entry| entry.text.starts_with("API listen on"))
             .filter_map(last)
             .max();
+
         for answer in self
             .answers
             .iter_mut()
-            .filter(|answer| answer.role().shows.contains(&Condition::Engine))
+            .filter(|answer| answer.claims_engine_is_down())
         {
             let entry = paste
                 .entries

@@ -8,7 +8,7 @@ use swarm_facts::log::Level;
 use swarm_model::Severity;
 use swarm_model::conditions::Layer;
 
-/// The place of an answer. The first field that differs decides, and `false` comes first.
+/// The sort key of an answer. The first field that differs decides, and `false` comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     worst_effect: Reverse<Severity>,
@@ -34,6 +34,7 @@ pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
     let mut ranked: Vec<_> = ranks.into_iter().zip(answers).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     let mut answers: Vec<ExplainedError> = ranked.into_iter().map(|(_, answer)| answer).collect();
+
     if let Some((first, others)) = answers.split_first_mut() {
         for other in others {
             other.follows = leads_to(first, other);
@@ -42,34 +43,35 @@ pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
     answers
 }
 
-fn rank(answer: &ExplainedError, all: &[ExplainedError]) -> Rank {
-    let has_fatal_line = all
+fn rank(answer: &ExplainedError, answers: &[ExplainedError]) -> Rank {
+    let has_fatal_line = answers
         .iter()
         .any(|other| other.level == Some(Level::Fatal) && !is_pointer(other));
-    // A program that goes on after a common error, such as a missing file, logs it below the level of errors.
-    // Next to a fatal line, that holds for any warning.
-    let is_survived =
-        answer.is_mild() && (has_fatal_line || answer.is_vague && answer.own_level.is_some());
+    // A program that carries on after a common error, such as a missing file, logs it below the error level.
+    // If the text has a fatal line, any warning counts as survived.
+    let is_common_error = answer.is_vague && answer.program_level.is_some();
+    let is_survived = answer.is_mild() && (has_fatal_line || is_common_error);
     let is_weak = is_survived || is_pointer(answer) || answer.is_assumed;
     let severity = if is_weak {
         answer.severity.min(Severity::Warning)
     } else {
         answer.severity
     };
-    let effects = all.iter().filter(|other| leads_to(answer, other));
+
+    let effects = answers.iter().filter(|other| leads_to(answer, other));
     Rank {
         worst_effect: Reverse(
             effects
                 .map(|effect| effect.severity)
                 .fold(severity, Severity::max),
         ),
-        is_consequence: all.iter().any(|other| leads_to(other, answer)),
+        is_consequence: answers.iter().any(|other| leads_to(other, answer)),
         is_notice: is_notice(answer),
         is_survived,
         is_pointer: is_pointer(answer),
         is_assumed: answer.is_assumed,
         is_vague: answer.is_vague,
-        is_not_fatal: answer.own_level != Some(Level::Fatal),
+        is_not_fatal: answer.program_level != Some(Level::Fatal),
         severity: Reverse(severity),
         layer: answer.role().layer().unwrap_or(Layer::Task),
         generality: generality(answer),
@@ -77,13 +79,15 @@ fn rank(answer: &ExplainedError, all: &[ExplainedError]) -> Rank {
     }
 }
 
-/// Puts the meanings first for which another line speaks.
+/// Moves the meanings that another line of the paste supports to the front.
 pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
     let is_shown = |meaning: &Meaning| {
-        meaning
-            .shown_by
-            .as_ref()
-            .is_some_and(|it| paste.entries.iter().any(|entry| it.matches(&entry.text)))
+        meaning.shown_by.as_ref().is_some_and(|pattern| {
+            paste
+                .entries
+                .iter()
+                .any(|entry| pattern.matches(&entry.text))
+        })
     };
     let shown = answer
         .row
@@ -95,7 +99,7 @@ pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
     answer.meanings = ranked.into_iter().map(|(_, meaning)| meaning).collect();
 }
 
-/// Whether it is a warning of a command that went on, such as that about ignored options. A failure comes before it.
+/// Whether the answer is a warning of a command that carried on, such as the one about ignored options.
 fn is_notice(answer: &ExplainedError) -> bool {
     let is_of_command = answer
         .row
@@ -103,13 +107,13 @@ fn is_notice(answer: &ExplainedError) -> bool {
     is_of_command && answer.severity == Severity::Warning
 }
 
-/// Whether it shows only that something failed, as an exit code does, and sends the reader to another text for the reason.
+/// Whether the answer only shows that something failed, as an exit code does.
 fn is_pointer(answer: &ExplainedError) -> bool {
     let is_sign = answer.row.is_none() && answer.advice.is_empty();
     answer.is_vague && (is_sign || answer.is_pointer)
 }
 
-/// The position of its row among the symptoms, where specific rows come first: a lookup that failed, then the 502 that follows.
+/// The position of the answer's row among the symptoms. Specific rows come first: a failed lookup, then the 502 that follows.
 fn generality(answer: &ExplainedError) -> Option<usize> {
     let row = answer.row?;
     ErrorSource::Symptom
@@ -120,11 +124,12 @@ fn generality(answer: &ExplainedError) -> Option<usize> {
 
 fn leads_to(cause: &ExplainedError, effect: &ExplainedError) -> bool {
     // A symptom with many causes does not explain a message that names its own.
-    let is_enough = effect.is_vague || !cause.is_vague && cause.severity >= effect.severity;
-    let is_known = !cause.is_assumed || is_pointer(effect);
+    let is_specific_enough =
+        effect.is_vague || (!cause.is_vague && cause.severity >= effect.severity);
+    let is_certain_enough = !cause.is_assumed || is_pointer(effect);
     cause.severity > Severity::Info
-        && is_known
-        && is_enough
+        && is_certain_enough
+        && is_specific_enough
         && effect.role().can_follow_from(cause.role())
         && !cause.role().can_follow_from(effect.role())
 }

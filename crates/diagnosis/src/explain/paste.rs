@@ -1,4 +1,4 @@
-//! A text as people bring it, read into its messages.
+//! Splits a pasted text into its messages, without prompts, prefixes and markup.
 
 use super::journal::join_records;
 use regex::Regex;
@@ -12,16 +12,17 @@ use swarm_facts::parse::log::{Reading, read};
 /// The name of the paste in evidence.
 pub(super) const ORIGIN: &str = "the text";
 /// The most bytes of a line that are read, also after its wrapped parts are joined.
-const LONGEST: usize = 16 << 10;
+const MAX_LINE_BYTES: usize = 16 << 10;
 /// The most lines that are read, from the end.
 const MAX_LINES: usize = 200_000;
 
 /// The most lines that are taken for one wrapped message.
-const WRAPPED: usize = 6;
-/// The fewest words of an error inside a message, and the most such parts that are looked up.
-const INNER: (usize, usize) = (4, 8);
+const MAX_WRAPPED_LINES: usize = 6;
+/// A part of a message needs this many words to count as an error of its own.
+const MIN_ERROR_WORDS: usize = 4;
+const MAX_INNER_ERRORS: usize = 8;
 /// What the docker command writes before an error of the engine.
-const ANSWER: &str = "Error response from daemon: ";
+const DAEMON_ERROR_PREFIX: &str = "Error response from daemon: ";
 
 const HTML_ESCAPES: [(&str, &str); 8] = [
     ("&QUOT;", "\""),
@@ -49,11 +50,11 @@ pub(super) struct Paste {
 /// One message.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entry {
-    /// The numbers of the lines that have it, from 1.
+    /// The numbers of the lines with this message, from 1.
     pub(super) numbers: Vec<u32>,
     /// The message with its error, without stamp and columns.
     pub(super) text: String,
-    /// The same, with what a client library or a CI job has put around it.
+    /// The message including what a client library or a CI job has put around it.
     pub(super) quote: String,
     /// The command after the last prompt.
     pub(super) command: String,
@@ -64,16 +65,27 @@ pub(super) struct Entry {
     /// The service, in the output of `docker service ps` and `docker service logs`.
     pub(super) service: Option<String>,
     /// The level that a program other than the engine names at the beginning of its line.
-    pub(super) own_level: Option<Level>,
-    /// Whether a program other than the engine wrote it, by its form or by that of the line that it continues.
+    pub(super) program_level: Option<Level>,
+    /// Whether a program other than the engine wrote the line, judging by its format or by the line that it continues.
     pub(super) is_foreign: bool,
     /// Whether it is the whole error of a task, in `docker service ps` or in the progress of a deployment.
-    pub(super) is_of_task: bool,
-    /// Whether it is a row of a table whose name another row has as Ready.
+    pub(super) is_task_error: bool,
+    /// Whether this is a row of `docker node ls` whose node name is also listed as Ready.
     pub(super) is_listed_twice: bool,
 }
 
 impl Entry {
+    /// The message as a log line. Any other text is treated as an error of the engine.
+    pub(super) fn to_log_line(&self) -> Option<Line> {
+        if let Some(line) = &self.logged {
+            return Some(line.clone());
+        }
+        Some(Line {
+            message: self.text.clone(),
+            ..parse_log_line("level=error msg=error")?
+        })
+    }
+
     /// The error in the message, without what the engine and the docker command put around it.
     pub(super) fn error(&self) -> &str {
         let field = self
@@ -83,36 +95,35 @@ impl Entry {
             .filter(|error| !error.is_empty());
         let text = field.unwrap_or(&self.text);
         let answer = text
-            .split_once(ANSWER)
-            .map(|(_, it)| it.trim_end_matches('.'));
+            .split_once(DAEMON_ERROR_PREFIX)
+            .map(|(_, error)| error.trim_end_matches('.'));
         answer.unwrap_or(text).trim_start_matches("Error: ")
     }
 
-    /// What may be the error inside words that nothing knows, the longest first: the ends of the message after a colon or a bracket,
-    /// and what it has in quotes.
+    /// The parts that may be a known error inside an unknown message, the longest first: text after a separator, and text in quotes.
     pub(super) fn inner_errors(&self) -> impl Iterator<Item = Self> {
         let text = self.text.replace('\\', "");
         let starts = [": ", "] ", " - "]
             .iter()
-            .flat_map(|mark| text.match_indices(mark).take(INNER.1));
+            .flat_map(|mark| text.match_indices(mark).take(MAX_INNER_ERRORS));
         let ends = starts.map(|(at, mark)| &text[at + mark.len()..]);
         let parts = ends.chain(text.split('"').skip(1).step_by(2));
         let mut parts: Vec<String> = parts
             .map(|part| part.trim_matches([' ', '.', ',', '"', '\'']).to_owned())
-            // A number or a word at the end of a line is no exit code and no HTTP status.
-            .filter(|part| part.split(' ').count() >= INNER.0)
+            // A lone number or word must not be mistaken for an exit code or an HTTP status.
+            .filter(|part| part.split(' ').count() >= MIN_ERROR_WORDS)
             .collect();
         parts.sort_by_key(|part| Reverse(part.len()));
-        parts.into_iter().take(INNER.1).map(|text| Self {
+        parts.into_iter().take(MAX_INNER_ERRORS).map(|text| Self {
             text,
             logged: None,
             ..self.clone()
         })
     }
 
-    /// Whether the docker command passes on an error of the engine with it.
-    pub(super) fn is_answer(&self) -> bool {
-        self.text.contains(ANSWER)
+    /// Whether the docker command relays an error of the engine in this message.
+    pub(super) fn is_daemon_response(&self) -> bool {
+        self.text.contains(DAEMON_ERROR_PREFIX)
     }
 
     /// The level that its line names, in whatever format.
@@ -120,22 +131,22 @@ impl Entry {
         self.logged
             .as_ref()
             .map(|line| line.level)
-            .filter(|it| *it != Level::Unknown)
-            .or(self.own_level)
+            .filter(|level| *level != Level::Unknown)
+            .or(self.program_level)
     }
 
-    /// Its level; a text without one may be an error.
+    /// The log level. A text without one counts as an error.
     pub(super) fn level(&self) -> Level {
         self.logged
             .as_ref()
             .map(|line| line.level)
-            .filter(|it| *it != Level::Unknown)
+            .filter(|level| *level != Level::Unknown)
             .unwrap_or(Level::Error)
     }
 }
 
-/// What surrounds messages.
-struct Shapes {
+/// Patterns for the text that surrounds messages.
+struct Patterns {
     colour: Regex,
     prompt: Regex,
     /// A command that was copied without its prompt.
@@ -166,7 +177,7 @@ struct Shapes {
     varying: Regex,
 }
 
-impl Shapes {
+impl Patterns {
     fn new() -> Result<Self, regex::Error> {
         Ok(Self {
             colour: Regex::new(r"\x1b\[[0-9;]*[A-Za-z]")?,
@@ -204,8 +215,8 @@ impl Shapes {
     }
 
     /// A line without colours, quote marks and table borders of Markdown, and the framing of JSON streams.
-    fn bare(&self, line: &str) -> String {
-        let end = (0..=LONGEST.min(line.len()))
+    fn strip_markup(&self, line: &str) -> String {
+        let end = (0..=MAX_LINE_BYTES.min(line.len()))
             .rfind(|at| line.is_char_boundary(*at))
             .unwrap_or(0);
         let line = self.colour.replace_all(&line[..end], "");
@@ -220,6 +231,7 @@ impl Shapes {
         let line = HTML_ESCAPES
             .iter()
             .fold(line, |line, (escape, char)| line.replace(escape, char));
+
         // `docker service logs --timestamps`
         if let Some((time, rest)) = line.split_once(' ')
             && self.lead.is_match(&line)
@@ -227,15 +239,20 @@ impl Shapes {
         {
             return rest.to_owned();
         }
+
         let cells = line
             .trim_end()
             .strip_prefix("| ")
             .and_then(|row| row.strip_suffix(" |"));
         let line = cells.map_or_else(|| line.clone(), |cells| cells.replace(" | ", "  "));
+
         // The ellipsis of a cut column, read in another encoding.
         let line = ["â€¦", "â\u{80}¦", "â¦", "ΓÇª", "\u{fffd}"]
             .iter()
-            .fold(line, |line, it| line.replace(&format!("{it}\""), "…\""));
+            .fold(line, |line, garbled| {
+                line.replace(&format!("{garbled}\""), "…\"")
+            });
+
         let Some(found) = self.monotonic.captures(&line) else {
             return line;
         };
@@ -247,7 +264,7 @@ impl Shapes {
     }
 
     /// A message as the docker command would have written it.
-    fn unframed(&self, text: &str) -> String {
+    fn strip_framing(&self, text: &str) -> String {
         let text = self.frame.replace_all(text, "");
         let text = self.source.replace(&text, "$1");
         let relayed = self
@@ -255,13 +272,13 @@ impl Shapes {
             .captures(&text)
             .and_then(|found| found.iter().skip(1).flatten().next());
         match (relayed, self.status.captures(&text)) {
-            (Some(error), _) => format!("{ANSWER}{}", error.as_str().trim()),
+            (Some(error), _) => format!("{DAEMON_ERROR_PREFIX}{}", error.as_str().trim()),
             (None, Some(status)) => status[1].to_owned(),
             (None, None) => text.trim().to_owned(),
         }
     }
 
-    fn own_level(&self, text: &str) -> Option<Level> {
+    fn program_level(&self, text: &str) -> Option<Level> {
         let found = self.level.captures(text)?;
         let levels = [Level::Fatal, Level::Error, Level::Warning, Level::Info];
         found
@@ -271,9 +288,9 @@ impl Shapes {
             .find_map(|(group, level)| group.and(Some(level)))
     }
 
-    /// The line as one of a log. Where the reader does not know its beginning, that is removed.
-    fn logged(&self, text: &mut String) -> Option<Line> {
-        if let Some(line) = parsed(text) {
+    /// Parses a log line. If it has an unknown prefix, that prefix is removed from `text`.
+    fn parse_prefixed_log_line(&self, text: &mut String) -> Option<Line> {
+        if let Some(line) = parse_log_line(text) {
             return Some(line);
         }
         let known = match text.split_once("kernel: ") {
@@ -281,14 +298,105 @@ impl Shapes {
             None if self.lead.is_match(text) => return None,
             None => text[self.logrus.find(text)?.start()..].to_owned(),
         };
-        let line = parsed(&known)?;
+        let line = parse_log_line(&known)?;
         *text = known;
         Some(line)
     }
+
+    /// Returns the command, if the line is a prompt or a typed command.
+    fn parse_command(&self, line: &str) -> Option<String> {
+        if let Some(prompt) = self.prompt.captures(line.trim_end()) {
+            return Some(prompt.get(1).map_or("", |command| command.as_str()).into());
+        }
+        Some(self.typed.captures(line)?[1].into())
+    }
+
+    /// Parses a line of the output of `command`.
+    fn parse_entry(&self, line: &mut String, command: &str, end: &mut Option<Timestamp>) -> Entry {
+        let mut entry = Entry {
+            context: format!("$ {command}\n{line}"),
+            command: command.to_owned(),
+            ..Entry::default()
+        };
+        if let Some(logged) = self.parse_prefixed_log_line(line) {
+            *end = (*end).max(logged.at);
+            entry.text = if logged.message.is_empty() {
+                line.clone()
+            } else {
+                logged.text()
+            };
+            entry.logged = Some(logged);
+        } else if let Some(row) = self.task.captures(line.trim_end()) {
+            entry.service = Some(row[1].to_owned());
+            let error = unescape_quotes(&row[2]);
+            entry.text = match error.strip_suffix("...") {
+                Some(cut) => format!("{cut}…"),
+                None => error,
+            };
+        } else {
+            self.read_program_output(line, &mut entry);
+        }
+
+        if entry.logged.is_some()
+            && let Some(error) = self.err.captures(line)
+            && !entry.text.contains(&error[1])
+        {
+            entry.text = format!("{}: {}", entry.text, unescape_quotes(&error[1]));
+        }
+
+        entry.is_task_error = self.is_whole_task_error(line, &entry.text);
+        entry.program_level = self
+            .program_level(&entry.text)
+            .filter(|level| is_program_level(*level, &entry));
+        entry.quote = std::mem::take(&mut entry.text);
+        entry.text = self.strip_framing(&entry.quote);
+        entry
+    }
+
+    fn read_program_output(&self, line: &str, entry: &mut Entry) {
+        entry.service = self
+            .lead
+            .captures(line)
+            .and_then(|lead| Some(lead.get(1)?.as_str().to_owned()));
+        let text = self.lead.replace(line, "");
+
+        // A container may log in the same format as the engine.
+        entry.logged = self
+            .logrus
+            .find(&text)
+            .and_then(|found| parse_log_line(&text[found.start()..]));
+        entry.text = match &entry.logged {
+            Some(logged) => logged.text(),
+            None => unescape_quotes(unquoted(text.trim())),
+        };
+    }
+
+    fn is_whole_task_error(&self, line: &str, message: &str) -> bool {
+        let is_task_line = self.task.is_match(line.trim_end()) || self.progress.is_match(line);
+        is_task_line
+            && message.split_whitespace().count() >= MIN_ERROR_WORDS
+            && !message.ends_with('…')
+    }
 }
 
-/// One line of a log. Only a time that the engine wrote is kept.
-pub(super) fn parsed(text: &str) -> Option<Line> {
+/// Whether a level found in the message's text is that of a program other than the engine.
+fn is_program_level(level: Level, entry: &Entry) -> bool {
+    if entry.text.starts_with("\"level\"") {
+        return false;
+    }
+    match &entry.logged {
+        // The log parser recognises a panic, but gives it no level.
+        Some(line) => line.level == Level::Unknown && level == Level::Fatal,
+        None => true,
+    }
+}
+
+fn unescape_quotes(text: &str) -> String {
+    text.replace("\\\"", "\"")
+}
+
+/// Parses one log line. A timestamp without a year ends up near 1970, and is dropped.
+fn parse_log_line(text: &str) -> Option<Line> {
     let reading = Reading {
         written: Timestamp::UNIX_EPOCH,
         offset_seconds: 0,
@@ -301,8 +409,8 @@ pub(super) fn parsed(text: &str) -> Option<Line> {
 
 impl Paste {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, &'static regex::Error> {
-        static SHAPES: LazyLock<Result<Shapes, regex::Error>> = LazyLock::new(Shapes::new);
-        let shapes = SHAPES.as_ref()?;
+        static PATTERNS: LazyLock<Result<Patterns, regex::Error>> = LazyLock::new(Patterns::new);
+        let patterns = PATTERNS.as_ref()?;
         let text = swarm_facts::encoding::decode(bytes).0.replace("\r\n", "\n");
         let start = text
             .rmatch_indices(['\n', '\r'])
@@ -311,110 +419,16 @@ impl Paste {
         let unread_lines = text[..start].matches(['\n', '\r']).count();
         let first_number = u32::try_from(unread_lines + 1).unwrap_or(1);
         let text = swarm_redaction::redact_output(&text[start..]);
+
         let mut lines: Vec<String> = text
             .split(['\n', '\r'])
-            .map(|line| shapes.bare(line))
+            .map(|line| patterns.strip_markup(line))
             .collect();
         join_records(&mut lines);
-        join_wrapped(&mut lines, shapes);
-        let (mut entries, mut end) = (Vec::<Entry>::new(), None);
-        let mut positions: HashMap<String, usize> = HashMap::new();
-        let (mut command, mut is_foreign, mut is_note) = (String::new(), false, false);
-        for (line, number) in lines.iter_mut().zip(first_number..) {
-            if let Some(prompt) = shapes.prompt.captures(line.trim_end()) {
-                command = prompt.get(1).map_or("", |it| it.as_str()).into();
-                line.clear();
-            } else if let Some(typed) = shapes.typed.captures(line) {
-                command = typed[1].into();
-                line.clear();
-            }
-            // A note of journalctl is a sentence, unlike a command that was wrapped before its `--`.
-            let is_sentence = |text: &str| {
-                !text.starts_with(char::is_lowercase) && text.contains(char::is_lowercase)
-            };
-            is_note = line
-                .strip_prefix("-- ")
-                .is_some_and(|rest| is_note || is_sentence(rest));
-            if line.trim().is_empty() || is_note || line.contains("  CURRENT STATE  ") {
-                continue;
-            }
-            let context = format!("$ {command}\n{line}");
-            let mut entry = Entry {
-                logged: shapes.logged(line),
-                context,
-                ..Entry::default()
-            };
-            if let Some(logged) = &entry.logged {
-                end = end.max(logged.at);
-                entry.text = if logged.message.is_empty() {
-                    line.clone()
-                } else {
-                    logged.text()
-                };
-            } else if let Some(row) = shapes.task.captures(line.trim_end()) {
-                entry.service = Some(row[1].to_owned());
-                let error = row[2].replace("\\\"", "\"");
-                entry.text = error
-                    .strip_suffix("...")
-                    .map_or_else(|| error.clone(), |cut| format!("{cut}…"));
-            } else {
-                entry.service = shapes
-                    .lead
-                    .captures(line)
-                    .and_then(|it| Some(it.get(1)?.as_str().to_owned()));
-                let text = shapes.lead.replace(line, "");
-                // The log of a container may have the format of the engine's.
-                entry.logged = shapes
-                    .logrus
-                    .find(&text)
-                    .and_then(|found| parsed(&text[found.start()..]));
-                let bare = || unquoted(text.trim()).replace("\\\"", "\"");
-                entry.text = entry.logged.as_ref().map_or_else(bare, Line::text);
-            }
-            if let Some(error) = shapes
-                .err
-                .captures(line)
-                .filter(|it| !entry.text.contains(&it[1]))
-                && entry.logged.is_some()
-            {
-                entry.text = format!("{}: {}", entry.text, error[1].replace("\\\"", "\""));
-            }
-            entry.command.clone_from(&command);
-            entry.is_of_task = (shapes.task.is_match(line.trim_end())
-                || shapes.progress.is_match(line))
-                && entry.text.split_whitespace().count() >= INNER.0
-                && !entry.text.ends_with('…');
-            // A panic has no level of the engine, although the reader of logs knows it.
-            let is_own = |level: &Level| {
-                !entry.text.starts_with("\"level\"")
-                    && entry
-                        .logged
-                        .as_ref()
-                        .is_none_or(|line| line.level == Level::Unknown && *level == Level::Fatal)
-            };
-            entry.own_level = shapes.own_level(&entry.text).filter(is_own);
-            let goes_on = is_foreign && line.starts_with(['\t', '*']);
-            is_foreign = entry.logged.is_none() && (entry.own_level.is_some() || goes_on);
-            entry.is_foreign = is_foreign;
-            let text = shapes.unframed(&entry.text);
-            entry.quote = std::mem::replace(&mut entry.text, text);
-            let shape = shapes.varying.replace_all(&entry.text, "").into_owned();
-            let at = *positions.entry(shape).or_insert(entries.len());
-            if at == entries.len() {
-                entries.push(entry);
-            }
-            entries[at].numbers.push(number);
-        }
-        let ready: HashSet<&str> = lines
-            .iter()
-            .filter_map(|line| node_row(line))
-            .filter(|it| it.1 == "Ready")
-            .map(|it| it.0)
-            .collect();
-        for entry in &mut entries {
-            entry.is_listed_twice =
-                node_row(&entry.text).is_some_and(|(name, _)| ready.contains(name));
-        }
+        join_wrapped(&mut lines, patterns);
+
+        let (mut entries, end) = parse_entries(&mut lines, first_number, patterns);
+        mark_nodes_listed_twice(&mut entries, &lines);
         Ok(Self {
             log: lines.join("\n"),
             entries,
@@ -423,12 +437,12 @@ impl Paste {
         })
     }
 
-    /// Each few lines in a row without the form of a log or a table, as one message.
+    /// Joins each short run of plain lines into one message, in case a terminal has wrapped it.
     pub(super) fn unwrapped(&self) -> impl Iterator<Item = Entry> {
         let runs = self
             .entries
             .split(|entry| entry.logged.is_some() || entry.service.is_some());
-        runs.filter(|run| (2..=WRAPPED).contains(&run.len()))
+        runs.filter(|run| (2..=MAX_WRAPPED_LINES).contains(&run.len()))
             .map(|run| {
                 let text = run
                     .iter()
@@ -446,8 +460,69 @@ impl Paste {
     }
 }
 
+/// Groups the lines into distinct messages, and blanks the prompts. Also returns the engine's last timestamp.
+fn parse_entries(
+    lines: &mut [String],
+    first_number: u32,
+    patterns: &Patterns,
+) -> (Vec<Entry>, Option<Timestamp>) {
+    let mut entries: Vec<Entry> = Vec::new();
+    let mut index_by_shape: HashMap<String, usize> = HashMap::new();
+    let mut end = None;
+    let mut command = String::new();
+    let mut in_foreign_message = false;
+    let mut in_note = false;
+
+    for (line, number) in lines.iter_mut().zip(first_number..) {
+        if let Some(typed) = patterns.parse_command(line) {
+            command = typed;
+            line.clear();
+        }
+
+        // A note of journalctl is a sentence, unlike a command that was wrapped before its `--`.
+        in_note = line
+            .strip_prefix("-- ")
+            .is_some_and(|rest| in_note || is_sentence(rest));
+        let is_table_header = line.contains("  CURRENT STATE  ");
+        if line.trim().is_empty() || in_note || is_table_header {
+            continue;
+        }
+
+        let mut entry = patterns.parse_entry(line, &command, &mut end);
+        let is_continuation = in_foreign_message && line.starts_with(['\t', '*']);
+        entry.is_foreign =
+            entry.logged.is_none() && (entry.program_level.is_some() || is_continuation);
+        in_foreign_message = entry.is_foreign;
+
+        let shape = patterns.varying.replace_all(&entry.text, "").into_owned();
+        let index = *index_by_shape.entry(shape).or_insert(entries.len());
+        if index == entries.len() {
+            entries.push(entry);
+        }
+        entries[index].numbers.push(number);
+    }
+    (entries, end)
+}
+
+fn is_sentence(text: &str) -> bool {
+    !text.starts_with(char::is_lowercase) && text.contains(char::is_lowercase)
+}
+
+fn mark_nodes_listed_twice(entries: &mut [Entry], lines: &[String]) {
+    let ready: HashSet<&str> = lines
+        .iter()
+        .filter_map(|line| parse_node_row(line))
+        .filter(|(_, status)| *status == "Ready")
+        .map(|(name, _)| name)
+        .collect();
+    for entry in entries {
+        entry.is_listed_twice =
+            parse_node_row(&entry.text).is_some_and(|(name, _)| ready.contains(name));
+    }
+}
+
 /// The name and the status, if the line is a row of `docker node ls`.
-fn node_row(line: &str) -> Option<(&str, &str)> {
+fn parse_node_row(line: &str) -> Option<(&str, &str)> {
     let mut cells = line.split_whitespace().skip(1).filter(|cell| *cell != "*");
     cells.next().zip(cells.next())
 }
@@ -465,46 +540,49 @@ fn unquoted(text: &str) -> &str {
     inner.filter(|inner| !is_pair(inner)).unwrap_or(text)
 }
 
-/// Joins the lines of the engine that a terminal wrapped: such a line ends within quotes, or before its message.
-fn join_wrapped(lines: &mut [String], shapes: &Shapes) {
-    let is_open = |line: &str| {
-        let quotes = line.matches('"').count() - line.matches("\\\"").count();
-        let is_cut = line.ends_with(['>', '$', '…']) || line.ends_with("...");
-        (line.contains("time=\"") || line.contains("level="))
-            && !is_cut
-            && (quotes % 2 == 1 || !line.contains("msg="))
-    };
-    let mut open: Option<usize> = None;
-    for at in 0..lines.len() {
-        let line = &lines[at];
-        let begins = || {
-            shapes.prompt.is_match(line)
-                || line.contains("time=\"")
-                || parsed(line).is_some_and(|it| it.pid.is_some())
-        };
-        let is_field = || line.starts_with("error=\"") || line.starts_with("msg=\"");
-        // nginx ends each error about a request with its client.
-        let has_client = |line: &str| line.to_ascii_lowercase().contains(", client: ");
-        let ends_nginx = |before: &str| {
-            before.contains(": *")
-                && !has_client(before)
-                && has_client(line)
-                && !line.contains(": *")
-        };
-        let joins = |first: &usize| {
-            !line.is_empty()
-                && lines[*first].len() < LONGEST
-                && (is_field()
-                    || ends_nginx(&lines[*first])
-                    || is_open(&lines[*first]) && !begins())
-        };
-        match open.filter(joins) {
-            Some(first) => {
-                let space = if is_field() { " " } else { "" };
-                let rest = std::mem::take(&mut lines[at]);
-                lines[first].extend([space, &rest]);
-            }
-            None => open = Some(at),
+/// Joins log lines that a terminal has wrapped. The continuation lines become empty, so line numbers stay the same.
+fn join_wrapped(lines: &mut [String], patterns: &Patterns) {
+    let mut first = 0;
+    for index in 1..lines.len() {
+        if continues(&lines[first], &lines[index], patterns) {
+            let rest = std::mem::take(&mut lines[index]);
+            let space = if starts_with_field(&rest) { " " } else { "" };
+            lines[first].extend([space, &rest]);
+        } else {
+            first = index;
         }
     }
+}
+
+fn continues(before: &str, line: &str, patterns: &Patterns) -> bool {
+    if line.is_empty() || before.len() >= MAX_LINE_BYTES {
+        return false;
+    }
+    starts_with_field(line)
+        || completes_nginx_error(before, line)
+        || (is_unfinished_engine_line(before) && !starts_new_message(line, patterns))
+}
+
+fn starts_with_field(line: &str) -> bool {
+    line.starts_with("error=\"") || line.starts_with("msg=\"")
+}
+
+/// nginx ends each error about a request with its client.
+fn completes_nginx_error(before: &str, line: &str) -> bool {
+    let has_client = |line: &str| line.to_ascii_lowercase().contains(", client: ");
+    before.contains(": *") && !has_client(before) && has_client(line) && !line.contains(": *")
+}
+
+/// A wrapped line of the engine ends inside quotes, or before its message.
+fn is_unfinished_engine_line(line: &str) -> bool {
+    let is_engine_line = line.contains("time=\"") || line.contains("level=");
+    let is_cut = line.ends_with(['>', '$', '…']) || line.ends_with("...");
+    let quotes = line.matches('"').count() - line.matches("\\\"").count();
+    is_engine_line && !is_cut && (quotes % 2 == 1 || !line.contains("msg="))
+}
+
+fn starts_new_message(line: &str, patterns: &Patterns) -> bool {
+    patterns.prompt.is_match(line)
+        || line.contains("time=\"")
+        || parse_log_line(line).is_some_and(|logged| logged.pid.is_some())
 }

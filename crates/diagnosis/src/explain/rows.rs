@@ -1,62 +1,59 @@
-//! Looks a message up in the catalogue. A check knows the place of its text; here the words around it have to show that.
+//! Looks a message up in the catalogue of known errors.
+//!
+//! The catalogue has one table for each *place* ([`ErrorSource`]) in which a message can appear, such as a join or an image pull.
+//! A check knows the place of its text. For a paste, the rows of [`ErrorSource::Context`] infer it from the surrounding words.
 
 use super::paste::Entry;
-use super::{Advice, ExplainedError, meta, similar};
+use super::{Advice, ExplainedError, find_check, similar};
 use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, Node, Row, When};
 use swarm_facts::engine::EngineAction;
 use swarm_facts::log::Level;
 use swarm_model::{Command, Condition, Effect, Meta, Severity};
 
-/// How many characters more than a symptom a row has to match where nothing shows its place.
+/// If the place is unknown, a row must match this many more characters than the general symptom does.
 const MARGIN: usize = 12;
-/// The same for a place whose rows rely on it: "cannot unmarshal" means a wrong option only when dockerd exits with it.
+/// The margin for a place whose rows depend on it: "cannot unmarshal" means a wrong option only when dockerd exits with it.
 const WIDE_MARGIN: usize = 26;
 /// How many characters a part of a message needs at least.
-const FRAGMENT: usize = 20;
-/// How many of them have to be words that the row demands.
-const SHARED: usize = 12;
-/// How many letters of a reason that is cut off say nothing.
-const LETTERS: usize = 3;
+const MIN_FRAGMENT_LEN: usize = 20;
+/// How many characters of a fragment must also be in the row's pattern.
+const MIN_SHARED_LEN: usize = 12;
+/// A reason that is cut off after this many letters identifies nothing.
+const MAX_STUB_LEN: usize = 3;
 
-/// What a command, a proxy or a host says with this message.
-pub(super) fn of_output(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
-    let of_command = || {
-        errors.find(
-            ErrorSource::Command,
-            &format!("$ {} {}", entry.command, entry.text),
-        )
-    };
-    let found = Some(entry)
-        .filter(|it| !it.command.is_empty())
-        .and_then(|_| of_command());
-    let of_output = || {
-        let mut rows = errors.matching(ErrorSource::Output, &entry.text);
-        let row = rows.find(|row| {
-            !entry.is_foreign
-                || !row
-                    .check
-                    .as_deref()
-                    .and_then(meta)
-                    .is_some_and(is_of_gossip)
-        });
-        row.map(|row| {
-            ErrorMatch::of(row, &entry.text).when(When::ListedTwice, entry.is_listed_twice)
-        })
-    };
-    found.or_else(of_output).map(|found| answer(found, entry))
+/// Explains the output of a command, a proxy or a host.
+pub(super) fn explain_output(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+    if !entry.command.is_empty() {
+        let with_command = format!("$ {} {}", entry.command, entry.text);
+        if let Some(found) = errors.find(ErrorSource::Command, &with_command) {
+            return Some(answer_from_row(found, entry));
+        }
+    }
+
+    let is_foreign_gossip =
+        |row: &Row| entry.is_foreign && check_of(row).is_some_and(is_gossip_check);
+    let row = errors
+        .matching(ErrorSource::Output, &entry.text)
+        .find(|row| !is_foreign_gossip(row))?;
+    let found = ErrorMatch::of(row, &entry.text).when(When::ListedTwice, entry.is_listed_twice);
+    Some(answer_from_row(found, entry))
+}
+
+fn check_of(row: &Row) -> Option<&'static Meta> {
+    find_check(row.check.as_deref()?)
 }
 
 /// Whether a check is about the gossip of the engines. Other programs gossip with the same library, on the same port.
-pub(super) fn is_of_gossip(check: &Meta) -> bool {
+pub(super) fn is_gossip_check(check: &Meta) -> bool {
     use Condition::{GossipHealth, GossipJoin, GossipKeys, GossipPort};
     check
         .role
         .broken()
-        .any(|it| [GossipPort, GossipJoin, GossipHealth, GossipKeys].contains(&it))
+        .any(|condition| [GossipPort, GossipJoin, GossipHealth, GossipKeys].contains(&condition))
 }
 
-/// What a message probably means of which `docker service ps` or a pager shows only the beginning.
-pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+/// Guesses the meaning of a message that `docker service ps` or a pager has cut off.
+pub(super) fn explain_truncated(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     let is_logged = entry
         .logged
         .as_ref()
@@ -65,40 +62,28 @@ pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<ExplainedErro
         .text
         .strip_suffix('…')
         .or(is_logged.then_some(&entry.text))?;
+
     // The first letters of a reason fit many more messages than the catalogue has.
     if text
         .rsplit_once(": ")
-        .is_some_and(|(_, reason)| (1..=LETTERS).contains(&reason.len()))
+        .is_some_and(|(_, reason)| (1..=MAX_STUB_LEN).contains(&reason.len()))
     {
         return None;
     }
     if errors
         .find(ErrorSource::Symptom, &entry.text)
-        .is_some_and(|it| !it.row.ambiguous)
+        .is_some_and(|symptom| !symptom.row.ambiguous)
     {
         return None;
     }
+
     let found = [ErrorSource::Output, ErrorSource::TaskStart]
         .into_iter()
         .find_map(|place| errors.begun(place, text))?;
-    // Rows that begin with the same words differ only in what is cut off.
-    let lower = text.to_ascii_lowercase();
-    let has_words = |row: &Row| {
-        let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
-        phrases.any(|phrase| phrase.len() >= FRAGMENT && lower.contains(phrase))
-    };
-    if has_words(found.row)
-        && found
-            .row
-            .place()?
-            .rows()
-            .iter()
-            .filter(|row| has_words(row))
-            .count()
-            > 1
-    {
+    if is_ambiguous_beginning(text, found.row) {
         return None;
     }
+
     // The details at the end of the cause are in the part that is cut off.
     let cause = [" ({", ": {"]
         .iter()
@@ -109,96 +94,119 @@ pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<ExplainedErro
         "if the cut message goes on as usual: {}",
         found.filled(cause)
     );
-    let mut answer = answer(found, entry);
+
+    let mut answer = answer_from_row(found, entry);
     let service = entry.service.as_deref().unwrap_or("SERVICE");
-    let whole = if is_logged {
+    let command = if is_logged {
         "journalctl -u docker --no-pager -n 200".to_owned()
     } else {
         format!("docker service ps --no-trunc {service}")
     };
-    let whole = vec![format!("{whole} | swarm-doctor explain")];
+    let command = vec![format!("{command} | swarm-doctor explain")];
     answer.advice.insert(
         0,
         Advice::new(
             "Read the whole error before you change anything.".into(),
             Effect::Reads,
-            whole,
+            command,
         ),
     );
     Some(ExplainedError { summary, ..answer })
 }
 
-/// What a message probably means of which only some words were copied.
-pub(super) fn of_fragment(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+/// Whether other rows share the phrase that `row` matched, so that they differ only in the part that is cut off.
+fn is_ambiguous_beginning(text: &str, row: &Row) -> bool {
+    let text = text.to_ascii_lowercase();
+    if !has_long_phrase_in(row, &text) {
+        return false;
+    }
+    let Some(place) = row.place() else {
+        return true;
+    };
+    place
+        .rows()
+        .iter()
+        .filter(|other| has_long_phrase_in(other, &text))
+        .count()
+        > 1
+}
+
+fn has_long_phrase_in(row: &Row, text: &str) -> bool {
+    let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
+    phrases.any(|phrase| phrase.len() >= MIN_FRAGMENT_LEN && text.contains(phrase))
+}
+
+/// Guesses the meaning of a message of which only some words were copied.
+pub(super) fn explain_fragment(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     let text = entry.text.trim_end_matches('.');
-    if text.len() < FRAGMENT || text.split_whitespace().count() < 4 {
+    if text.len() < MIN_FRAGMENT_LEN || text.split_whitespace().count() < 4 {
         return None;
     }
-    // A sample also has words that many other messages have, such as an HTTP status.
+    let found = errors.around(ErrorSource::Output, text)?;
+
+    // A row's sample also has common words, such as an HTTP status, so the text must overlap the row's pattern.
     let lower = text.to_ascii_lowercase();
     let is_shared = |part: &[u8]| std::str::from_utf8(part).is_ok_and(|part| lower.contains(part));
-    let has_words = |found: &ErrorMatch| {
-        let mut phrases = found
-            .row
-            .patterns
-            .iter()
-            .flat_map(|pattern| &pattern.phrases);
-        phrases.any(|phrase| phrase.as_bytes().windows(SHARED).any(is_shared))
-    };
-    let answer = answer(
-        errors.around(ErrorSource::Output, text).filter(has_words)?,
-        entry,
-    );
+    let mut phrases = found
+        .row
+        .patterns
+        .iter()
+        .flat_map(|pattern| &pattern.phrases);
+    if !phrases.any(|phrase| phrase.as_bytes().windows(MIN_SHARED_LEN).any(is_shared)) {
+        return None;
+    }
+
+    let answer = answer_from_row(found, entry);
     Some(ExplainedError {
         summary: format!("if this is a part of the usual message: {}", answer.summary),
         ..answer
     })
 }
 
-/// What an answer of the engine probably means that was typed again, or that another release words a little differently.
-pub(super) fn of_similar(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
-    let (row, sample) = entry
-        .is_answer()
-        .then(|| similar::sample(entry.error()))??;
+/// Guesses the meaning of an engine error that was retyped, or that another release words a little differently.
+pub(super) fn explain_similar(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+    if !entry.is_daemon_response() {
+        return None;
+    }
+    let (row, sample) = similar::closest_sample(entry.error())?;
+    errors.selected(row, sample).ok()?;
+
     let found = ErrorMatch::of(row, &entry.text);
     let answer = match ErrorSource::Context
         .rows()
         .iter()
-        .find(|it| place_of(it) == row.place())
+        .find(|context| place_of(context) == row.place())
     {
-        Some(context) => within(context, &context.cause, found, entry),
-        None => answer(found, entry),
+        Some(context) => answer_in_context(context, &context.cause, found, entry),
+        None => answer_from_row(found, entry),
     };
     let summary = format!(
         "if this is the known message that it resembles: {}",
         answer.summary
     );
-    errors
-        .selected(row, sample)
-        .is_ok()
-        .then_some(ExplainedError {
-            summary,
-            is_vague: true,
-            ..answer
-        })
+    Some(ExplainedError {
+        summary,
+        is_vague: true,
+        ..answer
+    })
 }
 
-/// What the message means in a place that the words around it show.
-pub(super) fn of_named_place(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+/// Explains a message whose surrounding words show its place.
+pub(super) fn explain_in_named_place(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     errors
         .matching(ErrorSource::Context, &entry.context)
         .find_map(|context| {
-            let found = in_place(context, entry, errors)?;
-            Some(within(context, &context.cause, found, entry))
+            let found = find_in_place(context, entry, errors)?;
+            Some(answer_in_context(context, &context.cause, found, entry))
         })
 }
 
-/// What lines mean that a terminal or an editor has wrapped, if that is certain.
-pub(super) fn of_wrapped(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
-    [of_output, of_named_place, of_any_place]
+/// Explains lines that a terminal or an editor has wrapped, but only with a specific answer.
+pub(super) fn explain_wrapped(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+    [explain_output, explain_in_named_place, explain_in_any_place]
         .iter()
         .filter_map(|find| find(entry, errors))
-        .find(|it| !it.is_vague)
+        .find(|answer| !answer.is_vague)
 }
 
 /// Whether a message selects the row of an answer, in the place of that row.
@@ -208,18 +216,18 @@ pub(super) fn selects(entry: &Entry, answer: &ExplainedError, errors: KnownError
         .is_some_and(|row| errors.selected(row, &entry.text).is_ok())
 }
 
-/// What a known error means inside words that nothing knows. Many rows want their words at the beginning or the end of a text.
-pub(super) fn of_inner_error(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+/// Looks for a known error inside an unknown message. Many rows match only at the beginning or the end of a text.
+pub(super) fn explain_inner_error(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     entry.inner_errors().find_map(|inner| {
         let mut found = [ErrorSource::Output, ErrorSource::Symptom]
             .into_iter()
-            .filter_map(|it| errors.find(it, &inner.text));
-        found.next().map(|found| answer(found, entry))
+            .filter_map(|place| errors.find(place, &inner.text));
+        found.next().map(|found| answer_from_row(found, entry))
     })
 }
 
-/// Which step failed, for an answer of the engine or an error of a task that nothing knows. Its reason is quoted, not explained.
-pub(super) fn of_known_step(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+/// Names the step that failed with an unknown error of the engine or of a task. The reason is quoted, not explained.
+pub(super) fn name_failed_step(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     let is_step = |context: &&Row| {
         matches!(
             place_of(context),
@@ -232,12 +240,13 @@ pub(super) fn of_known_step(entry: &Entry, errors: KnownErrors) -> Option<Explai
             )
         )
     };
-    if !entry.is_answer() && !entry.is_of_task {
+    if !entry.is_daemon_response() && !entry.is_task_error {
         return None;
     }
     let context = errors
         .matching(ErrorSource::Context, &entry.context)
         .find(is_step)?;
+
     let error = entry.error();
     let reason = error
         .split_once(" desc = ")
@@ -245,7 +254,8 @@ pub(super) fn of_known_step(entry: &Entry, errors: KnownErrors) -> Option<Explai
     let summary = ErrorMatch::of(context, "")
         .with("cause", reason)
         .filled(&context.cause);
-    let check = context.check.as_deref().and_then(meta);
+    let check = check_of(context);
+
     let text =
         "The doctor does not know this reason. The log of dockerd may have more lines about it."
             .to_owned();
@@ -254,59 +264,75 @@ pub(super) fn of_known_step(entry: &Entry, errors: KnownErrors) -> Option<Explai
     Some(ExplainedError {
         advice: vec![Advice { text, commands }],
         is_vague: true,
-        is_pointer: !entry.is_of_task,
+        is_pointer: !entry.is_task_error,
         ..answer
     })
 }
 
 /// Whether the words around a message show that dockerd or its unit wrote it.
-pub(super) fn is_of_engine(entry: &Entry, errors: KnownErrors) -> bool {
+pub(super) fn is_from_engine(entry: &Entry, errors: KnownErrors) -> bool {
     errors
         .matching(ErrorSource::Context, &entry.context)
         .any(|context| place_of(context) == Some(ErrorSource::EngineExit))
 }
 
 /// Whether a message is the answer of an engine or the error of a task. That engine has started.
-pub(super) fn is_of_running_engine(entry: &Entry, errors: KnownErrors) -> bool {
-    let is_of_task = |context| place_of(context) == Some(ErrorSource::TaskStart);
+pub(super) fn is_from_running_engine(entry: &Entry, errors: KnownErrors) -> bool {
+    let is_task_error = |context| place_of(context) == Some(ErrorSource::TaskStart);
     entry.logged.is_none()
-        && (entry.is_answer()
+        && (entry.is_daemon_response()
             || errors
                 .matching(ErrorSource::Context, &entry.context)
-                .any(is_of_task))
+                .any(is_task_error))
 }
 
-/// What the message means where nothing shows its place: the row that matches most of it, or else its symptom.
-pub(super) fn of_any_place(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
+/// Explains a message of unknown place, with the row that matches most of it, or else with its general symptom.
+pub(super) fn explain_in_any_place(entry: &Entry, errors: KnownErrors) -> Option<ExplainedError> {
     let symptom = errors.find(ErrorSource::Symptom, &entry.text);
-    let least = symptom.as_ref().map_or(0, ErrorMatch::weight);
-    let candidates = ErrorSource::Context
-        .rows()
-        .iter()
-        .filter(|row| !row.excludes(&entry.context))
-        .filter_map(|context| {
-            let found = in_place(context, entry, errors)?;
-            let margin = if context.ambiguous {
-                WIDE_MARGIN
-            } else {
-                MARGIN
-            };
-            Some((found.weight().checked_sub(least + margin)?, context, found))
-        });
-    match candidates.rev().max_by_key(|(excess, ..)| *excess) {
-        Some((_, context, found)) => {
-            let is_of_engine = matches!(
-                place_of(context),
-                Some(ErrorSource::Component | ErrorSource::Join)
-            );
-            let is_assumed = is_of_engine && entry.logged.is_none() && !entry.is_answer();
-            Some(ExplainedError {
-                is_assumed,
-                ..within(context, &context.title, found, entry)
-            })
+    let symptom_weight = symptom.as_ref().map_or(0, ErrorMatch::weight);
+    let Some((context, found)) = find_best_place(entry, symptom_weight, errors) else {
+        return symptom.map(|found| answer_from_row(found, entry));
+    };
+
+    let needs_engine = matches!(
+        place_of(context),
+        Some(ErrorSource::Component | ErrorSource::Join)
+    );
+    let is_assumed = needs_engine && entry.logged.is_none() && !entry.is_daemon_response();
+    Some(ExplainedError {
+        is_assumed,
+        ..answer_in_context(context, &context.title, found, entry)
+    })
+}
+
+/// Finds the place whose row beats the symptom by the most. The first of equal places wins.
+fn find_best_place(
+    entry: &Entry,
+    symptom_weight: usize,
+    errors: KnownErrors,
+) -> Option<(&'static Row, ErrorMatch)> {
+    let mut best = None;
+    let mut best_lead = None;
+    for context in ErrorSource::Context.rows() {
+        if context.excludes(&entry.context) {
+            continue;
         }
-        None => symptom.map(|found| answer(found, entry)),
+        let Some(found) = find_in_place(context, entry, errors) else {
+            continue;
+        };
+
+        let margin = if context.ambiguous {
+            WIDE_MARGIN
+        } else {
+            MARGIN
+        };
+        let lead = found.weight().checked_sub(symptom_weight + margin);
+        if lead > best_lead {
+            best_lead = lead;
+            best = Some((context, found));
+        }
     }
+    best
 }
 
 fn place_of(context: &Row) -> Option<ErrorSource> {
@@ -317,52 +343,57 @@ fn place_of(context: &Row) -> Option<ErrorSource> {
         .find(|place| place.name() == name)
 }
 
-/// The row for the message in the place that a row of the context is named after. One that matches any text knows nothing.
-fn in_place(context: &Row, entry: &Entry, errors: KnownErrors) -> Option<ErrorMatch> {
+/// Looks the message up in the place that `context` is named after. Catch-all rows explain nothing, so they are skipped.
+fn find_in_place(context: &Row, entry: &Entry, errors: KnownErrors) -> Option<ErrorMatch> {
     let place = place_of(context)?;
     let found = [entry.error(), &entry.text]
         .into_iter()
         .filter_map(|text| errors.find(place, text));
     found
-        .filter(|it| !it.row.checks_only)
-        .find(|it| it.weight() > 0)
+        .filter(|found| !found.row.checks_only)
+        .find(|found| found.weight() > 0)
 }
 
 /// The answer of a row, with the check, the words and the commands that its place adds.
-fn within(context: &'static Row, lead: &str, found: ErrorMatch, entry: &Entry) -> ExplainedError {
+fn answer_in_context(
+    context: &'static Row,
+    lead: &str,
+    found: ErrorMatch,
+    entry: &Entry,
+) -> ExplainedError {
     let found = found
         .with("unit", "docker")
         .with("config", "/etc/docker/daemon.json");
-    let found = of_service(found, entry);
-    let around = of_service(ErrorMatch::of(context, &entry.text), entry);
-    let (remedy, commands) = harmless(&found);
+    let found = fill_in_service(found, entry);
+    let around = fill_in_service(ErrorMatch::of(context, &entry.text), entry);
+
+    let (remedy, commands) = harmless_remedy(&found);
     let around = around.with("cause", found.cause()).with("remedy", remedy);
     let commands = if commands.is_empty() {
-        harmless(&around).1
+        harmless_remedy(&around).1
     } else {
         commands
     };
-    let check = context.check.as_deref().and_then(meta);
+    let check = check_of(context);
     let answer = ExplainedError::new(check, Severity::Error, around.filled(lead), entry);
-    advised(answer, found.row, &around.remedy(), commands)
+    add_advice(answer, found.row, &around.remedy(), commands)
 }
 
-fn answer(found: ErrorMatch, entry: &Entry) -> ExplainedError {
-    let (row, found) = (found.row, of_service(found, entry));
-    let (check, severity) = (
-        row.check.as_deref().and_then(meta),
-        row.severity.unwrap_or(Severity::Error),
-    );
+fn answer_from_row(found: ErrorMatch, entry: &Entry) -> ExplainedError {
+    let row = found.row;
+    let found = fill_in_service(found, entry);
+    let check = check_of(row);
+    let severity = row.severity.unwrap_or(Severity::Error);
     let answer = ExplainedError {
         meanings: found.meanings(),
         ..ExplainedError::new(check, severity, found.cause(), entry)
     };
-    let (remedy, commands) = harmless(&found);
-    advised(answer, row, &remedy, commands)
+    let (remedy, commands) = harmless_remedy(&found);
+    add_advice(answer, row, &remedy, commands)
 }
 
-/// The remedy of a row with its commands, as far as they lose no state.
-fn harmless(found: &ErrorMatch) -> (String, Vec<Command>) {
+/// The part of a row's remedy and commands that loses no state.
+fn harmless_remedy(found: &ErrorMatch) -> (String, Vec<Command>) {
     let (remedy, commands) = match &found.row.harmless {
         Some(part) => (&part.remedy, &part.commands[..]),
         // A row of a user may lack the harmless part.
@@ -378,15 +409,15 @@ fn harmless(found: &ErrorMatch) -> (String, Vec<Command>) {
     )
 }
 
-fn of_service(found: ErrorMatch, entry: &Entry) -> ErrorMatch {
-    entry
-        .service
-        .iter()
-        .fold(found, |found, service| found.with("service", service))
+fn fill_in_service(found: ErrorMatch, entry: &Entry) -> ErrorMatch {
+    match &entry.service {
+        Some(service) => found.with("service", service),
+        None => found,
+    }
 }
 
 /// Adds the harmless part of the remedy of a row.
-fn advised(
+fn add_advice(
     mut answer: ExplainedError,
     row: &'static Row,
     remedy: &str,
@@ -395,14 +426,15 @@ fn advised(
     let is_partial = row.harmless.is_some() || row.effect.needs_two_facts();
     // A refused deployment leaves nothing that a run could find.
     answer.is_withheld = is_partial && row.place() != Some(ErrorSource::Deployment);
-    // A check adds the start to the commands of a row; here nothing else does.
-    if commands
+
+    // A row that stops the engine relies on its check to start it again. There is no check here, so add the start.
+    let last_engine_command = commands
         .iter()
-        .rfind(|command| matches!(command, Command::Engine { .. }))
-        == Some(&EngineAction::Stop.into())
-    {
+        .rfind(|command| matches!(command, Command::Engine { .. }));
+    if last_engine_command == Some(&EngineAction::Stop.into()) {
         commands.push(EngineAction::Start.into());
     }
+
     if let Some((first, rest)) = remedy.split_at_checked(1) {
         let text = match row.on {
             Node::Manager => format!("On a manager: {remedy}."),

@@ -1,10 +1,10 @@
-//! The sample of the catalogue that a message resembles, for one that no pattern matches.
+//! Finds the sample in the catalogue that a message resembles, if no pattern matches the message.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use swarm_catalogue::{ErrorSource, Row};
 
-/// The places whose texts people type again: answers to their commands.
+/// The places whose messages people retype: answers to their commands.
 const PLACES: [ErrorSource; 5] = [
     ErrorSource::Output,
     ErrorSource::Request,
@@ -13,11 +13,11 @@ const PLACES: [ErrorSource; 5] = [
     ErrorSource::TaskStart,
 ];
 /// The fewest words that a message shares with a sample.
-const SHARED: usize = 7;
-/// The share of the words of the message that the sample has at least, in percent.
-const OF_MESSAGE: usize = 80;
-/// The same of the sample's words. People leave out the end of a message.
-const OF_SAMPLE: usize = 50;
+const MIN_SHARED_WORDS: usize = 7;
+/// The shared words must be at least this share of the message.
+const MIN_PERCENT_OF_MESSAGE: usize = 80;
+/// The share of the sample is lower, because people leave out the end of a message.
+const MIN_PERCENT_OF_SAMPLE: usize = 50;
 
 type Words = BTreeSet<String>;
 
@@ -28,36 +28,42 @@ static SAMPLES: LazyLock<Vec<(&Row, &str, Words)>> = LazyLock::new(|| {
         .filter(|row| row.when.is_none() && !row.checks_only);
     let samples = rows.flat_map(|row| row.samples.iter().map(move |sample| (row, sample.as_str())));
     samples
-        .map(|(row, sample)| (row, sample, words(sample)))
+        .map(|(row, sample)| (row, sample, significant_words(sample)))
         .collect()
 });
 
 /// The words of the reason, without values and without the wrappers that all answers have.
-fn words(text: &str) -> Words {
+fn significant_words(text: &str) -> Words {
     let reason = ["daemon: ", " desc = "]
         .iter()
         .fold(text, |text, lead| text.rsplit(lead).next().unwrap_or(text));
     let words = reason
         .split_whitespace()
-        .map(|word| word.trim_matches(|it: char| it.is_ascii_punctuation()));
+        .map(|word| word.trim_matches(|char: char| char.is_ascii_punctuation()));
     words
         .filter(|word| word.len() > 1 && word.chars().all(char::is_alphabetic))
         .map(str::to_lowercase)
         .collect()
 }
 
-/// The sample that shares most words with the message, and its row; of equal ones the first.
-pub(super) fn sample(message: &str) -> Option<(&'static Row, &'static str)> {
-    let own = Some(words(message)).filter(|own| own.len() >= SHARED)?;
-    let close = SAMPLES.iter().filter_map(|(row, sample, theirs)| {
-        let shared = own.intersection(theirs).count();
-        let least = (SHARED * 100)
-            .max(own.len() * OF_MESSAGE)
-            .max(theirs.len() * OF_SAMPLE);
-        (shared * 100 >= least).then_some((shared, *row, *sample))
-    });
-    close
-        .rev()
-        .max_by_key(|(shared, ..)| *shared)
-        .map(|(_, row, sample)| (row, sample))
+/// Finds the sample that shares the most words with the message, and its row. The first of equal samples wins.
+pub(super) fn closest_sample(message: &str) -> Option<(&'static Row, &'static str)> {
+    let message_words = significant_words(message);
+    if message_words.len() < MIN_SHARED_WORDS {
+        return None;
+    }
+
+    let mut closest = None;
+    let mut most_shared = 0;
+    for (row, sample, sample_words) in SAMPLES.iter() {
+        let shared = message_words.intersection(sample_words).count();
+        let is_similar = shared >= MIN_SHARED_WORDS
+            && shared * 100 >= message_words.len() * MIN_PERCENT_OF_MESSAGE
+            && shared * 100 >= sample_words.len() * MIN_PERCENT_OF_SAMPLE;
+        if is_similar && shared > most_shared {
+            most_shared = shared;
+            closest = Some((*row, *sample));
+        }
+    }
+    closest
 }

@@ -1,4 +1,4 @@
-//! Tells the kind of a file by its content. Its name counts only where the content says nothing.
+//! Recognises the kind of a file by its content, and only as a last resort by its name.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -31,8 +31,8 @@ impl FileKind {
             .filter(|line| is_significant(line))
             .take(MAX_LINES)
             .collect();
-        let are_most = |is_such: fn(&str) -> bool| {
-            lines.iter().filter(|line| is_such(line)).count() * 2 > lines.len()
+        let most_lines = |matches: fn(&str) -> bool| {
+            lines.iter().filter(|line| matches(line)).count() * 2 > lines.len()
         };
 
         if lines.first().is_some_and(|first| first.starts_with('{'))
@@ -41,9 +41,9 @@ impl FileKind {
             Some(kind)
         } else if is_stack(&lines) {
             Some(Self::Stack)
-        } else if are_most(is_nifi_property) {
+        } else if most_lines(is_nifi_property) {
             Some(Self::NifiProperties)
-        } else if are_most(is_hosts_entry) {
+        } else if most_lines(is_hosts_entry) {
             Some(Self::Hosts)
         } else {
             // dockerd would read a file of this name, however damaged it is.
@@ -61,6 +61,7 @@ fn is_significant(line: &str) -> bool {
 
 fn kind_of_json(text: &str) -> Option<FileKind> {
     let Ok(object) = serde_json::from_str::<serde_json::Map<_, _>>(text) else {
+        // A daemon.json with a syntax error is recognised by its first key.
         let mut words = text
             .split_once('{')?
             .1
@@ -88,19 +89,19 @@ fn is_stack(lines: &[&str]) -> bool {
     let Some(first) = lines.first().and_then(|line| yaml_key(line)) else {
         return false;
     };
-    let begins_so = first.starts_with("x-")
+    let starts_like_stack = first.starts_with("x-")
         || [
             "version", "name", "services", "networks", "volumes", "secrets", "configs", "include",
         ]
         .contains(&first);
-    begins_so && lines.iter().any(|line| yaml_key(line) == Some("services"))
+    starts_like_stack && lines.iter().any(|line| yaml_key(line) == Some("services"))
 }
 
 fn yaml_key(line: &str) -> Option<&str> {
     Some(line.split_once(':')?.0.trim_matches(['"', '\'', ' ']))
 }
 
-/// `docker service logs nifi` begins its lines with `nifi.1.`.
+/// `docker service logs nifi` also begins its lines with `nifi.`, so the key must have no space or `@`.
 fn is_nifi_property(line: &str) -> bool {
     let key = line
         .strip_prefix("nifi.")
@@ -108,7 +109,7 @@ fn is_nifi_property(line: &str) -> bool {
     key.is_some_and(|(key, _)| !key.trim().contains([' ', '@']))
 }
 
-/// An access log begins its lines with an address too.
+/// An access log also begins its lines with an address, so all other words must be names.
 fn is_hosts_entry(line: &str) -> bool {
     let is_name = |word: &&str| {
         word.chars()

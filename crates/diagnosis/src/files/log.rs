@@ -1,4 +1,4 @@
-//! A log as a gate. That of an engine is judged as it stands at its end, and any other by its known errors.
+//! `run FILE` for a log. An engine's log is judged by the state at its end, and any other log by its known errors.
 
 use super::{bundle_with, combine, judge_file, judge_results};
 use crate::explain::{ExplainedError, MAX_ENGINES, PastedLog, engine_logs, explain};
@@ -35,29 +35,20 @@ fn judge_log(
     logs: Vec<PastedLog>,
     policy: &Policy,
 ) -> Option<Diagnosis> {
-    let of_hosts = logs.into_iter().map(|log| {
-        let checks = swarm_checks::built_in()
-            .filter(|check| check.meta.needs.contains(&FactGroup::EngineLog));
-        let mut bundle = bundle_with::<EngineLog>(path, log.lines.into_bytes(), log.end);
-        bundle.manifest.host = log.host.as_str().into();
-        judge_file(
-            path,
-            bundle,
-            checks.map(|check| check as &dyn Check),
-            SCOPE,
-            policy,
-        )
-    });
-    let mut of_engine = of_hosts.reduce(combine);
-    if let Some(diagnosis) = &mut of_engine {
+    let mut from_checks = logs
+        .into_iter()
+        .map(|log| judge_engine_log(path, log, policy))
+        .reduce(combine);
+    if let Some(diagnosis) = &mut from_checks {
         diagnosis.extent = crate::judge::Extent::Files(vec![path.to_owned()]);
     }
-    if of_engine.as_ref().is_some_and(|diagnosis| {
+    if from_checks.as_ref().is_some_and(|diagnosis| {
         diagnosis.outcome() == Outcome::Unhealthy || !diagnosis.ignored.is_empty()
     }) {
-        return of_engine;
+        return from_checks;
     }
 
+    // The checks found no outage, so look up the single messages too.
     let explained = explain(content, policy.catalogue.errors).ok()?;
     let mut results: Vec<Findings<'static>> = Vec::new();
     for error in explained
@@ -65,8 +56,8 @@ fn judge_log(
         .iter()
         .filter(|error| error.over.is_none())
     {
-        let mut found = of_engine.iter().flat_map(Diagnosis::all_findings);
-        let severity = if of_engine.is_some() {
+        let mut found = from_checks.iter().flat_map(Diagnosis::all_findings);
+        let severity = if from_checks.is_some() {
             error.weight_in_engine_log()
         } else {
             Some(error.severity)
@@ -78,8 +69,11 @@ fn judge_log(
         }
     }
 
-    let of_messages = (!results.is_empty()).then(|| judge_results(path, results, SCOPE, policy));
-    let mut diagnosis = of_engine.into_iter().chain(of_messages).reduce(combine)?;
+    let from_messages = (!results.is_empty()).then(|| judge_results(path, results, SCOPE, policy));
+    let mut diagnosis = from_checks
+        .into_iter()
+        .chain(from_messages)
+        .reduce(combine)?;
     diagnosis.extent = crate::judge::Extent::Files(vec![path.to_owned()]);
     if explained.unread_lines > 0 {
         diagnosis.notes.push(format!(
@@ -88,6 +82,15 @@ fn judge_log(
         ));
     }
     Some(diagnosis)
+}
+
+fn judge_engine_log(path: &str, log: PastedLog, policy: &Policy) -> Diagnosis {
+    let checks = swarm_checks::built_in()
+        .filter(|check| check.meta.needs.contains(&FactGroup::EngineLog))
+        .map(|check| check as &dyn Check);
+    let mut bundle = bundle_with::<EngineLog>(path, log.lines.into_bytes(), log.end);
+    bundle.manifest.host = log.host.as_str().into();
+    judge_file(path, bundle, checks, SCOPE, policy)
 }
 
 fn add_finding(

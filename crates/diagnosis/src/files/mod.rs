@@ -28,7 +28,7 @@ pub fn examine_daemon_json(path: &str, content: Vec<u8>, policy: &Policy) -> Dia
     );
     let mut diagnosis = judge_file(path, bundle, checks, &scope, policy);
 
-    // No engine uses this file yet.
+    // No engine uses this file yet, so the remedies must not start one.
     for remedy in diagnosis
         .findings
         .iter_mut()
@@ -59,13 +59,13 @@ pub fn examine_hosts(path: &str, content: &[u8], policy: &Policy) -> Diagnosis {
 }
 
 /// Adds the diagnosis of one more file.
-pub fn combine(mut all: Diagnosis, next: Diagnosis) -> Diagnosis {
-    if let (Extent::Files(paths), Extent::Files(more)) = (&mut all.extent, next.extent) {
+pub fn combine(mut combined: Diagnosis, next: Diagnosis) -> Diagnosis {
+    if let (Extent::Files(paths), Extent::Files(more)) = (&mut combined.extent, next.extent) {
         paths.extend(more);
     }
 
     for verdict in next.verdicts {
-        match all
+        match combined
             .verdicts
             .iter_mut()
             .find(|earlier| earlier.check == verdict.check)
@@ -74,21 +74,22 @@ pub fn combine(mut all: Diagnosis, next: Diagnosis) -> Diagnosis {
                 earlier.status = earlier.status.max(verdict.status);
                 earlier.unknown.extend(verdict.unknown);
             }
-            None => all.verdicts.push(verdict),
+            None => combined.verdicts.push(verdict),
         }
     }
     for note in next.notes {
-        if !all.notes.contains(&note) {
-            all.notes.push(note);
+        if !combined.notes.contains(&note) {
+            combined.notes.push(note);
         }
     }
 
-    all.findings.extend(next.findings);
-    all.findings
+    combined.findings.extend(next.findings);
+    combined
+        .findings
         .sort_by_key(|cause| std::cmp::Reverse(cause.severity()));
-    all.ignored.extend(next.ignored);
-    all.collected.extend(next.collected);
-    all
+    combined.ignored.extend(next.ignored);
+    combined.collected.extend(next.collected);
+    combined
 }
 
 fn as_text(path: &str, content: &[u8], need: FactGroup) -> File {

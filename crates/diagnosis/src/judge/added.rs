@@ -1,6 +1,6 @@
 //! Findings that come from outside the facts, such as from the receipts of this host.
 
-use super::conclude::verdict;
+use super::conclude::{override_severity, verdict};
 use super::{Cause, Diagnosis, Ignored};
 use crate::policy::Policy;
 use std::time::Duration;
@@ -12,11 +12,8 @@ impl Diagnosis {
         if out.found.is_empty() || policy.selection.excludes(out.meta) {
             return;
         }
-        if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {
-            out.found
-                .iter_mut()
-                .for_each(|finding| finding.severity = *severity);
-        }
+        override_severity(&mut out, policy);
+
         let (excuses, _) = policy.excuses(&out.found, self.header.taken, |_| false);
         let counting: Vec<bool> = excuses.iter().map(Option::is_none).collect();
         self.verdicts.push(verdict(
@@ -24,15 +21,17 @@ impl Diagnosis {
             out.found.iter().zip(&counting),
             Duration::ZERO,
         ));
+
+        // Each finding is inserted at the front of its severity, so going backwards keeps their order.
         for (finding, excuse) in out.found.into_iter().zip(excuses).rev() {
             match excuse {
                 Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
                 None => {
-                    let at = self
+                    let position = self
                         .findings
                         .partition_point(|cause| cause.severity() > finding.severity);
                     self.findings.insert(
-                        at,
+                        position,
                         Cause {
                             finding,
                             consequences: Vec::new(),

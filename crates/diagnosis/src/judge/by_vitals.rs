@@ -1,14 +1,15 @@
-//! Lets the findings follow the vitals: a broken one is an error, and no finding says that something fails which was seen to work.
+//! Reconciles the findings with the vitals, which are direct measurements of what users rely on.
+//!
+//! A broken vital must show up as an error, and no finding may claim a failure of something that was seen to work.
 
 use crate::policy::Selection;
 use std::collections::BTreeSet;
-use swarm_model::conditions::Cause;
-use swarm_model::conditions::Layer;
-use swarm_model::engine::tested::is_newer_than_tested;
-use swarm_model::engine::tested::is_older_than_tested;
+use swarm_model::conditions::{Cause, Layer};
+use swarm_model::engine::tested::{is_newer_than_tested, is_older_than_tested};
 use swarm_model::vitals::{Health, Part, Vital, Vitals};
-use swarm_model::{CheckContext, Finding, Findings, Meta, Risk, Role, Severity};
-use swarm_model::{Condition, Grounds};
+use swarm_model::{
+    CheckContext, Condition, Finding, Findings, Grounds, Meta, Risk, Role, Severity, Subject,
+};
 use tracing::debug;
 
 pub(super) fn follow_vitals(
@@ -20,8 +21,9 @@ pub(super) fn follow_vitals(
     for out in results.iter_mut() {
         let meta = out.meta;
         out.found
-            .retain_mut(|finding| stands(finding, meta, vitals, ctx));
+            .retain_mut(|finding| reconcile_finding(finding, meta, vitals, ctx));
     }
+
     // A check that only runs as a possible cause is not shown by itself, so it cannot stand in for a vital.
     // A topic shows the finding of any check.
     let mut asked: Vec<_> = results
@@ -29,7 +31,8 @@ pub(super) fn follow_vitals(
         .filter(|out| selection.asks(out.meta) || !selection.topics().is_empty())
         .map(|out| &mut **out)
         .collect();
-    make_errors_of_explanations(&mut asked, vitals);
+    prefer_explanations(&mut asked, vitals);
+
     if selection.note().is_some() {
         asked.retain(|out| selection.asks(out.meta) && selection.names(&out.meta.id));
         wait_for_services(&mut asked, vitals);
@@ -46,6 +49,7 @@ fn wait_for_services(asked: &mut [&mut Findings<'_>], vitals: &Vitals) {
     let Some(first) = asked.iter().position(|out| is_of_tasks(out.meta)) else {
         return;
     };
+
     let open: BTreeSet<_> = asked
         .iter()
         .flat_map(|out| &out.unknown)
@@ -63,8 +67,13 @@ fn wait_for_services(asked: &mut [&mut Findings<'_>], vitals: &Vitals) {
     }
 }
 
-/// Weakens a finding that a measurement contradicts. Returns false if nothing of it is left.
-fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
+/// Weakens a finding that a measurement contradicts. Returns whether to keep the finding.
+fn reconcile_finding(
+    finding: &mut Finding,
+    check: &Meta,
+    vitals: &Vitals,
+    ctx: &CheckContext<'_>,
+) -> bool {
     if is_service_restored(finding, vitals, ctx) {
         return false;
     }
@@ -88,7 +97,9 @@ fn stands(finding: &mut Finding, check: &Meta, vitals: &Vitals, ctx: &CheckConte
             "{} on {} yields to a measurement",
             finding.check, finding.subject
         );
-        give_way(finding, check, tried[0][0].0);
+        let (working, _) = tried[0][0];
+        downgrade_to_warning(finding, check, working);
+        // A contradicted finding that rests on log lines is dropped entirely.
         return finding.last_logged().is_none();
     }
 
@@ -122,7 +133,7 @@ fn rests_on_untested_engine(finding: &Finding, ctx: &CheckContext<'_>) -> bool {
     });
     hosts.any(|host| {
         is_newer_than_tested(&host.name, ctx.snapshot)
-            || is_older_than_tested(host) && !is_true_of_old_engines
+            || (is_older_than_tested(host) && !is_true_of_old_engines)
     })
 }
 
@@ -147,7 +158,7 @@ pub(super) fn confirm_failed_probes(
     }
 }
 
-/// What the log of a worker says about a service may be over. The worker cannot know, but a manager does.
+/// A problem in a worker's log may be over. The worker cannot know that, but a manager's list of services shows it.
 fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_>) -> bool {
     if ctx.snapshot.services.peek().is_none() {
         return false;
@@ -163,7 +174,7 @@ fn is_service_restored(finding: &Finding, vitals: &Vitals, ctx: &CheckContext<'_
 }
 
 /// Leaves a warning about what the check found, without its claim and without a remedy that interrupts anything.
-fn give_way(finding: &mut Finding, check: &Meta, working: &Vital) {
+fn downgrade_to_warning(finding: &mut Finding, check: &Meta, working: &Vital) {
     finding.summary = format!("{}, but {}", check.title, working.part.success());
     finding.severity = finding.severity.min(Severity::Warning);
     finding.role = Role::NONE;
@@ -175,26 +186,33 @@ fn give_way(finding: &mut Finding, check: &Meta, working: &Vital) {
     }
 }
 
-/// Removes each finding that only restates a vital which another one explains. If only warnings do, the first becomes an error.
-fn make_errors_of_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
-    let all: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
-    let (mut explained, mut raised) = (BTreeSet::<&Part>::new(), BTreeSet::new());
-    for (part, positions) in vitals.explanations(&all) {
+/// Removes findings that only restate a broken vital, if another finding explains that vital.
+/// If the explanation is only a warning, it becomes an error.
+fn prefer_explanations(results: &mut [&mut Findings<'_>], vitals: &Vitals) {
+    let findings: Vec<&Finding> = results.iter().flat_map(|out| &out.found).collect();
+    let mut explained = BTreeSet::<&Part>::new();
+    let mut raised = BTreeSet::new();
+    for (part, positions) in vitals.explanations(&findings) {
         let has_error = positions
             .iter()
-            .any(|at| all[*at].severity == Severity::Error);
-        // A warning about a node may be about something else. It becomes the cause if the model links the two.
-        let own_warning = positions.iter().find(|at| {
-            all[**at].subject == part.subject()
-                && matches!(part.subject(), swarm_model::Subject::Service(_))
-        });
-        if has_error || own_warning.is_some() {
+            .any(|position| findings[*position].severity == Severity::Error);
+        if has_error {
             explained.insert(part);
-            if !has_error {
-                raised.extend(own_warning.copied());
-            }
+            continue;
+        }
+
+        // A warning about a node may be about something else, so only a service's own warning is raised.
+        let subject = part.subject();
+        if matches!(subject, Subject::Service(_))
+            && let Some(warning) = positions
+                .iter()
+                .find(|position| findings[**position].subject == subject)
+        {
+            explained.insert(part);
+            raised.insert(*warning);
         }
     }
+
     for (position, finding) in results
         .iter_mut()
         .flat_map(|out| &mut out.found)
@@ -204,13 +222,13 @@ fn make_errors_of_explanations(results: &mut [&mut Findings<'_>], vitals: &Vital
             finding.severity = Severity::Error;
         }
     }
+
+    // An unexplained vital keeps the first finding that restates it.
     let mut restated = BTreeSet::new();
     for out in results {
-        out.found.retain(|finding| {
-            finding
-                .restates
-                .as_ref()
-                .is_none_or(|part| !explained.contains(part) && restated.insert(part.clone()))
+        out.found.retain(|finding| match &finding.restates {
+            Some(part) => !explained.contains(part) && restated.insert(part.clone()),
+            None => true,
         });
     }
 }

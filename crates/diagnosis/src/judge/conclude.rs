@@ -42,7 +42,7 @@ pub(super) fn conclude(
     let mut vitals = Vitals::new(ctx, links);
     let mut outs: Vec<&mut Findings<'_>> = results.iter_mut().map(|(out, _)| out).collect();
     follow_vitals(&mut outs, &vitals, &policy.selection, ctx);
-    let has_postponed = too_early::sort_out(outs, &observed, ctx);
+    let has_postponed = too_early::separate_starting_from_broken(outs, &observed, ctx);
 
     // Move all findings into one list. Each result keeps its gaps.
     let observer = Observer::of_swarm(snapshot);
@@ -73,13 +73,11 @@ pub(super) fn conclude(
         finding.withhold(&withheld, snapshot);
     }
 
-    // Decide which findings count. What the API cannot show may still be there.
-    let is_out_of_sight =
-        |out: &Findings<'_>| header.vantage == Vantage::Api && !out.unknown.is_empty();
+    // Decide which findings count.
     let is_complete = |id: &str| {
         results
             .iter()
-            .any(|(out, _)| out.meta.id == id && !is_incomplete(out) && !is_out_of_sight(out))
+            .any(|(out, _)| out.meta.id == id && has_seen_everything(out, header.vantage))
     };
     let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
     let counts: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
@@ -93,6 +91,7 @@ pub(super) fn conclude(
     vitals.withhold(&withheld);
     let accepted = accept_ignored_doubts(found.iter().zip(&counts), &mut vitals);
 
+    // Group the findings under their root causes.
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
     let model = Model {
         ctx,
@@ -129,7 +128,9 @@ pub(super) fn conclude(
     let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(outside_selection);
-    notes.extend((header.vantage == Vantage::Api).then(|| LIMITS_OF_API.to_owned()));
+    if header.vantage == Vantage::Api {
+        notes.push(LIMITS_OF_API.to_owned());
+    }
     notes.extend(ignore_notes);
     notes.extend(upgrade);
     notes.extend(swarm_model::engine::tested::untested_engine_note(
@@ -137,6 +138,7 @@ pub(super) fn conclude(
     ));
     notes.extend(super::sites::notes(ctx, policy.sites));
     notes.extend(secrets.warning_for(reported.iter().copied()));
+
     let mut diagnosis = Diagnosis {
         header,
         extent: policy.selection.extent(),
@@ -162,7 +164,16 @@ pub(super) fn conclude(
     diagnosis
 }
 
-fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
+/// Through the API alone, even a skipped subject may still have the problem.
+fn has_seen_everything(out: &Findings<'_>, vantage: Vantage) -> bool {
+    if vantage == Vantage::Api {
+        out.unknown.is_empty()
+    } else {
+        !is_incomplete(out)
+    }
+}
+
+pub(super) fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
     let Some(severity) = policy.severities.get(out.meta.id.as_ref()) else {
         return;
     };
@@ -171,7 +182,8 @@ fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
     }
 }
 
-/// Whoever ignores the warning about a port that may be closed on purpose has answered that question. Returns those questions.
+/// A user who ignores the warning about a port has confirmed that it is closed on purpose.
+/// Returns the gaps that are settled in this way.
 fn accept_ignored_doubts<'f>(
     found: impl Iterator<Item = (&'f Finding, &'f bool)>,
     vitals: &mut Vitals,

@@ -4,7 +4,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use swarm_facts::Host;
 
-/// Options by whose difference a service behaves differently from node to node.
+/// The options that make a service behave differently if they differ between nodes.
 const OPTIONS: &[&str] = &[
     "bip",
     "default-address-pools",
@@ -46,11 +46,10 @@ const OPTIONS: &[&str] = &[
     "userns-remap",
 ];
 
-/// Those of them that a daemon.json sets.
+/// The values that one daemon.json has for [`OPTIONS`].
 pub(super) type Options = BTreeMap<&'static str, Value>;
 
-/// The options that the daemon.json of a host sets. A file that is missing sets none; `None` for a file that could not be read or
-/// parsed.
+/// A missing daemon.json sets no options. Returns `None` if the file could not be read or parsed.
 pub(super) fn options(host: &Host) -> Option<Options> {
     let file = &host.daemon_json.get().ok()?.value;
     let Some(file) = file else {
@@ -70,7 +69,8 @@ pub(super) type Difference<'a> = (&'static str, BTreeMap<String, Vec<&'a str>>);
 
 /// The options that differ between the nodes.
 pub(super) fn differences<'a>(nodes: &[(&'a str, &Options)]) -> Vec<Difference<'a>> {
-    let of_option = |option: &'static str| {
+    let mut differences = Vec::new();
+    for &option in OPTIONS {
         let mut values: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (name, options) in nodes {
             let value = options
@@ -78,11 +78,9 @@ pub(super) fn differences<'a>(nodes: &[(&'a str, &Options)]) -> Vec<Difference<'
                 .map_or_else(|| "not set".to_owned(), Value::to_string);
             values.entry(value).or_default().push(name);
         }
-        (option, values)
-    };
-    OPTIONS
-        .iter()
-        .map(|option| of_option(option))
-        .filter(|(_, values)| values.len() > 1)
-        .collect()
+        if values.len() > 1 {
+            differences.push((option, values));
+        }
+    }
+    differences
 }

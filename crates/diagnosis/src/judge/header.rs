@@ -1,4 +1,4 @@
-//! The head of a report: where, when and on what.
+//! The header of a report: the examined node, its engine, and how the other nodes answered.
 
 use super::particulars;
 use crate::matrix::{Path, State, rows};
@@ -9,16 +9,16 @@ use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
 use swarm_facts::swarm::LocalState;
 use swarm_facts::{GapReason, Host, NodeName, Snapshot, TaskState, Timestamp};
 
-/// Where, when and on what.
+/// The node that was examined, and when.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// The machine; of several that are judged together, the one that speaks for the swarm.
+    /// The examined host. Of several hosts, the one with the best view of the swarm.
     pub host: NodeName,
-    /// The machines that are judged together; none where it is one.
+    /// The hosts that were judged together. Empty for a single host.
     pub members: Vec<NodeName>,
-    /// The version of the engine, where it is known.
+    /// The engine version, if known.
     pub engine: Option<String>,
-    /// The API version the engine speaks at most.
+    /// The highest API version that the engine supports.
     pub api: Option<String>,
     /// `manager (leader)`, `manager`, `worker`, or the state of a node that is neither.
     pub role: String,
@@ -55,13 +55,13 @@ pub struct PeerAnswers {
     pub name: String,
     /// Its address.
     pub addr: String,
-    /// Each attempt with what came of it, such as (`2377/tcp`, `open`).
+    /// Each probe with its outcome, such as (`2377/tcp`, `open`).
     pub answers: Vec<(String, String)>,
     /// The paths to it, one for each layer.
     pub paths: Vec<Path>,
     /// Every attempt was answered, and no path is broken.
     pub all_open: bool,
-    /// How many packets it was asked with over the overlays, where it was.
+    /// How many echoes were sent to the node over the overlays, if any.
     pub echoes: Option<u32>,
 }
 
@@ -77,6 +77,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
             .is_some_and(|info| info.swarm.state == LocalState::Inactive)
     };
     let vantage = host.map(Host::vantage).unwrap_or_default();
+
     Header {
         host: manifest.host.clone(),
         members: Vec::new(),
@@ -85,7 +86,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
             .or(info.map(|info| &info.server_version))
             .cloned(),
         api: version.map(|version| version.api.clone()),
-        role: role(snapshot),
+        role: describe_role(snapshot),
         is_outside_swarm: info.is_some() && snapshot.hosts.iter().all(is_inactive),
         node_id: host.and_then(particulars::node_id),
         cluster_id: host.and_then(particulars::cluster_id),
@@ -123,13 +124,9 @@ fn other_task_nodes(snapshot: &Snapshot) -> usize {
         .len()
 }
 
-fn role(snapshot: &Snapshot) -> String {
+fn describe_role(snapshot: &Snapshot) -> String {
     let Some(host) = snapshot.hosts.first() else {
         return "unknown".into();
-    };
-    let certified = || {
-        let certificate = host.certificate.get().ok()?.value.clone()?;
-        Some(certificate.unit.trim_start_matches("swarm-").to_owned())
     };
     let info = match host.info.get() {
         Ok(info) => info,
@@ -137,35 +134,39 @@ fn role(snapshot: &Snapshot) -> String {
             // A copied log comes without state files, and may be that of a member.
             let is_copy = matches!(gap.why, GapReason::NotApplicable { .. });
             let stateless = !is_copy && host.swarm_state.get().is_ok_and(|state| state.is_none());
-            return certified().unwrap_or_else(|| {
-                if stateless {
-                    "not in a swarm"
-                } else {
-                    "unknown"
-                }
-                .into()
-            });
+            let fallback = if stateless {
+                "not in a swarm"
+            } else {
+                "unknown"
+            };
+            return role_in_certificate(host).unwrap_or_else(|| fallback.into());
         }
     };
-    let own = snapshot
+
+    let own_node = snapshot
         .nodes
         .get()
         .ok()
-        .and_then(|nodes| nodes.iter().find(|n| n.id == info.swarm.node_id));
+        .and_then(|nodes| nodes.iter().find(|node| node.id == info.swarm.node_id));
     match info.swarm.state.as_str() {
-        "active" if own.is_some_and(|n| n.is_leader()) => "manager (leader)".into(),
+        "active" if own_node.is_some_and(|node| node.is_leader()) => "manager (leader)".into(),
         "active" if info.swarm.control_available => "manager".into(),
         "active" => "worker".into(),
         "inactive" => "not in a swarm".into(),
-        other => match certified() {
+        other => match role_in_certificate(host) {
             Some(role) => format!("{role} ({other})"),
             None => other.to_owned(),
         },
     }
 }
 
+fn role_in_certificate(host: &Host) -> Option<String> {
+    let certificate = host.certificate.get().ok()?.value.as_ref()?;
+    Some(certificate.unit.trim_start_matches("swarm-").to_owned())
+}
+
 /// How many echoes a machine sent to each of the others over the overlays.
-fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
+fn count_echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
     let mut sent = BTreeMap::new();
     let overlays = host
         .overlays
@@ -174,7 +175,7 @@ fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
         .unwrap_or_default();
     let planes = overlays
         .iter()
-        .filter_map(|one| one.data_plane.as_ref().ok());
+        .filter_map(|overlay| overlay.data_plane.as_ref().ok());
     for peer in planes.flat_map(|plane| &plane.peers) {
         if let Some(packets) = peer.packets {
             *sent.entry(peer.node).or_default() += packets;
@@ -187,21 +188,21 @@ fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
 pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) -> Vec<PeerAnswers> {
     let mut peers = Vec::new();
     for host in &snapshot.hosts {
-        let echoes = echoes(host);
+        let echoes = count_echoes(host);
         for (probes, row) in rows(host, thresholds) {
             let Some(first) = probes.first() else {
                 continue;
             };
             let broken = row.paths.iter().any(|path| path.state == State::Refuted);
             peers.push(PeerAnswers {
-                name: name(host, &first.peer),
+                name: peer_name(host, &first.peer),
                 addr: row.addr,
-                answers: probes.iter().map(answer).collect(),
+                answers: probes.iter().map(describe_probe).collect(),
                 paths: row.paths,
                 all_open: !broken
                     && probes
                         .iter()
-                        .all(|probe| probe.outcome == Outcome::Open || muted(probe)),
+                        .all(|probe| probe.outcome == Outcome::Open || is_inconclusive(probe)),
                 echoes: echoes.get(&first.peer.addr).copied(),
             });
         }
@@ -210,7 +211,7 @@ pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) ->
 }
 
 /// The name of another node: its hostname, else what /etc/hosts calls its address, else its address.
-fn name(host: &Host, peer: &Peer) -> String {
+fn peer_name(host: &Host, peer: &Peer) -> String {
     if peer.name.is_some() {
         return peer.label();
     }
@@ -227,12 +228,12 @@ fn name(host: &Host, peer: &Peer) -> String {
 }
 
 /// Whether a probe says nothing about the peer: an echo that we may not send, or one for which this node had no resources.
-fn muted(probe: &Probe) -> bool {
+fn is_inconclusive(probe: &Probe) -> bool {
     probe.outcome.is_untested()
-        || probe.attempt == Attempt::Echo && matches!(probe.outcome, Outcome::NotSent { .. })
+        || (probe.attempt == Attempt::Echo && matches!(probe.outcome, Outcome::NotSent { .. }))
 }
 
-fn answer(probe: &Probe) -> (String, String) {
+fn describe_probe(probe: &Probe) -> (String, String) {
     let attempt = match probe.attempt {
         Attempt::Echo => "icmp".to_owned(),
         Attempt::Connect { protocol, port } => format!("{port}/{protocol}"),

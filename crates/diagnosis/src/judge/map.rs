@@ -19,31 +19,25 @@ pub struct Map {
     pub links: Vec<Link>,
 }
 
-/// A node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MapNode {
     /// Its name in findings: the hostname, else the address.
     pub label: String,
-    /// Its address, where it is known.
+    /// The node's address, if known.
     pub addr: Option<String>,
-    /// What it is.
     pub role: Role,
-    /// The state that the managers have it in, where they were asked.
+    /// The node's state in the managers' list, if that list was read.
     pub state: Option<String>,
-    /// Its availability, where it is not `active`.
+    /// The node's availability, unless it is `active`.
     pub availability: Option<String>,
-    /// Whether it was looked at from inside.
+    /// Whether the node itself was examined.
     pub looked_at: bool,
 }
 
-/// What a node is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// The manager that leads.
     Leader,
-    /// A manager.
     Manager,
-    /// A worker.
     Worker,
     /// Not measured.
     Unknown,
@@ -52,9 +46,9 @@ pub enum Role {
 /// The way from one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// Where it begins, in [`Map::spots`].
+    /// The index of the sender in [`Map::spots`].
     pub from: usize,
-    /// Where it ends.
+    /// The index of the receiver.
     pub to: usize,
     /// The layers that were looked at.
     pub paths: Vec<Path>,
@@ -63,7 +57,7 @@ pub struct Link {
 }
 
 impl Link {
-    /// What is known of it as a whole: one layer that does not work makes a link that does not.
+    /// The state of the whole link. One broken layer breaks the link.
     pub fn state(&self) -> State {
         let any = |state| self.paths.iter().any(|path| path.state == state);
         if any(State::Refuted) {
@@ -84,31 +78,32 @@ pub(super) struct PathsTo {
     echo_us: Option<u64>,
 }
 
-/// Up to how many nodes a path that works is described. Reports of larger swarms describe the broken ones only.
-const DESCRIBED: usize = 64;
+/// Reports of larger swarms describe only the broken paths.
+const MAX_FULLY_DESCRIBED_NODES: usize = 64;
 
-/// How many paths that work are observations of each node in a larger swarm, to bound the memory.
+/// In a larger swarm, each node records working paths to only this many peers, to bound the memory.
 const SAMPLED_PATHS: usize = 3;
 
-/// What the hosts show by themselves. It is taken while all facts of each are at hand.
+/// Measurements of single hosts, taken before most of their facts are dropped.
 #[derive(Default)]
 pub(super) struct OnHosts {
     pub(super) observed: Vec<Observation>,
     pub(super) links: Vec<Vital>,
 }
 
-/// Adds what a host shows to `measured`, and returns its paths to each node that it knows. `nodes` are judged together.
+/// Adds a host's measurements to `measured`, and returns its paths to each node that it knows.
 pub(super) fn observe_host(
     host: &Host,
     ctx: &CheckContext<'_>,
-    nodes: usize,
+    host_count: usize,
     measured: &mut OnHosts,
 ) -> Vec<PathsTo> {
     let OnHosts { observed, links } = measured;
-    links.extend(sampled_links(host, ctx, nodes));
+    links.extend(sampled_links(host, ctx, host_count));
     observed.extend(observe::host(host));
+
     let observer = Observer::on(host);
-    let mut all = Vec::new();
+    let mut to_peers = Vec::new();
     for (probes, Row { mut paths, .. }) in rows(host, ctx.thresholds) {
         let Some(peer) = probes.first().map(|probe| probe.peer.clone()) else {
             continue;
@@ -116,26 +111,28 @@ pub(super) fn observe_host(
         let name = ctx.name_of_peer(&peer);
         paths.retain(|path| matches!(path.state, State::Proven | State::Refuted));
         for path in &mut paths {
-            let is_routine = nodes > DESCRIBED && path.state == State::Proven;
-            if !is_routine || all.len() < SAMPLED_PATHS {
+            let is_routine = host_count > MAX_FULLY_DESCRIBED_NODES && path.state == State::Proven;
+            if !is_routine || to_peers.len() < SAMPLED_PATHS {
                 observed.extend(observer.probes(&name, path));
             }
             if is_routine {
-                (path.says, path.why) = (String::new(), String::new());
+                path.says = String::new();
+                path.why = String::new();
             }
         }
-        all.push(PathsTo {
+        to_peers.push(PathsTo {
             peer,
             paths,
-            echo_us: echo(probes),
+            echo_us: echo_time_us(probes),
         });
     }
-    all
+    to_peers
 }
 
-/// The nodes while they are gathered, and by what they are found again.
+/// Collects the nodes, and recognises a known node by its ID, its address or its name.
 #[derive(Default)]
-struct Gathering {
+struct MapBuilder {
+    /// Each node with its ID, which is empty if unknown.
     spots: Vec<(MapNode, String)>,
     by_id: BTreeMap<String, usize>,
     by_addr: BTreeMap<String, usize>,
@@ -145,16 +142,17 @@ struct Gathering {
 impl Map {
     /// The swarm in a snapshot, with the paths from each of its hosts.
     pub(super) fn of(snapshot: &Snapshot, paths: Vec<Vec<PathsTo>>) -> Self {
-        let mut gathering = Gathering::default();
+        let mut builder = MapBuilder::default();
         for node in snapshot.nodes.items() {
-            gathering.node(node);
+            builder.add_listed_node(node);
         }
         // Examined hosts first, because they know their own names; other nodes may only know their addresses.
         let hosts: Vec<usize> = snapshot
             .hosts
             .iter()
-            .map(|host| gathering.host(host))
+            .map(|host| builder.add_host(host))
             .collect();
+
         let mut links = Vec::new();
         for (from, paths) in hosts.into_iter().zip(paths) {
             for PathsTo {
@@ -165,23 +163,23 @@ impl Map {
             {
                 links.push(Link {
                     from,
-                    to: gathering.peer(&peer),
+                    to: builder.add_peer(&peer),
                     paths,
                     echo_us,
                 });
             }
         }
-        gathering.sorted(links)
+        builder.finish(links)
     }
 }
 
-fn echo(probes: &[Probe]) -> Option<u64> {
+fn echo_time_us(probes: &[Probe]) -> Option<u64> {
     let echo = |probe: &&Probe| probe.attempt == Attempt::Echo && probe.outcome == Outcome::Open;
     probes.iter().find(echo).map(|probe| probe.took_us)
 }
 
-impl Gathering {
-    fn node(&mut self, node: &Node) {
+impl MapBuilder {
+    fn add_listed_node(&mut self, node: &Node) {
         let addr = node
             .manager
             .as_ref()
@@ -206,8 +204,8 @@ impl Gathering {
         );
     }
 
-    /// The machine that was looked at.
-    fn host(&mut self, host: &Host) -> usize {
+    /// Adds an examined host unless it is known, and returns its index.
+    fn add_host(&mut self, host: &Host) -> usize {
         let info = host.info.get().ok();
         let id = info
             .map(|info| info.swarm.node_id.as_str().to_owned())
@@ -215,8 +213,9 @@ impl Gathering {
         let addr = info
             .and_then(|info| info.swarm.node_addr)
             .map(|addr| addr.to_string());
+
         let found = self.find(&id, addr.as_deref(), host.name.as_str());
-        let at = found.unwrap_or_else(|| {
+        let index = found.unwrap_or_else(|| {
             let role = match info {
                 Some(info) if info.swarm.control_available => Role::Manager,
                 Some(info) if info.swarm.state.as_str() == "active" => Role::Worker,
@@ -235,20 +234,22 @@ impl Gathering {
                 &id,
             )
         });
-        if let Some((map_node, _)) = self.spots.get_mut(at) {
+
+        if let Some((map_node, _)) = self.spots.get_mut(index) {
             map_node.looked_at = true;
         }
-        at
+        index
     }
 
-    /// A node that another knows of.
-    fn peer(&mut self, peer: &Peer) -> usize {
+    /// Adds a probed node unless it is known, and returns its index.
+    fn add_peer(&mut self, peer: &Peer) -> usize {
         let id = peer
             .node_id
             .as_ref()
             .map(|id| id.as_str())
             .unwrap_or_default();
-        let (addr, label) = (peer.addr.to_string(), peer.label());
+        let addr = peer.addr.to_string();
+        let label = peer.label();
         self.find(id, Some(&addr), &label).unwrap_or_else(|| {
             let role = if peer.manager_port.is_some() {
                 Role::Manager
@@ -277,57 +278,47 @@ impl Gathering {
     }
 
     fn add(&mut self, map_node: MapNode, id: &str) -> usize {
-        let at = self.spots.len();
+        let index = self.spots.len();
         if !id.is_empty() {
-            self.by_id.insert(id.to_owned(), at);
+            self.by_id.insert(id.to_owned(), index);
         }
         if let Some(addr) = &map_node.addr {
-            self.by_addr.insert(addr.clone(), at);
+            self.by_addr.insert(addr.clone(), index);
         }
-        self.by_label.insert(map_node.label.clone(), at);
+        self.by_label.insert(map_node.label.clone(), index);
         self.spots.push((map_node, id.to_owned()));
-        at
+        index
     }
 
-    /// The map in an order that does not hang on who was looked at first.
-    fn sorted(self, mut links: Vec<Link>) -> Map {
-        let mut spots: Vec<(usize, MapNode, String)> = self
-            .spots
-            .into_iter()
-            .enumerate()
-            .map(|(at, (map_node, id))| (at, map_node, id))
-            .collect();
-        let group = |role: Role| {
-            if role == Role::Leader {
-                Role::Manager
-            } else {
-                role
-            }
-        };
-        spots.sort_by(|(_, one, one_id), (_, other, other_id)| {
-            let key = |map_node: &MapNode| (group(map_node.role), natural(&map_node.label));
-            key(one).cmp(&key(other)).then_with(|| one_id.cmp(other_id))
+    /// Sorts the nodes, so that the map does not depend on which host was examined first.
+    fn finish(self, mut links: Vec<Link>) -> Map {
+        let mut nodes: Vec<_> = self.spots.into_iter().enumerate().collect();
+        nodes.sort_by_cached_key(|(_, (node, id))| {
+            let group = match node.role {
+                Role::Leader => Role::Manager,
+                role => role,
+            };
+            (group, natural_sort_key(&node.label), id.clone())
         });
-        let mut places = vec![0; spots.len()];
-        for (new, (old, ..)) in spots.iter().enumerate() {
-            if let Some(place) = places.get_mut(*old) {
-                *place = new;
-            }
+
+        let mut new_index = vec![0; nodes.len()];
+        let mut spots = Vec::new();
+        for (old_index, (node, _)) in nodes {
+            new_index[old_index] = spots.len();
+            spots.push(node);
         }
-        let place = |old: usize| places.get(old).copied().unwrap_or(old);
+
         for link in &mut links {
-            (link.from, link.to) = (place(link.from), place(link.to));
+            link.from = new_index[link.from];
+            link.to = new_index[link.to];
         }
         links.sort_by_key(|link| (link.from, link.to));
-        Map {
-            spots: spots.into_iter().map(|(_, map_node, _)| map_node).collect(),
-            links,
-        }
+        Map { spots, links }
     }
 }
 
 /// A name in parts, so that `node10` comes after `node9`.
-fn natural(label: &str) -> Vec<(u64, String)> {
+fn natural_sort_key(label: &str) -> Vec<(u64, String)> {
     let mut parts = Vec::new();
     for part in label.split_inclusive(|char: char| !char.is_ascii_digit()) {
         let end = part

@@ -6,11 +6,14 @@ mod conclude;
 mod config_drift;
 mod gather;
 mod header;
+mod host_notes;
 mod map;
+mod member;
 mod mounted_secrets;
 mod open_questions;
 mod outcome;
 mod particulars;
+mod profile;
 mod result;
 mod runner;
 mod scattered;
@@ -32,12 +35,13 @@ use swarm_model::{Check, CheckContext};
 
 pub use crate::policy::Extent;
 pub(crate) use conclude::LIMITS_OF_API;
-pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, MapNode, Role};
+pub use member::Member;
 pub use mounted_secrets::MountedSecrets;
 pub use open_questions::{NO_SWARM, NOT_SEEN};
 pub use outcome::Outcome;
+pub use profile::{Profile, names};
 pub use result::{Diagnosis, Ignored, NOT_EXAMINED, Status, Verdict};
 pub use service_map::{Branch, Mapped, ServiceMap};
 pub use sighting::{Requested, Sighting};
@@ -65,7 +69,9 @@ pub fn judge<'a>(
         .into_iter()
         .filter(|check| policy.selection.judges(check.meta()))
         .collect();
-    let (mut paths, mut measured) = (Vec::new(), OnHosts::default());
+
+    let mut paths = Vec::new();
+    let mut measured = OnHosts::default();
     for host in &snapshot.hosts {
         paths.push(map::observe_host(host, &ctx, 1, &mut measured));
     }
@@ -73,6 +79,7 @@ pub fn judge<'a>(
         peers: header::peers(snapshot, policy.thresholds),
         ..header::header(snapshot, manifest)
     };
+
     let results = run_all(&checks, &ctx);
     let diagnosis = conclude(
         results,
@@ -83,8 +90,9 @@ pub fn judge<'a>(
         manifest,
         policy,
     );
-    // The report does not wait while the index of thousands of tasks is freed.
+
+    // Freeing the index of thousands of tasks is slow, so leave that to another thread.
     let index = ctx.index;
-    drop(std::thread::Builder::new().spawn(move || drop(index)));
+    let _ = std::thread::Builder::new().spawn(move || drop(index));
     diagnosis
 }

@@ -36,44 +36,36 @@ impl MountedSecrets {
             .iter()
             .filter_map(swarm_facts::Host::own_id)
             .collect();
-        let is_unreadable = |task: &Task| match &task.state {
-            TaskState::Running => {
-                !is_root
-                    || task
-                        .node
-                        .as_ref()
-                        .is_none_or(|node| !examined.contains(node))
-            }
-            state => matches!(state, TaskState::Failed | TaskState::Complete),
+        let is_in_reach = |task: &Task| {
+            is_root
+                && task
+                    .node
+                    .as_ref()
+                    .is_some_and(|node| examined.contains(node))
         };
-        let mounted = |service: &Service| {
-            // After a rollback, the output is that of tasks with the other specification.
-            let is_secret = |change: &Changed| matches!(change, Changed::File(path) if path.starts_with("/run/secrets/"));
-            if service.secrets.is_empty()
-                && service.secret_files.is_empty()
-                && !service.changed.iter().any(is_secret)
-            {
-                return Mounted::Nothing;
-            }
-            if ctx.tasks_of(service).any(is_unreadable) {
+        let is_unreadable = |task: &Task| match &task.state {
+            TaskState::Running => !is_in_reach(task),
+            TaskState::Failed | TaskState::Complete => true,
+            _ => false,
+        };
+
+        let mut by_service = BTreeMap::new();
+        for service in ctx.snapshot.services.items() {
+            let mounted = if !has_secrets(service) {
+                Mounted::Nothing
+            } else if ctx.tasks_of(service).any(is_unreadable) {
                 Mounted::Unreadable
             } else {
                 Mounted::Readable
-            }
-        };
-        Self(
-            ctx.snapshot
-                .services
-                .items()
-                .iter()
-                .map(|service| (service.name.clone(), mounted(service)))
-                .collect::<BTreeMap<_, _>>(),
-        )
+            };
+            by_service.insert(service.name.clone(), mounted);
+        }
+        Self(by_service)
     }
 
     /// Whether the texts of a finding may quote a program that has secrets, or whose mounts are not known.
     ///
-    /// It does not rely on the secrets having been read, so it is fit for text that leaves the host unseen.
+    /// This does not assume that the secrets were read and removed, so it suits text that leaves the host without review.
     pub fn may_be_quoted_in(&self, finding: &Finding) -> bool {
         let check = swarm_checks::built_in().find(|check| check.meta.id == finding.check);
         let reads_output = check.is_none_or(|check| {
@@ -85,7 +77,7 @@ impl MountedSecrets {
         });
         (reads_output || has_output(finding))
             && self
-                .involved(finding)
+                .involved_services(finding)
                 .any(|name| self.0.get(name) != Some(&Mounted::Nothing))
     }
 
@@ -97,11 +89,11 @@ impl MountedSecrets {
         self.warning(
             findings
                 .filter(|finding| has_output(finding))
-                .flat_map(|finding| self.involved(finding)),
+                .flat_map(|finding| self.involved_services(finding)),
         )
     }
 
-    /// The same for the output of these services.
+    /// A warning for the reader, if the output of these services could not be cleaned.
     pub(crate) fn warning<'a>(
         &self,
         services: impl IntoIterator<Item = &'a str>,
@@ -115,7 +107,7 @@ impl MountedSecrets {
     }
 
     /// The services that a finding is about, and those that its summary names.
-    fn involved<'a>(&'a self, finding: &'a Finding) -> impl Iterator<Item = &'a str> {
+    fn involved_services<'a>(&'a self, finding: &'a Finding) -> impl Iterator<Item = &'a str> {
         let subjects = finding
             .places()
             .chain(&finding.needs)
@@ -128,6 +120,15 @@ impl MountedSecrets {
             .split(|char: char| !char.is_alphanumeric() && !"-_".contains(char));
         subjects.chain(words.filter(|word| self.0.contains_key(*word)))
     }
+}
+
+/// After a rollback, the output is from tasks with the previous spec, so that spec's secrets count too.
+fn has_secrets(service: &Service) -> bool {
+    let had_secret = service
+        .changed
+        .iter()
+        .any(|change| matches!(change, Changed::File(path) if path.starts_with("/run/secrets/")));
+    had_secret || !service.secrets.is_empty() || !service.secret_files.is_empty()
 }
 
 fn has_output(finding: &Finding) -> bool {

@@ -1,4 +1,4 @@
-//! What a run was asked and could not see, although none of its checks is incomplete.
+//! Detects a run that could not see what the user asked about, although none of its checks is incomplete.
 
 use super::{Diagnosis, Outcome, Status, Verdict};
 use crate::policy::Selection;
@@ -55,15 +55,17 @@ pub(super) fn note_open_questions(
 
 /// The engine cannot answer for a swarm, and the user's options say that it has to.
 fn wrong_engine(diagnosis: &Diagnosis, selection: &Selection, snapshot: &Snapshot) -> Option<Gap> {
-    let (coverage, name) = (selection.coverage(), &diagnosis.header.host);
+    let coverage = selection.coverage();
+    let name = &diagnosis.header.host;
     let host = snapshot.hosts.first()?;
     let wants_manager =
-        coverage.api_only || coverage.require_swarm && diagnosis.header.vantage == Vantage::Api;
+        coverage.api_only || (coverage.require_swarm && diagnosis.header.vantage == Vantage::Api);
 
-    let what = if diagnosis.header.is_outside_swarm {
-        coverage.require_swarm.then(|| {
-            format!("{name} is in no swarm; run this on a node, or name a manager with -H")
-        })?
+    let reason = if diagnosis.header.is_outside_swarm {
+        if !coverage.require_swarm {
+            return None;
+        }
+        format!("{name} is in no swarm; run this on a node, or name a manager with -H")
     } else if wants_manager && is_worker(snapshot) {
         format!("{name} is a worker, whose API lists no nodes or services; name a manager with -H")
     } else if coverage.require_swarm && host.own_id().is_none() && host.info.peek().is_none() {
@@ -73,7 +75,7 @@ fn wrong_engine(diagnosis: &Diagnosis, selection: &Selection, snapshot: &Snapsho
     } else {
         return None;
     };
-    Some(open_question(FactGroup::Info, what))
+    Some(open_question(FactGroup::Info, reason))
 }
 
 /// A topic depends on a kind of fact that does not exist from this vantage.
@@ -82,7 +84,7 @@ fn missing_fact(diagnosis: &Diagnosis, selection: &Selection, manifest: &Manifes
         let Some(entry) = manifest.entries.iter().find(|entry| entry.need == *need) else {
             continue;
         };
-        // On a node, a container that has just stopped leaves such an entry too.
+        // On a node, a container that has just stopped also makes a fact "not applicable", so only the node list counts there.
         let is_on_node = !matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy);
         if is_on_node && *need != FactGroup::Nodes {
             continue;
@@ -92,10 +94,8 @@ fn missing_fact(diagnosis: &Diagnosis, selection: &Selection, manifest: &Manifes
             why: GapReason::NotApplicable { reason },
         } = &entry.status
         {
-            let (words, place) = (
-                selection.words().join(", "),
-                if is_on_node { "a manager" } else { "a node" },
-            );
+            let words = selection.words().join(", ");
+            let place = if is_on_node { "a manager" } else { "a node" };
             return Some(open_question(
                 *need,
                 format!(
@@ -114,16 +114,16 @@ fn failed_probe(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
             .iter()
             .any(|topic| topic.is_doubted_by(vital))
     })?;
-    let what = format!(
+    let reason = format!(
         "{} ({}), and no check confirms a cause; {}",
         doubt.part.failure(),
         doubt.evidence,
         diagnosis.hint_for_other_nodes()
     );
-    Some(open_question(FactGroup::Probes, what))
+    Some(open_question(FactGroup::Probes, reason))
 }
 
-/// A port between the nodes was not seen to work on any link, as before gossip has brought an endpoint to probe.
+/// A port between the nodes was not tried on any link. That happens until gossip has announced an endpoint to probe.
 fn untried_links(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
     if diagnosis.open().next().is_some() {
         return None;
@@ -137,11 +137,11 @@ fn untried_links(diagnosis: &Diagnosis, selection: &Selection) -> Option<Gap> {
         if links.clone().all(|link| link.health == Health::NotTried)
             && let Some(link) = links.next()
         {
-            let what = format!(
+            let reason = format!(
                 "{} was not tried ({}); after a restart, add --wait 2m",
                 link.part, link.evidence
             );
-            return Some(open_question(FactGroup::Probes, what));
+            return Some(open_question(FactGroup::Probes, reason));
         }
     }
     None
@@ -159,8 +159,8 @@ fn nothing_checked(diagnosis: &Diagnosis, snapshot: &Snapshot) -> Option<Gap> {
         .flat_map(|verdict| &verdict.unknown)
         .next()
     else {
-        let what = "none of the selected checks has facts in this run; those of stacks and joins need `preflight`";
-        return Some(open_question(FactGroup::Info, what.to_owned()));
+        let reason = "none of the selected checks has facts in this run; those of stacks and joins need `preflight`";
+        return Some(open_question(FactGroup::Info, reason.to_owned()));
     };
 
     is_out_of_sight(gap, diagnosis, snapshot).then(|| {
@@ -195,20 +195,20 @@ fn unchecked_word(
         if let Some((_, gap)) = named.find_map(|verdict| verdict.unknown.first())
             && is_out_of_sight(gap, diagnosis, snapshot)
         {
-            let what = format!(
+            let reason = format!(
                 "{word} cannot run here ({}); run this as root on a manager",
                 gap.why
             );
-            return Some(open_question(gap.source.need, what));
+            return Some(open_question(gap.source.need, reason));
         }
     }
     None
 }
 
-/// Whether a check was skipped because of the vantage. On a node, any other has looked, and found nothing to judge.
+/// Whether a check was skipped because of where the doctor runs, and not because there was nothing to judge.
 fn is_out_of_sight(gap: &Gap, diagnosis: &Diagnosis, snapshot: &Snapshot) -> bool {
     matches!(diagnosis.header.vantage, Vantage::Api | Vantage::Copy)
-        || super::swarm::of_cluster(gap.source.need) && is_worker(snapshot)
+        || (super::swarm::is_cluster_wide(gap.source.need) && is_worker(snapshot))
 }
 
 fn open_question(need: FactGroup, what: String) -> Gap {

@@ -50,16 +50,6 @@ impl Diagnosis {
         // A preflight that has a next step expects a host outside the swarm.
         let is_outside =
             self.header.is_outside_swarm && self.next.is_empty() && self.open_steps.is_empty();
-        let has_seen_all_work = self.extent == Extent::Whole
-            && matches!(
-                self.header.vantage,
-                Vantage::Node | Vantage::Ssh | Vantage::Container
-            )
-            && self.count(Status::Healthy) > 0
-            && self
-                .vitals
-                .iter()
-                .all(|vital| vital.health != Health::Broken);
 
         if worst == Some(Severity::Error) {
             Outcome::Unhealthy
@@ -71,11 +61,26 @@ impl Diagnosis {
             Outcome::OutsideSwarm
         } else if has_remarks {
             Outcome::NoErrors
-        } else if has_seen_all_work {
+        } else if self.has_seen_everything_work() {
             Outcome::Healthy
         } else {
             Outcome::NoFaultFound
         }
+    }
+
+    fn has_seen_everything_work(&self) -> bool {
+        let sees_host = matches!(
+            self.header.vantage,
+            Vantage::Node | Vantage::Ssh | Vantage::Container
+        );
+        let has_broken_vital = self
+            .vitals
+            .iter()
+            .any(|vital| vital.health == Health::Broken);
+        self.extent == Extent::Whole
+            && sees_host
+            && self.count(Status::Healthy) > 0
+            && !has_broken_vital
     }
 
     /// The exit code for this diagnosis.

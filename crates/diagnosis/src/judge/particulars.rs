@@ -1,10 +1,10 @@
-//! Who a node is. Its engine knows best; the files of the swarm answer for an engine that is down.
+//! A node's identity. The engine is asked first, and the swarm's files answer if the engine is down.
 
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::swarm::saved_ip;
 
-/// The engine sends an empty text for what it does not know.
+/// The engine sends an empty string for an unknown value.
 pub(super) fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }

@@ -21,7 +21,7 @@ pub struct Diagnosis {
     pub extent: super::Extent,
     /// The swarm, as far as it is known.
     pub map: Map,
-    /// Its services, where a manager lists them.
+    /// The services, if a manager listed them.
     pub services: Option<ServiceMap>,
     /// The services whose tasks are all so new that they may still crash. Commands that wait also wait for these.
     pub just_started: Vec<String>,
@@ -46,13 +46,13 @@ pub struct Diagnosis {
     pub requested: Vec<Requested>,
     /// How long each kind of artifact took to collect.
     pub collected: BTreeMap<FactGroup, Duration>,
-    /// What to do next, where a preflight found nothing in the way.
+    /// What to do next, if a preflight found no obstacle.
     pub next: Vec<Step>,
     /// What a fix has left to a person, although its check may pass already.
     pub open_steps: Vec<Step>,
-    /// The one of its notes that says which checks were selected.
+    /// The note that says which checks were selected.
     pub selection: Option<String>,
-    /// What happened in the last day, where `run` has the logs of all examined nodes at once.
+    /// What happened in the last day, if `run` has the logs of all examined nodes at once.
     pub timeline: Option<crate::timeline::Timeline>,
 }
 
@@ -68,30 +68,30 @@ pub struct Ignored {
 /// The result of one check.
 #[derive(Clone, Debug)]
 pub struct Verdict {
-    /// Its id.
+    /// The check's id.
     pub check: Str,
-    /// Its title: the problem that it detects.
+    /// The problem that the check detects.
     pub title: Str,
-    /// What holds where it passed; empty where the check has no words for it.
+    /// The sentence for a pass. Empty if the check has none.
     pub healthy: Str,
-    /// Its status.
+    /// How the check ended.
     pub status: Status,
-    /// What it could not judge, and why.
+    /// The subjects that the check could not judge, and why.
     pub unknown: Vec<(Subject, Gap)>,
-    /// How long it took.
+    /// How long the check ran.
     pub took: Duration,
 }
 
 /// How a check ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
-    /// It looked, and all is well.
+    /// The check passed.
     Healthy,
     /// The question does not arise here, or was not asked.
     Skipped,
-    /// It could not look at everything it had to.
+    /// The check could not see everything that it needs.
     Unknown,
-    /// What it found is ignored.
+    /// All findings of the check are ignored.
     Ignored,
     /// Its worst finding is worth knowing.
     Info,
@@ -102,7 +102,7 @@ pub enum Status {
 }
 
 impl Status {
-    /// The word for it, in lower case.
+    /// The status as a lower-case word.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",
@@ -174,15 +174,18 @@ impl Diagnosis {
     /// Why it is too early for a verdict on this subject, if it is.
     pub(crate) fn start_of(&self, subject: &Subject) -> Option<&Gap> {
         let mut open = self.verdicts.iter().flat_map(Verdict::open);
-        open.find(|(own, gap)| own == subject && matches!(gap.why, GapReason::Starting { .. }))
-            .map(|(_, gap)| gap)
+        open.find(|(gap_subject, gap)| {
+            gap_subject == subject && matches!(gap.why, GapReason::Starting { .. })
+        })
+        .map(|(_, gap)| gap)
     }
 
     /// Why it is too early for a verdict on the nodes or on their links, if it is.
     pub(crate) fn start_of_swarm(&self) -> Option<&Gap> {
         let mut open = self.verdicts.iter().flat_map(Verdict::open);
-        let found = open.find(|(own, gap)| {
-            !matches!(own, Subject::Service(_)) && matches!(gap.why, GapReason::Starting { .. })
+        let found = open.find(|(gap_subject, gap)| {
+            !matches!(gap_subject, Subject::Service(_))
+                && matches!(gap.why, GapReason::Starting { .. })
         });
         found.map(|(_, gap)| gap)
     }
@@ -200,7 +203,7 @@ impl Diagnosis {
         of_workloads.filter(move |vital| is_asked && vital.is_awaited())
     }
 
-    /// Makes the run incomplete for what a gate has waited for in vain.
+    /// Makes the run incomplete, because a gate has timed out on the [awaited](Self::awaited) vitals.
     pub fn give_up_waiting(&mut self) {
         let gaps: Vec<(Subject, Gap)> = self
             .awaited()

@@ -57,11 +57,10 @@ pub(super) fn run_check<'c>(
     earlier: &[Finding],
 ) -> Findings<'c> {
     let mut out = Findings::new(check.meta());
-    if catch_unwind(AssertUnwindSafe(|| {
+    let result = catch_unwind(AssertUnwindSafe(|| {
         check.judge_after(ctx, earlier, &mut out)
-    }))
-    .is_err()
-    {
+    }));
+    if result.is_err() {
         out = Findings::new(check.meta());
         out.inconclusive(Subject::Cluster, gap_after_panic(check));
     }

@@ -1,38 +1,34 @@
-//! Whether a few causes explain the broken paths between the nodes.
+//! Notes when the broken paths between nodes have many causes, so that no single node or rule is the place to begin.
 
 use super::Cause;
 use swarm_model::Finding;
 
 /// The most causes that count as few.
-const FEW: usize = 3;
+const FEW_CAUSES: usize = 3;
 /// The share of the broken paths that they have to explain, in percent.
-const EXPLAINED: usize = 90;
+const MIN_EXPLAINED_PERCENT: usize = 90;
 
-/// A note where they do not: then no single node or rule is the place to begin.
-pub(super) fn scattered(causes: &[Cause]) -> Option<String> {
-    let of_cause = |cause: &Cause| {
-        std::iter::once(&cause.finding)
-            .chain(&cause.consequences)
-            .map(paths)
-            .sum()
-    };
-    note(causes.iter().map(of_cause).collect())
+pub(super) fn note_scattered_causes(causes: &[Cause]) -> Option<String> {
+    let paths_by_cause = causes
+        .iter()
+        .map(|cause| cause.findings().map(count_paths).sum());
+    note(paths_by_cause.collect())
 }
 
 /// The number of paths that a finding names.
-fn paths(finding: &Finding) -> usize {
+fn count_paths(finding: &Finding) -> usize {
     finding.ends().map_or(0, |(_, peers)| peers.len())
 }
 
 fn note(mut paths_by_cause: Vec<usize>) -> Option<String> {
     paths_by_cause.sort();
-    let all: usize = paths_by_cause.iter().sum();
-    let explained: usize = paths_by_cause.iter().rev().take(FEW).sum();
+    let total: usize = paths_by_cause.iter().sum();
+    let explained: usize = paths_by_cause.iter().rev().take(FEW_CAUSES).sum();
     let percent = (100 * explained)
-        .checked_div(all)
-        .filter(|percent| *percent < EXPLAINED)?;
+        .checked_div(total)
+        .filter(|percent| *percent < MIN_EXPLAINED_PERCENT)?;
     Some(format!(
-        "no {FEW} causes explain more than {percent} % of the broken paths: look at what the nodes share, such as a switch \
+        "no {FEW_CAUSES} causes explain more than {percent} % of the broken paths: look at what the nodes share, such as a switch \
          or a security group; `swarm-doctor matrix --all-nodes` shows each path"
     ))
 }

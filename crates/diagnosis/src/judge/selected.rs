@@ -22,31 +22,31 @@ pub(super) fn keep_selected(
     let is_asked =
         |finding: &Finding| selection.asks_all_of(&finding.check) || is_in_topic(finding);
 
-    let mut outage = None;
+    let mut omitted_outage = None;
     causes.retain_mut(|cause| {
-        // The trouble of a topic is as bad as the worst thing that follows from it.
+        // A topic's problem is as severe as its worst consequence, so keep all consequences.
         if cause.findings().any(is_in_topic) {
             return true;
         }
 
         let is_kept = cause.findings().any(is_asked);
         if !is_kept && cause.severity() == Severity::Error {
-            outage.get_or_insert_with(|| cause.finding.summary.clone());
+            omitted_outage.get_or_insert_with(|| cause.finding.summary.clone());
         }
         cause.consequences.retain(is_asked);
         is_kept
     });
 
-    let fails = causes
+    let has_error = causes
         .iter()
         .any(|cause| cause.severity() == Severity::Error);
-    if fails || selection.words().is_empty() {
+    if has_error || selection.words().is_empty() {
         return None;
     }
 
     let broken = vitals.iter().find(|vital| vital.state() == State::Broken);
-    let outage = outage.or_else(|| Some(broken?.part.failure()))?;
+    let omitted_outage = omitted_outage.or_else(|| Some(broken?.part.failure()))?;
     Some(format!(
-        "outside this selection, {outage}; a plain `run` shows more"
+        "outside this selection, {omitted_outage}; a plain `run` shows more"
     ))
 }

@@ -33,14 +33,14 @@ pub struct Mapped {
     pub wanted: usize,
     /// Its published ports.
     pub ports: Vec<u16>,
-    /// The first error about it.
+    /// The summary of the first error about the service.
     pub error: Option<String>,
     /// The services that it connects to, by their position, with the state of the connection.
     pub calls: BTreeMap<usize, State>,
 }
 
 impl Mapped {
-    /// Broken with an error; unknown while tasks are missing without one.
+    /// A service with an error is broken. One that only lacks tasks is unknown.
     pub fn state(&self) -> State {
         match self.error {
             Some(_) => State::Broken,
@@ -56,7 +56,7 @@ pub struct Branch<'a> {
     pub service: &'a Mapped,
     /// The state of the connection to it; `None` at a root.
     pub hop: Option<State>,
-    /// What it connects to; empty where that was shown before.
+    /// The services that this one connects to. Empty if they appear earlier in the trees.
     pub below: Vec<Self>,
 }
 
@@ -76,8 +76,11 @@ impl ServiceMap {
         vitals: &Vitals,
         found: &[&Finding],
     ) -> Option<Self> {
-        ctx.snapshot.tasks.peek().and(ctx.snapshot.nodes.peek())?;
+        ctx.snapshot.tasks.peek()?;
+        ctx.snapshot.nodes.peek()?;
         let listed = ctx.snapshot.services.peek()?;
+
+        // Later entries overwrite earlier ones, so go backwards to keep each subject's first error.
         let errors = found
             .iter()
             .rev()
@@ -85,11 +88,12 @@ impl ServiceMap {
         let errors: BTreeMap<&Subject, &String> = errors
             .map(|finding| (&finding.subject, &finding.summary))
             .collect();
+
         let mut services = Vec::new();
         for service in listed {
             let state = ctx.state_of(service);
             let calls = if listed.len() <= MAX_CONNECTED {
-                calls(&service.name, vitals, listed)
+                connections_from(&service.name, vitals, listed)
             } else {
                 BTreeMap::new()
             };
@@ -108,15 +112,9 @@ impl ServiceMap {
                 calls,
             });
         }
-        let clients = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .flat_map(|host| host.clients.items());
-        let plain = clients.filter(|client| client.service.is_empty() && client.routing.is_some());
-        let names: BTreeSet<&str> = plain.map(|client| client.label()).collect();
+
         let mut proxies = Vec::new();
-        for proxy in names
+        for proxy in plain_proxy_names(ctx)
             .into_iter()
             .filter_map(|name| ClientService::called(name, ctx))
         {
@@ -130,9 +128,10 @@ impl ServiceMap {
                     .map(|(published, _)| published)
                     .collect(),
                 error: errors.get(&Subject::workload(proxy.name)).copied().cloned(),
-                calls: calls(proxy.name, vitals, listed),
+                calls: connections_from(proxy.name, vitals, listed),
             });
         }
+
         let networks = ctx
             .snapshot
             .hosts
@@ -157,15 +156,18 @@ impl ServiceMap {
             .flat_map(|service| service.calls.keys().copied())
             .collect();
         let mut roots: Vec<usize> = (0..self.services.len()).collect();
-        roots.sort_by_cached_key(|at| {
-            let service = &self.services[*at];
+        // Prefer as roots the services that publish a port, that nothing calls, and that call others.
+        roots.sort_by_cached_key(|index| {
+            let service = &self.services[*index];
             (
                 service.ports.is_empty(),
-                called.contains(at),
+                called.contains(index),
                 service.calls.is_empty(),
             )
         });
-        let (mut shown, mut trees) = (BTreeSet::new(), Vec::new());
+
+        let mut shown = BTreeSet::new();
+        let mut trees = Vec::new();
         for proxy in &self.proxies {
             let below = proxy
                 .calls
@@ -186,8 +188,9 @@ impl ServiceMap {
         trees
     }
 
-    fn branch(&self, at: usize, hop: Option<State>, shown: &mut BTreeSet<usize>) -> Branch<'_> {
-        let (service, is_new) = (&self.services[at], shown.insert(at));
+    fn branch(&self, index: usize, hop: Option<State>, shown: &mut BTreeSet<usize>) -> Branch<'_> {
+        let service = &self.services[index];
+        let is_new = shown.insert(index);
         if !is_new {
             return Branch {
                 service,
@@ -207,19 +210,30 @@ impl ServiceMap {
     }
 }
 
+/// The names of the proxies that run as plain containers, outside any service.
+fn plain_proxy_names<'a>(ctx: &CheckContext<'a>) -> BTreeSet<&'a str> {
+    ctx.snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.clients.items())
+        .filter(|client| client.service.is_empty() && client.routing.is_some())
+        .map(|client| client.label())
+        .collect()
+}
+
 /// The services that a workload connects to, by their position, with the state of each connection.
-fn calls(client: &str, vitals: &Vitals, listed: &[Service]) -> BTreeMap<usize, State> {
+fn connections_from(client: &str, vitals: &Vitals, listed: &[Service]) -> BTreeMap<usize, State> {
     let mut calls = BTreeMap::new();
     for (vital, to) in vitals
         .connections()
         .filter(|(_, to)| to.client == client && to.server != client)
     {
-        let Some(at) = listed.iter().position(|service| service.name == to.server) else {
+        let Some(index) = listed.iter().position(|service| service.name == to.server) else {
             continue;
         };
         let state = vital.state();
         // Several settings may name one server, and only some of them have a port to probe.
-        let known = calls.entry(at).or_insert(state);
+        let known = calls.entry(index).or_insert(state);
         if state == State::Broken || *known == State::Unknown {
             *known = state;
         }

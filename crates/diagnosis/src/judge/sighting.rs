@@ -1,6 +1,6 @@
-//! Whether a finding that a later run lacks is gone, or only out of sight.
+//! Decides whether a finding that is missing from a later run is resolved, or was only not visible to that run.
 
-use super::swarm::of_cluster;
+use super::swarm::is_cluster_wide;
 use super::{Diagnosis, NOT_EXAMINED};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -20,69 +20,75 @@ pub struct Requested {
 
 impl Requested {
     pub(super) fn all(ctx: &CheckContext<'_>) -> Vec<Self> {
-        let mut all = Vec::new();
+        let mut requested = Vec::new();
         for request in visits(ctx).iter().map(|visit| visit.sent.request) {
             // A rate limit says nothing about the site behind it.
             let is_answered = matches!(
                 request.front.reply,
                 Reply::Status(..429) | Reply::Unfinished(_)
             );
-            all.push(Self {
+            requested.push(Self {
                 digest: request.digest.clone(),
                 is_answered,
             });
         }
+
         let missed = unsent(ctx)
             .into_iter()
             .filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }));
-        all.extend(missed.map(|(url, _)| Self {
+        requested.extend(missed.map(|(url, _)| Self {
             digest: url.digest.clone(),
             is_answered: false,
         }));
-        all
+        requested
     }
 }
 
-/// What it took to see a finding. The state of notifications stores it.
+/// What a run needed in order to see a finding. It is stored with the state of notifications.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Sighting {
     check: String,
     subject: String,
-    /// The nodes whose own facts may have shown it.
+    /// The nodes whose own facts may have shown the finding.
     witnesses: BTreeSet<NodeName>,
-    /// Whether it rests on the lists of a manager.
+    /// Whether the finding rests on a manager's lists.
     needs_manager: bool,
-    /// Digests of the gaps that its check had at the time. They did not hide it.
+    /// Digests of the gaps that the check had at the time, which therefore do not hide the finding.
     harmless_gaps: BTreeSet<String>,
-    /// Digests of the URLs whose failure showed it.
+    /// Digests of the URLs whose failure showed the finding.
     urls: BTreeSet<String>,
 }
 
 impl Sighting {
-    /// That of a finding in this diagnosis.
+    /// Records how this diagnosis saw the finding.
     pub fn of(finding: &Finding, diagnosis: &Diagnosis) -> Self {
         let witnesses = match &finding.vantage {
             Some(node) => BTreeSet::from([node.clone()]),
-            None if sources(finding).all(of_cluster) => BTreeSet::new(),
-            None => examined(diagnosis).iter().cloned().collect::<BTreeSet<_>>(),
+            None if sources(finding).all(is_cluster_wide) => BTreeSet::new(),
+            None => examined_nodes(diagnosis)
+                .iter()
+                .cloned()
+                .collect::<BTreeSet<_>>(),
         };
         Self {
             check: finding.check.to_string(),
             subject: finding.subject.to_string(),
             witnesses,
-            needs_manager: sources(finding).any(of_cluster),
-            harmless_gaps: gaps(diagnosis, &finding.check).map(digest).collect(),
+            needs_manager: sources(finding).any(is_cluster_wide),
+            harmless_gaps: gaps_of_check(diagnosis, &finding.check)
+                .map(digest)
+                .collect(),
             urls: finding.urls.iter().cloned().collect(),
         }
     }
 
-    /// That of a problem of which only the check and the subject are known. The subject may be a node.
+    /// For a problem of which only the check and the subject are known. The subject may be a node, so it counts as a witness.
     pub fn named(check: &str, subject: &str) -> Self {
-        let witnesses = (check != NOT_EXAMINED)
-            .then(|| subject.into())
-            .into_iter()
-            .collect::<BTreeSet<_>>();
+        let mut witnesses = BTreeSet::new();
+        if check != NOT_EXAMINED {
+            witnesses.insert(subject.into());
+        }
         Self {
             check: check.to_owned(),
             subject: subject.to_owned(),
@@ -100,6 +106,7 @@ impl Sighting {
         {
             return false;
         }
+
         if !self.urls.is_empty() || self.check == swarm_checks::service::REQUEST_FAILED.id {
             let is_own = |requested: &&Requested| {
                 self.urls.is_empty() || self.urls.contains(&requested.digest)
@@ -110,24 +117,26 @@ impl Sighting {
                 .filter(is_own)
                 .all(|requested| requested.is_answered);
         }
-        !gaps(later, &self.check).any(|unknown| self.is_hidden_by(unknown))
+
+        !gaps_of_check(later, &self.check).any(|unknown| self.is_hidden_by(unknown))
     }
 
     fn is_hidden_by(&self, unknown: &(Subject, Gap)) -> bool {
         let (subject, gap) = unknown;
         // A manager that was demoted skips the checks of the swarm.
         let lacks_manager =
-            self.needs_manager && of_cluster(gap.source.need) && *subject == Subject::Cluster;
+            self.needs_manager && is_cluster_wide(gap.source.need) && *subject == Subject::Cluster;
         if !gap.why.is_inconclusive() && !lacks_manager {
             return false;
         }
+
         let is_related = match subject {
             Subject::Cluster => true,
             Subject::Node(node) | Subject::Link { from: node, .. } => self.witnesses.contains(node),
             Subject::Service(_) | Subject::Network(_) => false,
         };
         subject.to_string() == self.subject
-            || is_related && !self.harmless_gaps.contains(&digest(unknown))
+            || (is_related && !self.harmless_gaps.contains(&digest(unknown)))
     }
 }
 
@@ -141,7 +150,7 @@ pub(super) fn sources(finding: &Finding) -> impl Iterator<Item = FactGroup> {
     })
 }
 
-fn examined(diagnosis: &Diagnosis) -> &[NodeName] {
+fn examined_nodes(diagnosis: &Diagnosis) -> &[NodeName] {
     let header = &diagnosis.header;
     if header.members.is_empty() {
         std::slice::from_ref(&header.host)
@@ -157,10 +166,14 @@ fn is_out_of_sight(node: &NodeName, diagnosis: &Diagnosis) -> bool {
         .spots
         .iter()
         .any(|map_node| map_node.label == node.as_str());
-    !examined(diagnosis).contains(node) && (is_member || diagnosis.not_examined().next().is_some())
+    !examined_nodes(diagnosis).contains(node)
+        && (is_member || diagnosis.not_examined().next().is_some())
 }
 
-fn gaps<'a>(diagnosis: &'a Diagnosis, check: &'a str) -> impl Iterator<Item = &'a (Subject, Gap)> {
+fn gaps_of_check<'a>(
+    diagnosis: &'a Diagnosis,
+    check: &'a str,
+) -> impl Iterator<Item = &'a (Subject, Gap)> {
     diagnosis
         .verdicts
         .iter()

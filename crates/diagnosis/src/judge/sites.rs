@@ -14,6 +14,7 @@ pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
     if !is_asked && visits.iter().all(|visit| !visit.sent.request.is_discovered) {
         return Vec::new();
     }
+
     let mut by_remark: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (site, _) in unsent(ctx) {
         if let GapReason::NotAsked { reason } = &site.why {
@@ -41,6 +42,7 @@ pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
         };
         by_remark.entry(remark).or_default().push(visit.host());
     }
+
     let mut notes = vec![format!("{} requested", count(visits.len(), "site"))];
     for (remark, sites) in by_remark {
         let more = if sites.len() > MAX_LISTED {

@@ -6,11 +6,12 @@
 //! not limit how many nodes there are.
 
 use super::conclude::conclude;
-use super::gather::{Gathered, Member, Profile};
+use super::gather::Gathered;
 use super::map::{OnHosts, PathsTo, observe_host};
 use super::runner::run_check;
-use super::scattered::scattered;
+use super::scattered::note_scattered_causes;
 use super::{Diagnosis, Header, Map, header};
+use super::{Member, Profile};
 use crate::policy::Policy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -37,7 +38,7 @@ const ALWAYS_KEPT: [FactGroup; 8] = [
     FactGroup::EngineProcess,
 ];
 
-/// The place of what the checks of the swarm found: after all hosts.
+/// Findings are ordered by the index ("place") of their host. Those of swarm-wide checks come last.
 const OF_SWARM: usize = usize::MAX;
 
 /// Runs the checks over several hosts, and returns their common snapshot as well; `None` without any host.
@@ -57,7 +58,7 @@ pub fn judge_swarm<'a>(
     }
 }
 
-/// The same over hosts that `read` gives one after the other, in the order of their profiles.
+/// Like [`judge_swarm`], for hosts that `read` yields one at a time, in the order of their profiles.
 ///
 /// # Errors
 /// Those of `read`.
@@ -67,46 +68,35 @@ pub fn judge_each<'a, M: Into<Member> + Send, E>(
     read: impl FnOnce(&mut dyn FnMut(M)) -> Result<(), E>,
     policy: &Policy,
 ) -> Result<Option<(Snapshot, Diagnosis)>, E> {
-    let judging = Judging::new(checks, Gathered::new(profiles), policy);
+    let judging = SwarmJudge::new(checks, Gathered::new(profiles), policy);
     let judged = Mutex::new(judging.begin());
+
     let workers = thread::available_parallelism().map_or(1, NonZero::get);
     let (sender, receiver) = mpsc::sync_channel::<(usize, M)>(workers);
-    // The workers alone hold it: if they die, sending fails instead of waiting.
+    // Only the workers hold the receiver, so that sending fails instead of blocking if they all die.
     let receiver = Arc::new(Mutex::new(receiver));
     thread::scope(|scope| {
         for receiver in vec![receiver; workers] {
-            let (judging, judged) = (&judging, &judged);
-            scope.spawn(move || {
-                loop {
-                    let next = receiver
-                        .lock()
-                        .unwrap_or_else(PoisonError::into_inner)
-                        .recv();
-                    let Ok((place, member)) = next else { break };
-                    if let Some(host) = judging.host(place, member.into()) {
-                        judged
-                            .lock()
-                            .unwrap_or_else(PoisonError::into_inner)
-                            .add(host);
-                    }
-                }
-            });
+            let judging = &judging;
+            let judged = &judged;
+            scope.spawn(move || judging.work(&receiver, judged));
         }
+
         let mut places = judging.gathered.places.iter();
         let read = read(&mut |member| {
             if let Some(Some(place)) = places.next() {
-                // The workers end after the last host was sent.
-                drop(sender.send((*place, member)));
+                let _ = sender.send((*place, member));
             }
         });
+        // Closing the channel ends the workers.
         drop(sender);
         read
     })?;
     Ok(judging.conclude(judged.into_inner().unwrap_or_else(PoisonError::into_inner)))
 }
 
-/// What is the same for all hosts.
-struct Judging<'a, 'p> {
+/// The checks and settings that all workers share.
+struct SwarmJudge<'a, 'p> {
     checks: Vec<&'a dyn Check>,
     gathered: Gathered,
     /// The kinds of facts that stay after a host was judged.
@@ -116,16 +106,16 @@ struct Judging<'a, 'p> {
 
 /// A host after its checks.
 struct JudgedHost<'a> {
-    host: JudgedFacts,
-    /// What its bundle says of the swarm.
+    host: KeptFacts,
+    /// The host's view of the swarm.
     cluster: Snapshot,
     manifest: Manifest,
     /// One for each check; `None` for a check of the swarm.
     outs: Vec<Option<(Findings<'a>, Duration)>>,
 }
 
-/// What stays of a host after its checks.
-struct JudgedFacts {
+/// The facts that are kept of a host after its checks have run.
+struct KeptFacts {
     place: usize,
     host: Host,
     paths: Vec<PathsTo>,
@@ -135,26 +125,26 @@ struct JudgedFacts {
 }
 
 /// All that was judged so far.
-struct Judged<'a> {
-    hosts: Vec<JudgedFacts>,
-    /// What the host says that speaks for the swarm.
-    speaker: Option<(Snapshot, Manifest)>,
+struct Progress<'a> {
+    hosts: Vec<KeptFacts>,
+    /// The view of the swarm from the host at index `lead`.
+    lead_view: Option<(Snapshot, Manifest)>,
     lead: usize,
-    outs: Vec<Whole<'a>>,
+    outs: Vec<CheckResults<'a>>,
 }
 
-/// One check over all hosts.
-struct Whole<'a> {
+/// The results of one check on all hosts.
+struct CheckResults<'a> {
     check: &'a dyn Check,
     /// Each finding with the place of its host.
     found: Vec<(usize, Finding)>,
     unknown: Vec<(Subject, Gap)>,
-    /// Whether one host at least passed. Then a question that does not apply to others does not keep the check from passing.
+    /// Whether any host passed. If so, hosts to which the check does not apply no longer keep it from passing.
     healthy: bool,
     took: Duration,
 }
 
-impl<'a, 'p> Judging<'a, 'p> {
+impl<'a, 'p> SwarmJudge<'a, 'p> {
     fn new(
         checks: impl IntoIterator<Item = &'a dyn Check>,
         gathered: Gathered,
@@ -173,60 +163,99 @@ impl<'a, 'p> Judging<'a, 'p> {
         }
     }
 
-    fn begin(&self) -> Judged<'a> {
-        let whole = |check: &&'a dyn Check| Whole {
+    fn begin(&self) -> Progress<'a> {
+        let empty_results = |check: &&'a dyn Check| CheckResults {
             check: *check,
             found: Vec::new(),
             unknown: Vec::new(),
             healthy: false,
             took: Duration::ZERO,
         };
-        Judged {
+        Progress {
             hosts: Vec::new(),
-            speaker: None,
+            lead_view: None,
             lead: self.gathered.lead,
-            outs: self.checks.iter().map(whole).collect(),
+            outs: self.checks.iter().map(empty_results).collect(),
         }
     }
 
+    /// Judges hosts from the queue until it is closed.
+    fn work<M: Into<Member>>(
+        &self,
+        queue: &Mutex<mpsc::Receiver<(usize, M)>>,
+        judged: &Mutex<Progress<'a>>,
+    ) {
+        loop {
+            // A separate statement, so that the lock is released before the host is judged.
+            let next = queue.lock().unwrap_or_else(PoisonError::into_inner).recv();
+            let Ok((place, member)) = next else { break };
+            if let Some(host) = self.judge_host(place, member.into()) {
+                judged
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .add(host);
+            }
+        }
+    }
+
+    /// Returns one result for each check, which is `None` for a swarm-wide check.
+    fn run_host_checks(
+        &self,
+        host: &NodeName,
+        ctx: &CheckContext<'_>,
+    ) -> Vec<Option<(Findings<'a>, Duration)>> {
+        let mut outs = Vec::new();
+        for check in &self.checks {
+            let runs_first = check.each_host() && !check.meta().remaining;
+            outs.push(runs_first.then(|| self.run_host_check(*check, host, ctx, &[])));
+        }
+
+        // Some checks report only what the others have left unexplained, so they run last.
+        let earlier: Vec<Finding> = outs
+            .iter()
+            .flatten()
+            .flat_map(|(out, _)| out.found.iter().cloned())
+            .collect();
+        for (check, out) in self.checks.iter().zip(&mut outs) {
+            if check.each_host() && check.meta().remaining {
+                *out = Some(self.run_host_check(*check, host, ctx, &earlier));
+            }
+        }
+        outs
+    }
+
+    fn run_host_check(
+        &self,
+        check: &'a dyn Check,
+        host: &NodeName,
+        ctx: &CheckContext<'_>,
+        earlier: &[Finding],
+    ) -> (Findings<'a>, Duration) {
+        let began = Instant::now();
+        let mut out = run_check(check, ctx, earlier);
+        if self.gathered.roster.is_stranger(host) {
+            out.found
+                .retain(|finding| !is_about_other_nodes(finding, host));
+        }
+        attribute_to_host(&mut out, ctx.snapshot.hosts.first());
+        (out, began.elapsed())
+    }
+
     /// Runs the checks of one host, and drops the facts that no other check reads.
-    fn host(&self, place: usize, member: Member) -> Option<JudgedHost<'a>> {
+    fn judge_host(&self, place: usize, member: Member) -> Option<JudgedHost<'a>> {
         let Member {
             mut snapshot,
             mut manifest,
         } = member;
         if let Some(name) = self.gathered.hosts.get(place) {
             manifest.host.clone_from(name);
-            snapshot
-                .hosts
-                .iter_mut()
-                .for_each(|host| host.name.clone_from(name));
-        }
-        let ctx = ctx(&snapshot, &self.gathered, self.policy);
-        let mut outs: Vec<Option<(Findings<'_>, Duration)>> =
-            self.checks.iter().map(|_| None).collect();
-        let mut found = Vec::new();
-        for remaining in [false, true] {
-            for (check, out) in self.checks.iter().zip(&mut outs) {
-                if !check.each_host() || check.meta().remaining != remaining {
-                    continue;
-                }
-                let began = Instant::now();
-                let mut judged = run_check(*check, &ctx, &found);
-                if self.gathered.roster.is_stranger(&manifest.host) {
-                    judged
-                        .found
-                        .retain(|finding| !is_about_other_nodes(finding, &manifest.host));
-                }
-                locate_on(&mut judged, ctx.snapshot.hosts.first());
-                *out = Some((judged, began.elapsed()));
+            for host in &mut snapshot.hosts {
+                host.name.clone_from(name);
             }
-            found = outs
-                .iter()
-                .flatten()
-                .flat_map(|(out, _)| out.found.iter().cloned())
-                .collect();
         }
+
+        let ctx = build_context(&snapshot, &self.gathered, self.policy);
+        let outs = self.run_host_checks(&manifest.host, &ctx);
         let unexplained = self.checks.iter().zip(&outs).any(|(check, out)| {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
@@ -237,6 +266,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             self.gathered.hosts.len(),
             &mut measured,
         );
+
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
         if let Fact::Seen(log) = &mut host.log
@@ -250,7 +280,8 @@ impl<'a, 'p> Judging<'a, 'p> {
             });
             log.value.lines.shrink_to_fit();
         }
-        let host = JudgedFacts {
+
+        let host = KeptFacts {
             place,
             host,
             paths,
@@ -266,59 +297,72 @@ impl<'a, 'p> Judging<'a, 'p> {
     }
 
     /// Runs the checks of the swarm over all hosts.
-    fn conclude(self, judged: Judged<'a>) -> Option<(Snapshot, Diagnosis)> {
-        let Judged {
-            hosts: mut seen,
-            speaker,
+    fn conclude(self, judged: Progress<'a>) -> Option<(Snapshot, Diagnosis)> {
+        let Progress {
+            hosts: mut finished_hosts,
+            lead_view,
             lead,
             mut outs,
         } = judged;
-        let (mut whole, manifest) = speaker?;
-        // The host with the best view of the swarm comes first. They ended in no order.
-        seen.sort_by_key(|host| (host.place != lead, host.place));
-        let (mut paths, mut places, mut measured) = (Vec::new(), Vec::new(), OnHosts::default());
-        for JudgedFacts {
+        let (mut snapshot, manifest) = lead_view?;
+
+        // The workers finish in any order. Put the host with the best view of the swarm first.
+        finished_hosts.sort_by_key(|host| (host.place != lead, host.place));
+        let mut paths = Vec::new();
+        let mut places = Vec::new();
+        let mut measured = OnHosts::default();
+        for KeptFacts {
             place,
             host,
             paths: from_host,
             measured: on_host,
             unexplained,
-        } in seen
+        } in finished_hosts
         {
             measured.observed.extend(on_host.observed);
             measured.links.extend(on_host.links);
-            whole.hosts.push(host);
+            snapshot.hosts.push(host);
             paths.push(from_host);
             places.push((place, unexplained));
         }
+
         let Gathered { hosts, notes, .. } = &self.gathered;
-        let ctx = ctx(&whole, &self.gathered, self.policy);
+        let ctx = build_context(&snapshot, &self.gathered, self.policy);
         for out in outs.iter_mut().filter(|out| !out.check.each_host()) {
             let began = Instant::now();
             let mut judged = run_check(out.check, &ctx, &[]);
-            locate(&mut judged, |source| {
-                if of_cluster(source.need) {
+            update_sources(&mut judged, |source| {
+                if is_cluster_wide(source.need) {
                     source.set_node(&manifest.host);
                 }
             });
             out.add(OF_SWARM, judged, began.elapsed());
         }
-        explain_remaining(&mut whole, &places, &mut outs, &self.gathered, self.policy);
-        let looked = outs.into_iter().map(|out| out.united(hosts)).collect();
+        explain_remaining(
+            &mut snapshot,
+            &places,
+            &mut outs,
+            &self.gathered,
+            self.policy,
+        );
+
+        let results = outs.into_iter().map(|out| out.merge(hosts)).collect();
         let header = Header {
             members: hosts.clone(),
-            ..header::header(&whole, &manifest)
+            ..header::header(&snapshot, &manifest)
         };
-        let map = Map::of(&whole, paths);
-        let ctx = self::ctx(&whole, &self.gathered, self.policy);
-        let mut diagnosis = conclude(looked, measured, &ctx, header, map, &manifest, self.policy);
+        let map = Map::of(&snapshot, paths);
+        let ctx = build_context(&snapshot, &self.gathered, self.policy);
+        let mut diagnosis = conclude(results, measured, &ctx, header, map, &manifest, self.policy);
         diagnosis.notes.splice(0..0, notes.clone());
-        diagnosis.notes.extend(scattered(&diagnosis.findings));
-        Some((whole, diagnosis))
+        diagnosis
+            .notes
+            .extend(note_scattered_causes(&diagnosis.findings));
+        Some((snapshot, diagnosis))
     }
 }
 
-impl<'a> Judged<'a> {
+impl<'a> Progress<'a> {
     fn add(&mut self, host: JudgedHost<'a>) {
         let JudgedHost {
             host,
@@ -326,13 +370,13 @@ impl<'a> Judged<'a> {
             manifest,
             outs,
         } = host;
-        for (whole, out) in self.outs.iter_mut().zip(outs) {
+        for (results, out) in self.outs.iter_mut().zip(outs) {
             if let Some((out, took)) = out {
-                whole.add(host.place, out, took);
+                results.add(host.place, out, took);
             }
         }
         if host.place == self.lead {
-            self.speaker = Some((cluster, manifest));
+            self.lead_view = Some((cluster, manifest));
         }
         self.hosts.push(host);
     }
@@ -340,9 +384,9 @@ impl<'a> Judged<'a> {
 
 /// Runs the checks that explain what is left again, with the findings of all nodes, on the hosts where they found something.
 fn explain_remaining(
-    whole: &mut Snapshot,
+    snapshot: &mut Snapshot,
     places: &[(usize, bool)],
-    outs: &mut [Whole<'_>],
+    outs: &mut [CheckResults<'_>],
     gathered: &Gathered,
     policy: &Policy,
 ) {
@@ -354,28 +398,33 @@ fn explain_remaining(
         .flat_map(|out| &out.found)
         .map(|(_, finding)| finding.clone())
         .collect();
-    let taken = whole.taken;
-    let mut seen = Vec::new();
-    for (host, (place, unexplained)) in std::mem::take(&mut whole.hosts).into_iter().zip(places) {
-        whole.taken = host.taken;
-        whole.hosts.push(host);
+
+    // Each host is judged alone, so the snapshot holds one host at a time and is restored afterwards.
+    let taken = snapshot.taken;
+    let mut finished_hosts = Vec::new();
+    for (host, (place, unexplained)) in std::mem::take(&mut snapshot.hosts).into_iter().zip(places)
+    {
+        snapshot.taken = host.taken;
+        snapshot.hosts.push(host);
         for out in outs
             .iter_mut()
             .filter(|out| *unexplained && out.check.meta().remaining)
         {
             let began = Instant::now();
-            let ctx = ctx(whole, gathered, policy);
+            let ctx = build_context(snapshot, gathered, policy);
             let mut judged = run_check(out.check, &ctx, &found);
-            locate_on(&mut judged, whole.hosts.first());
-            out.found.retain(|(of, _)| of != place);
+            attribute_to_host(&mut judged, snapshot.hosts.first());
+            out.found
+                .retain(|(finding_place, _)| finding_place != place);
             out.add(*place, judged, began.elapsed());
         }
-        seen.append(&mut whole.hosts);
+        finished_hosts.append(&mut snapshot.hosts);
     }
-    (whole.hosts, whole.taken) = (seen, taken);
+    snapshot.hosts = finished_hosts;
+    snapshot.taken = taken;
 }
 
-impl<'a> Whole<'a> {
+impl<'a> CheckResults<'a> {
     fn add(&mut self, place: usize, out: Findings<'_>, took: Duration) {
         self.took += took;
         if out.found.is_empty() && out.unknown.is_empty() && !self.healthy {
@@ -388,37 +437,35 @@ impl<'a> Whole<'a> {
         self.unknown.extend(out.unknown.into_iter().filter(counts));
     }
 
-    /// The findings of all hosts, one for each subject: the gravest, the most confident, or the subject's own.
-    fn united(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
-        // The hosts ended in no order.
+    /// Merges the results. For each subject, one host's findings are kept: the most severe, the most confident, or the subject's own.
+    fn merge(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
+        // The workers finish in any order.
         self.found.sort_by_key(|(place, _)| *place);
-        let mut reported: BTreeMap<&Subject, (usize, (Severity, Confidence, bool))> =
+        let mut best_by_subject: BTreeMap<Subject, (usize, (Severity, Confidence, bool))> =
             BTreeMap::new();
         for (place, finding) in &self.found {
-            let own = hosts
+            let is_about_itself = hosts
                 .get(*place)
                 .is_some_and(|host| finding.subject == Subject::Node(host.clone()));
-            let rank = (finding.severity, finding.confidence, own);
-            let best = reported.entry(&finding.subject).or_insert((*place, rank));
-            if rank > best.1 {
-                *best = (*place, rank);
+            let rank = (finding.severity, finding.confidence, is_about_itself);
+            let (best_place, best_rank) = best_by_subject
+                .entry(finding.subject.clone())
+                .or_insert((*place, rank));
+            if rank > *best_rank {
+                *best_place = *place;
+                *best_rank = rank;
             }
         }
-        let best = |(place, finding): &(usize, Finding)| {
-            reported
-                .get(&finding.subject)
-                .is_some_and(|best| best.0 == *place)
-        };
-        let stays: Vec<bool> = self.found.iter().map(best).collect();
-        let found = self
-            .found
-            .into_iter()
-            .zip(stays)
-            .filter(|(_, stays)| *stays);
-        let mut whole = Findings::new(self.check.meta());
-        whole.found = found.map(|((_, finding), _)| finding).collect();
-        whole.unknown = self.unknown;
-        (whole, self.took)
+
+        let mut merged = Findings::new(self.check.meta());
+        for (place, finding) in self.found {
+            let (best_place, _) = best_by_subject[&finding.subject];
+            if place == best_place {
+                merged.found.push(finding);
+            }
+        }
+        merged.unknown = self.unknown;
+        (merged, self.took)
     }
 }
 
@@ -432,7 +479,7 @@ fn is_about_other_nodes(finding: &Finding, host: &NodeName) -> bool {
 }
 
 /// Whether an artifact is about the swarm, and not about one host.
-pub(super) fn of_cluster(need: FactGroup) -> bool {
+pub(super) fn is_cluster_wide(need: FactGroup) -> bool {
     matches!(
         need,
         FactGroup::Swarm | FactGroup::Nodes | FactGroup::Services | FactGroup::Tasks
@@ -440,26 +487,29 @@ pub(super) fn of_cluster(need: FactGroup) -> bool {
 }
 
 /// Adds the name of the host that was judged to each source.
-fn locate_on(out: &mut Findings<'_>, host: Option<&Host>) {
+fn attribute_to_host(out: &mut Findings<'_>, host: Option<&Host>) {
     let name = host.map(|host| host.name.as_str()).unwrap_or_default();
-    out.found
-        .iter_mut()
-        .for_each(|finding| finding.vantage = Some(name.into()));
-    locate(out, |source| source.set_node(name));
+    for finding in &mut out.found {
+        finding.vantage = Some(name.into());
+    }
+    update_sources(out, |source| source.set_node(name));
 }
 
-/// Changes where each thing was seen.
-fn locate(out: &mut Findings<'_>, place: impl Fn(&mut Source)) {
-    out.found
-        .iter_mut()
-        .for_each(|finding| finding.sources(&place));
-    out.unknown
-        .iter_mut()
-        .for_each(|(_, gap)| place(&mut gap.source));
+fn update_sources(out: &mut Findings<'_>, update: impl Fn(&mut Source)) {
+    for finding in &mut out.found {
+        finding.sources(&update);
+    }
+    for (_, gap) in &mut out.unknown {
+        update(&mut gap.source);
+    }
 }
 
 /// What checks see of a snapshot, with the names and identities of all nodes.
-fn ctx<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> CheckContext<'a> {
+fn build_context<'a>(
+    snapshot: &'a Snapshot,
+    gathered: &'a Gathered,
+    policy: &Policy,
+) -> CheckContext<'a> {
     CheckContext {
         names: Some(&gathered.names),
         roster: Some(&gathered.roster),

@@ -8,14 +8,15 @@ use swarm_model::tasks::state::Phase;
 use swarm_model::{CheckContext, Finding, Findings, Severity, Subject};
 use tracing::debug;
 
-/// Makes unknown what a recent restart explains, and removes "starting" from each service that is seen to be broken.
+/// Postpones the findings that a recent restart explains, and stops calling a service "starting" once it has an error.
 /// Returns whether any finding was postponed.
-pub(super) fn sort_out(
+pub(super) fn separate_starting_from_broken(
     mut results: Vec<&mut Findings<'_>>,
     observed: &[Observation],
     ctx: &CheckContext<'_>,
 ) -> bool {
     let has_postponed = postpone_symptoms(&mut results, observed, ctx);
+
     let errors = results
         .iter()
         .flat_map(|out| &out.found)
@@ -23,10 +24,9 @@ pub(super) fn sort_out(
     let broken: BTreeSet<Subject> = errors.map(|finding| finding.subject.clone()).collect();
     for out in results {
         out.unknown.retain(|(subject, gap)| {
-            !(matches!(
-                (subject, &gap.why),
-                (Subject::Service(_), GapReason::Starting { .. })
-            ) && broken.contains(subject))
+            let is_starting_service = matches!(subject, Subject::Service(_))
+                && matches!(gap.why, GapReason::Starting { .. });
+            !(is_starting_service && broken.contains(subject))
         });
     }
     has_postponed
@@ -41,7 +41,7 @@ pub(super) fn just_started(ctx: &CheckContext<'_>) -> Vec<String> {
         .collect()
 }
 
-/// A symptom with a cause of its own stays under that cause. One without a cause waits, and so does all that follows from it.
+/// Postpones each root cause that may only be a symptom of a restart, together with its consequences.
 fn postpone_symptoms(
     results: &mut [&mut Findings<'_>],
     observed: &[Observation],
@@ -51,16 +51,18 @@ fn postpone_symptoms(
     if settling.is_over() {
         return false;
     }
+
     let mut has_postponed = false;
     let found: Vec<Finding> = results.iter().flat_map(|out| out.found.clone()).collect();
     let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
-    for cause in (Model {
+    let model = Model {
         ctx,
         observed,
         found: &found,
-    })
-    .root_causes(&vec![true; found.len()], &checks)
-    {
+    };
+    let all_count = vec![true; found.len()];
+
+    for cause in model.root_causes(&all_count, &checks) {
         let Some(gap) = settling.postpones(&cause.finding, ctx) else {
             continue;
         };

@@ -1,10 +1,10 @@
 //! Says what was upgraded on the node of an error. An upgrade is often innocent, so it never changes the remedy.
 
 use swarm_facts::upgrade::Upgrade;
-use swarm_facts::{Host, SignedDuration, Snapshot};
+use swarm_facts::{Host, SignedDuration, Snapshot, Timestamp};
 use swarm_model::conditions::Cause;
 use swarm_model::phrase::{join_names, minute};
-use swarm_model::{Evidence, Severity, Subject};
+use swarm_model::{Evidence, Finding, Severity, Subject};
 
 /// How soon after an upgrade an error has to be logged to be named with it.
 const MAX_DELAY: SignedDuration = SignedDuration::from_mins(10);
@@ -16,34 +16,20 @@ pub(super) fn mention(cause: &mut Cause, snapshot: &Snapshot) -> Option<String> 
         return None;
     }
     let finding = &mut cause.finding;
-    let is_concerned = |host: &&Host| {
-        snapshot.hosts.len() == 1 || finding.affected_by(&Subject::Node(host.name.clone()))
-    };
-    let mut concerned = snapshot.hosts.iter().filter(is_concerned);
-    let (host, all) = concerned
-        .find_map(|host| Some((host, host.upgrades.peek().filter(|all| !all.is_empty())?)))?;
-    let last = all.last()?.at;
-    let together = all
+    let (host, upgrades) = find_upgraded_host(finding, snapshot)?;
+
+    let last = upgrades.last()?.at;
+    let packages: Vec<String> = upgrades
         .iter()
         .rev()
         .take(MAX_NAMED)
-        .filter(|upgrade| last.duration_since(upgrade.at) <= MAX_DELAY);
-    let names = join_names(&Vec::from_iter(together.map(
-        |Upgrade {
-             package, version, ..
-         }| format!("{package} to {version}"),
-    )));
+        .filter(|upgrade| last.duration_since(upgrade.at) <= MAX_DELAY)
+        .map(|upgrade| format!("{} to {}", upgrade.package, upgrade.version))
+        .collect();
+    let names = join_names(&packages);
 
-    let logged = finding.evidence().iter().filter_map(|piece| {
-        if let Evidence::Line { at, .. } = piece {
-            *at
-        } else {
-            None
-        }
-    });
-    if logged.min().is_some_and(|first| {
-        (SignedDuration::ZERO..=MAX_DELAY).contains(&first.duration_since(last))
-    }) {
+    let delay = first_logged(finding).map(|logged| logged.duration_since(last));
+    if delay.is_some_and(|delay| (SignedDuration::ZERO..=MAX_DELAY).contains(&delay)) {
         finding.summary += &format!("; this came right after the upgrade of {names}");
         return None;
     }
@@ -52,4 +38,32 @@ pub(super) fn mention(cause: &mut Cause, snapshot: &Snapshot) -> Option<String> 
         host.name,
         minute(last)
     ))
+}
+
+fn find_upgraded_host<'a>(
+    finding: &Finding,
+    snapshot: &'a Snapshot,
+) -> Option<(&'a Host, &'a [Upgrade])> {
+    for host in &snapshot.hosts {
+        let is_affected =
+            snapshot.hosts.len() == 1 || finding.affected_by(&Subject::Node(host.name.clone()));
+        if is_affected
+            && let Some(upgrades) = host.upgrades.peek()
+            && !upgrades.is_empty()
+        {
+            return Some((host, upgrades));
+        }
+    }
+    None
+}
+
+fn first_logged(finding: &Finding) -> Option<Timestamp> {
+    finding
+        .evidence()
+        .iter()
+        .filter_map(|evidence| match evidence {
+            Evidence::Line { at, .. } => *at,
+            _ => None,
+        })
+        .min()
 }

@@ -54,11 +54,8 @@ impl Matrix {
     /// Adds the names of nodes that this node knows by address only.
     pub fn named(mut self, names: &BTreeMap<IpAddr, NodeName>) -> Self {
         for row in self.peers.iter_mut().filter(|row| row.name == row.addr) {
-            if let Some(name) = row
-                .addr
-                .parse()
-                .ok()
-                .and_then(|addr: IpAddr| names.get(&addr))
+            if let Ok(addr) = row.addr.parse::<IpAddr>()
+                && let Some(name) = names.get(&addr)
             {
                 row.name = name.to_string();
             }
@@ -74,7 +71,7 @@ impl Matrix {
 
 /// The exit code of a matrix. A swarm needs no ICMP, and a kernel need not answer a timestamp request.
 pub fn exit_code(matrices: &[Matrix]) -> ExitCode {
-    let counts = |path: &&Path| match path.state {
+    let affects_exit_code = |path: &&Path| match path.state {
         State::Refuted => path.layer != Layer::Icmp,
         State::Unknown => !matches!(path.layer, Layer::Icmp | Layer::Clock),
         State::Proven | State::None => false,
@@ -82,7 +79,7 @@ pub fn exit_code(matrices: &[Matrix]) -> ExitCode {
     let worst = matrices
         .iter()
         .flat_map(Matrix::paths)
-        .filter(counts)
+        .filter(affects_exit_code)
         .map(|path| path.state)
         .min();
     match worst {

@@ -32,13 +32,13 @@ struct Entry {
 struct Report {
     schema: String,
     taken: Timestamp,
-    findings: Vec<Found>,
+    findings: Vec<SavedFinding>,
     #[serde(default)]
-    ignored: Vec<Found>,
+    ignored: Vec<SavedFinding>,
 }
 
 #[derive(Deserialize)]
-struct Found {
+struct SavedFinding {
     check: String,
     severity: String,
     subject: SavedSubject,
@@ -77,20 +77,21 @@ impl Baseline {
         if report.schema != "swarm-doctor.report/v1" {
             return Err(refused(format!("unknown schema {:?}", report.schema)));
         }
+
         // Findings that an earlier baseline ignored belong to the next one. Those that a rule ignores do not.
         let excused = report
             .ignored
             .into_iter()
-            .filter(|found| found.by.starts_with(BY));
-        let mut found: Vec<Found> = report.findings.into_iter().chain(excused).collect();
+            .filter(|found| found.by.starts_with(BASELINE_PREFIX));
+        let mut pending: Vec<SavedFinding> = report.findings.into_iter().chain(excused).collect();
         let mut entries = Vec::new();
-        while let Some(one) = found.pop() {
-            found.extend(one.consequences);
+        while let Some(saved) = pending.pop() {
+            pending.extend(saved.consequences);
             entries.push(Entry {
-                check: swarm_checks::renamed(&one.check).map_or(one.check, str::to_owned),
-                subject: one.subject.into(),
-                severity: super::severity_named(&one.severity).map_err(refused)?,
-                summary: one.summary,
+                check: swarm_checks::renamed(&saved.check).map_or(saved.check, str::to_owned),
+                subject: saved.subject.into(),
+                severity: super::severity_named(&saved.severity).map_err(refused)?,
+                summary: saved.summary,
             });
         }
         Ok(Self {
@@ -100,63 +101,81 @@ impl Baseline {
         })
     }
 
-    /// Which of these are in the baseline and not worse, and a note on those that are resolved. One finding of the baseline
-    /// covers one now.
+    /// Returns a reason to ignore each finding that is in the baseline and has not become worse, and a note on resolved entries.
+    /// Each entry of the baseline covers only one finding.
     pub(super) fn known(
         &self,
         found: &[Finding],
-        complete: impl Fn(&str) -> bool,
+        is_complete: impl Fn(&str) -> bool,
     ) -> (Vec<Option<IgnoreReason>>, Option<String>) {
-        let mut left: Vec<&Entry> = self.entries.iter().collect();
-        let mut known = vec![None; found.len()];
-        // Numbers in a summary change. Equal summaries are matched first.
-        for exact in [true, false] {
-            for (finding, known) in found
-                .iter()
-                .zip(&mut known)
-                .filter(|(_, known)| known.is_none())
-            {
-                let same = |entry: &&Entry| {
-                    entry.check == finding.check
-                        && entry.subject == finding.subject
-                        && (!exact || entry.summary == finding.summary)
-                };
-                if let Some(at) = left.iter().position(same) {
-                    *known = Some(left.remove(at).severity >= finding.severity);
-                }
+        let mut unmatched: Vec<&Entry> = self.entries.iter().collect();
+
+        // Numbers in a summary change, so the summary need not match. Entries with an equal summary are paired first, though.
+        let mut matches = Vec::new();
+        for finding in found {
+            matches.push(take_first(&mut unmatched, |entry| {
+                entry.is_same_problem(finding) && entry.summary == finding.summary
+            }));
+        }
+        for (finding, matched) in found.iter().zip(&mut matches) {
+            if matched.is_none() {
+                *matched = take_first(&mut unmatched, |entry| entry.is_same_problem(finding));
             }
         }
+
         let excuse = IgnoreReason {
             reason: format!("known since {}", self.taken),
             until: None,
-            by: format!("{BY}{}", self.file),
+            by: format!("{BASELINE_PREFIX}{}", self.file),
         };
-        let known = known
-            .into_iter()
-            .map(|known| (known == Some(true)).then(|| excuse.clone()))
-            .collect();
-        left.retain(|entry| complete(&entry.check));
-        let mut names: Vec<String> = left
+        let mut reasons = Vec::new();
+        for (finding, matched) in found.iter().zip(matches) {
+            let is_known = matched.is_some_and(|entry| entry.severity >= finding.severity);
+            reasons.push(is_known.then(|| excuse.clone()));
+        }
+
+        // An incomplete check may have missed the problem, so its entries do not count as resolved.
+        unmatched.retain(|entry| is_complete(&entry.check));
+        (reasons, self.note_resolved(&unmatched))
+    }
+
+    fn note_resolved(&self, resolved: &[&Entry]) -> Option<String> {
+        if resolved.is_empty() {
+            return None;
+        }
+
+        let mut names: Vec<String> = resolved
             .iter()
             .take(MAX_LISTED)
             .map(|entry| format!("{} on {}", entry.check, entry.subject))
             .collect();
-        if left.len() > MAX_LISTED {
-            names.push(format!("{} more", left.len() - MAX_LISTED));
+        if resolved.len() > MAX_LISTED {
+            names.push(format!("{} more", resolved.len() - MAX_LISTED));
         }
-        let gone = (!left.is_empty()).then(|| {
-            format!(
-                "resolved, and still in the baseline {}: {}",
-                self.file,
-                names.join(", ")
-            )
-        });
-        (known, gone)
+        Some(format!(
+            "resolved, and still in the baseline {}: {}",
+            self.file,
+            names.join(", ")
+        ))
     }
 }
 
-/// How `Excuse::by` of a baseline begins.
-const BY: &str = "the baseline ";
+impl Entry {
+    fn is_same_problem(&self, finding: &Finding) -> bool {
+        self.check == finding.check && self.subject == finding.subject
+    }
+}
+
+fn take_first<'a>(
+    entries: &mut Vec<&'a Entry>,
+    matches: impl Fn(&Entry) -> bool,
+) -> Option<&'a Entry> {
+    let index = entries.iter().position(|entry| matches(entry))?;
+    Some(entries.remove(index))
+}
+
+/// The start of [`IgnoreReason::by`] for a finding that a baseline ignores.
+const BASELINE_PREFIX: &str = "the baseline ";
 
 impl From<SavedSubject> for Subject {
     fn from(saved: SavedSubject) -> Self {

@@ -1,6 +1,6 @@
 //! The configuration file, `swarm-doctor.toml`.
 
-use super::{Ignore, IgnoreReason, current, severity_named};
+use super::{Ignore, IgnoreReason, current_check_id, severity_named};
 use clap::ValueEnum as _;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,28 +38,28 @@ pub(super) struct File {
 /// The file as it is written.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-struct Written {
+struct RawFile {
     checks: Option<Spanned<Vec<String>>>,
     fail_on: Option<Spanned<String>>,
     allow_unknown: bool,
     baseline: Option<String>,
     severity: BTreeMap<Spanned<String>, Spanned<String>>,
     threshold: BTreeMap<Spanned<String>, Spanned<String>>,
-    ignore: Vec<Spanned<Entry>>,
+    ignore: Vec<Spanned<RawIgnore>>,
     urls: Vec<Spanned<String>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+struct RawIgnore {
     check: String,
     subject: Option<String>,
     reason: String,
     until: Option<Spanned<toml::value::Datetime>>,
 }
 
-/// Something wrong, and at which byte.
-type Wrong = (usize, String);
+/// The byte offset of a mistake, and its description.
+type ParseError = (usize, String);
 
 impl File {
     /// The file of --config, or the default one if it exists; with its path.
@@ -73,33 +73,43 @@ impl File {
             Err(error) if named.is_none() && error.kind() == ErrorKind::NotFound => String::new(),
             Err(error) => return Err(ExpectedError::file("read", path, &error)),
         };
-        let file = Self::parse(&text, path, catalogue).map_err(|(at, what)| {
-            ExpectedError::usage(format!("{}:{}: {what}", path.display(), place(&text, at).0))
+        let file = Self::parse(&text, path, catalogue).map_err(|(offset, message)| {
+            ExpectedError::usage(format!(
+                "{}:{}: {message}",
+                path.display(),
+                place(&text, offset).0
+            ))
         })?;
         Ok((file, path.to_owned()))
     }
 
-    pub(super) fn parse(text: &str, path: &Path, catalogue: &Catalogue) -> Result<Self, Wrong> {
-        let written: Written = toml::from_str(text).map_err(|error| wrong(text, &error))?;
-        let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
-        let at_line = |at: usize| {
+    pub(super) fn parse(
+        text: &str,
+        path: &Path,
+        catalogue: &Catalogue,
+    ) -> Result<Self, ParseError> {
+        let raw: RawFile = toml::from_str(text).map_err(|error| wrong(text, &error))?;
+        let line_ends: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
+        let location_of = |offset: usize| {
             format!(
                 "{}:{}",
                 path.display(),
-                line_ends.partition_point(|end| *end < at) + 1
+                line_ends.partition_point(|end| *end < offset) + 1
             )
         };
+
         let mut file = Self {
-            allow_unknown: written.allow_unknown,
-            baseline: written.baseline,
+            allow_unknown: raw.allow_unknown,
+            baseline: raw.baseline,
             ..Self::default()
         };
-        if let Some(value) = written.fail_on {
+        if let Some(value) = raw.fail_on {
             let severity = FailOn::from_str(value.as_ref(), false);
             let why = format!("{:?} is not one of error, warning, never", value.as_ref());
             file.fail_on = Some(severity.map_err(|_| (value.span().start, why))?);
         }
-        for (check, value) in written.severity {
+
+        for (check, value) in raw.severity {
             let found = check_id::exact(check.as_ref(), catalogue)
                 .map_err(|why| (check.span().start, why))?;
             let severity =
@@ -107,14 +117,16 @@ impl File {
             file.notices.extend(found.notice());
             file.severities.insert(found.id().to_owned(), severity);
         }
-        for (name, value) in written.threshold {
+
+        for (name, value) in raw.threshold {
             let set = file.thresholds.set(
-                current(name.as_ref(), catalogue, &mut file.notices),
+                current_check_id(name.as_ref(), catalogue, &mut file.notices),
                 value.as_ref(),
             );
             set.map_err(|why| (name.span().start, why))?;
         }
-        for url in written.urls {
+
+        for url in raw.urls {
             if file.urls.len() == MAX_URLS {
                 return Err((
                     url.span().start,
@@ -127,39 +139,38 @@ impl File {
                     .map_err(|why| (url.span().start, why))?,
             );
         }
-        for entry in written.ignore {
-            let at = entry.span().start;
-            let Entry {
+
+        for entry in raw.ignore {
+            let offset = entry.span().start;
+            let RawIgnore {
                 check,
                 subject,
                 reason,
                 until,
             } = entry.into_inner();
-            let until = match until {
-                Some(until) => {
-                    let date = until.as_ref().to_string().parse();
-                    let why = || {
-                        (
-                            until.span().start,
-                            "a day is expected, such as until = 2027-01-31".to_owned(),
-                        )
-                    };
-                    Some(date.map_err(|_| why())?)
-                }
-                None => None,
-            };
+            let until = until.as_ref().map(parse_day).transpose()?;
             let excuse = IgnoreReason {
                 reason,
                 until,
-                by: at_line(at),
+                by: location_of(offset),
             };
             file.ignores
-                .push(Ignore::new(check, subject, excuse, catalogue).map_err(|why| (at, why))?);
+                .push(Ignore::new(check, subject, excuse, catalogue).map_err(|why| (offset, why))?);
         }
-        file.checks = written
-            .checks
-            .map(|checks| (at_line(checks.span().start), checks.into_inner()))
-            .map(|(by, checks)| (checks, by));
+
+        if let Some(checks) = raw.checks {
+            let location = location_of(checks.span().start);
+            file.checks = Some((checks.into_inner(), location));
+        }
         Ok(file)
     }
+}
+
+fn parse_day(value: &Spanned<toml::value::Datetime>) -> Result<jiff::civil::Date, ParseError> {
+    let message = "a day is expected, such as until = 2027-01-31";
+    value
+        .as_ref()
+        .to_string()
+        .parse()
+        .map_err(|_| (value.span().start, message.to_owned()))
 }

@@ -10,7 +10,7 @@ use swarm_rules::check_id;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ignore {
     check: String,
-    /// The subject as reports show it; all of them where none is named.
+    /// The subject as reports show it. `None` matches any subject.
     subject: Option<String>,
     excuse: IgnoreReason,
     /// The rule names the check by an old id.
@@ -41,12 +41,12 @@ impl Ignore {
 
     /// Parses `CHECK[@SUBJECT]=REASON`, where the reason may end with `until YYYY-MM-DD`.
     pub fn parse(text: &str, catalogue: &Catalogue) -> Result<Self, String> {
-        let (what, reason) = text
+        let (target, reason) = text
             .split_once('=')
             .ok_or("CHECK[@SUBJECT]=REASON is expected; a reason is required")?;
-        let (check, subject) = match what.split_once('@') {
+        let (check, subject) = match target.split_once('@') {
             Some((check, subject)) => (check, Some(subject.to_owned())),
-            None => (what, None),
+            None => (target, None),
         };
         let (reason, until) = match reason.rsplit_once("until ") {
             Some((before, date)) => match date.trim().parse() {
@@ -55,6 +55,7 @@ impl Ignore {
             },
             None => (reason, None),
         };
+
         let excuse = IgnoreReason {
             reason: reason.to_owned(),
             until,
@@ -63,7 +64,7 @@ impl Ignore {
         Self::new(check.to_owned(), subject, excuse, catalogue)
     }
 
-    /// Whether it applies to this finding.
+    /// Whether the rule applies to this finding.
     pub(super) fn covers(&self, finding: &Finding) -> bool {
         finding.check == self.check
             && self
@@ -72,7 +73,7 @@ impl Ignore {
                 .is_none_or(|subject| is_named(&finding.subject, subject))
     }
 
-    /// Whether it still applies on this day.
+    /// Whether the rule is still in force on this day.
     pub(super) fn holds(&self, today: Date) -> bool {
         self.excuse.until.is_none_or(|until| today <= until)
     }
@@ -87,6 +88,7 @@ impl Ignore {
         if found.iter().any(|finding| self.covers(finding)) {
             return None;
         }
+
         let may_be_meant = |finding: &&Finding| {
             written.contains(['*', ','])
                 || is_named(&finding.subject, written.trim().to_lowercase().as_str())
@@ -102,7 +104,7 @@ impl Ignore {
         ))
     }
 
-    /// The note that it expired.
+    /// The note for a finding whose rule has expired.
     pub(super) fn expired(&self, finding: &Finding) -> String {
         let IgnoreReason { reason, until, by } = &self.excuse;
         let until = until.map(|until| until.to_string()).unwrap_or_default();

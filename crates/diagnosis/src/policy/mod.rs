@@ -35,7 +35,7 @@ pub use self::IgnoreReason as Excuse;
 /// The policy of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
-    /// The checks there are.
+    /// All available checks, built in or from rule files.
     pub catalogue: Catalogue,
     /// Which checks run.
     pub selection: Selection,
@@ -57,7 +57,7 @@ pub struct Policy {
     pub sites: bool,
     /// What a question asks about.
     pub interest: Interest,
-    /// Checks that were named by an id that they had before.
+    /// Notices about checks that the user named by an old id.
     pub notices: BTreeSet<String>,
 }
 
@@ -76,12 +76,12 @@ impl Policy {
     /// The policy of the command line and the file. Checks that the command line names replace those of the file.
     pub fn of(gate: &Gate, chosen: &[String]) -> Result<Self, ExpectedError> {
         let catalogue = Catalogue::load(&gate.rules.rules)?;
-        catalogue
-            .faults
-            .iter()
-            .for_each(|fault| notice(&fault.to_string()));
+        for fault in &catalogue.faults {
+            notice(&fault.to_string());
+        }
         let (file, path) = File::find(gate.config.as_deref(), &catalogue)?;
-        let flag = |name: &str, why: String| ExpectedError::usage(format!("{name}: {why}"));
+        let flag_error = |name: &str, why: String| ExpectedError::usage(format!("{name}: {why}"));
+
         let selection = match (chosen, file.checks) {
             ([], Some((checks, by))) => Selection::of(&checks, &by, &catalogue)
                 .map_err(|why| ExpectedError::usage(format!("{by}: {why}")))?,
@@ -89,32 +89,40 @@ impl Policy {
             (chosen, _) => Selection::of(chosen, "the command line", &catalogue)
                 .map_err(ExpectedError::usage)?,
         };
+
         let mut notices = file.notices;
         let mut severities = file.severities;
         for text in &gate.severity {
-            let (check, severity) =
-                severity(text, &catalogue).map_err(|why| flag("--severity", why))?;
+            let (check, severity) = parse_severity_override(text, &catalogue)
+                .map_err(|why| flag_error("--severity", why))?;
             notices.extend(check.notice());
             severities.insert(check.id().to_owned(), severity);
         }
+
         let mut thresholds = file.thresholds;
         for text in &gate.threshold {
             let (name, value) = text.split_once('=').unwrap_or((text, ""));
-            let name = current(name, &catalogue, &mut notices);
+            let name = current_check_id(name, &catalogue, &mut notices);
             thresholds
                 .set(name, value)
-                .map_err(|why| flag("--threshold", why))?;
+                .map_err(|why| flag_error("--threshold", why))?;
         }
+
         let mut ignores = Vec::new();
         for text in &gate.ignore {
-            ignores.push(Ignore::parse(text, &catalogue).map_err(|why| flag("--ignore", why))?);
+            ignores
+                .push(Ignore::parse(text, &catalogue).map_err(|why| flag_error("--ignore", why))?);
         }
         ignores.extend(file.ignores);
         notices.extend(ignores.iter().filter_map(|ignore| ignore.notice.clone()));
         notices.extend(selection.notices().iter().cloned());
+
         // A path in the file is relative to the file.
-        let beside = |text: String| path.parent().unwrap_or(Path::new("/")).join(text);
-        let baseline = gate.baseline.clone().or_else(|| file.baseline.map(beside));
+        let relative_to_file = |text: String| path.parent().unwrap_or(Path::new("/")).join(text);
+        let baseline = gate
+            .baseline
+            .clone()
+            .or_else(|| file.baseline.map(relative_to_file));
         let policy = Self {
             catalogue,
             selection,
@@ -136,7 +144,7 @@ impl Policy {
         Ok(policy.with_sites(false))
     }
 
-    /// The same with or without `--sites`. Whatever is requested is judged, whichever checks are selected.
+    /// Applies `--sites`. A requested URL is always judged, whichever checks are selected.
     pub fn with_sites(mut self, sites: bool) -> Self {
         if sites || !self.urls.is_empty() {
             self.selection.add(swarm_checks::service::REQUEST_FAILED);
@@ -144,8 +152,8 @@ impl Policy {
         Self { sites, ..self }
     }
 
-    /// The same for a question. It may be about anything, so only the checks that the user excludes are left out. It requests no
-    /// other URL than its own.
+    /// Adapts the policy to a question, which may be about anything. Only the checks that the user excludes are left out,
+    /// and the configured URLs are not requested.
     pub fn for_question(self, interest: Interest) -> Self {
         Self {
             selection: self
@@ -158,7 +166,7 @@ impl Policy {
         }
     }
 
-    /// The same with `--api-only` and `--require-swarm`.
+    /// Applies `--api-only` and `--require-swarm`.
     pub fn covering(self, coverage: swarm_options::Coverage) -> Self {
         Self {
             selection: self.selection.covering(coverage),
@@ -175,7 +183,7 @@ impl Policy {
         }
     }
 
-    /// The same with every check: a preflight must not leave one out because of a file.
+    /// Selects every check, because the configuration file must not remove one from a preflight.
     pub fn asking_all(self) -> Self {
         Self {
             selection: Selection::default().covering(self.selection.coverage()),
@@ -183,7 +191,7 @@ impl Policy {
         }
     }
 
-    /// The same with the checks of one category; `by` says who chose it.
+    /// Selects the checks of one category. `by` says where that choice was made.
     pub fn asking_only(self, category: &str, by: &str) -> Result<Self, ExpectedError> {
         let mut words = self.selection.exclusions();
         words.push(category.to_owned());
@@ -196,7 +204,7 @@ impl Policy {
         })
     }
 
-    /// The same for one check that the user names: none of its findings is ignored.
+    /// Adapts the policy to one check that the user names, so that none of its findings is ignored.
     pub fn for_one(self) -> Self {
         Self {
             ignores: Vec::new(),
@@ -205,31 +213,33 @@ impl Policy {
         }
     }
 
-    /// Why each finding is ignored, if it is; and notes on old ids, expired rules and resolved findings. `complete` is whether
-    /// a check was complete.
+    /// Returns for each finding why it is ignored, if it is, and notes on old ids, expired rules and resolved findings.
+    /// `is_complete` says whether the check with that id saw everything.
     pub(crate) fn excuses(
         &self,
         found: &[Finding],
         taken: Timestamp,
-        complete: impl Fn(&str) -> bool,
+        is_complete: impl Fn(&str) -> bool,
     ) -> (Vec<Option<IgnoreReason>>, Vec<String>) {
         let today = TimeZone::UTC.to_datetime(taken).date();
         let mut notes: Vec<String> = self.notices.iter().cloned().collect();
-        let ignored = |finding: &Finding| {
+
+        let ignored_by_rule = |finding: &Finding| {
             let mut covering = self.ignores.iter().filter(|ignore| ignore.covers(finding));
             covering
                 .find(|ignore| ignore.holds(today))
                 .map(Ignore::excuse)
         };
-        let (known, stale) = match &self.baseline {
-            Some(baseline) => baseline.known(found, complete),
+        let (in_baseline, resolved_note) = match &self.baseline {
+            Some(baseline) => baseline.known(found, is_complete),
             None => (vec![None; found.len()], None),
         };
         let excuses = found
             .iter()
-            .zip(known)
-            .map(|(finding, known)| ignored(finding).or(known))
+            .zip(in_baseline)
+            .map(|(finding, in_baseline)| ignored_by_rule(finding).or(in_baseline))
             .collect();
+
         for ignore in self.ignores.iter().filter(|ignore| !ignore.holds(today)) {
             if let Some(finding) = found.iter().find(|finding| ignore.covers(finding)) {
                 notes.push(ignore.expired(finding));
@@ -240,7 +250,7 @@ impl Policy {
                 .iter()
                 .filter_map(|ignore| ignore.near_miss(found)),
         );
-        notes.extend(stale);
+        notes.extend(resolved_note);
         (excuses, notes)
     }
 }
@@ -255,7 +265,10 @@ impl From<Selection> for Policy {
 }
 
 /// Parses `CHECK=SEVERITY`.
-fn severity(text: &str, catalogue: &Catalogue) -> Result<(Resolved, Severity), String> {
+fn parse_severity_override(
+    text: &str,
+    catalogue: &Catalogue,
+) -> Result<(Resolved, Severity), String> {
     let (check, severity) = text
         .split_once('=')
         .ok_or("CHECK=SEVERITY is expected, such as host/ipvs-missing=info")?;
@@ -265,7 +278,6 @@ fn severity(text: &str, catalogue: &Catalogue) -> Result<(Resolved, Severity), S
     ))
 }
 
-/// The severity of this name.
 fn severity_named(name: &str) -> Result<Severity, String> {
     let all = [Severity::Error, Severity::Warning, Severity::Info];
     all.into_iter()
@@ -273,8 +285,12 @@ fn severity_named(name: &str) -> Result<Severity, String> {
         .ok_or_else(|| format!("{name:?} is not one of error, warning, info"))
 }
 
-/// The present id of a check that may be named by an old one; a notice tells of it. Another text stays as it is.
-fn current<'a>(text: &'a str, catalogue: &Catalogue, notices: &mut BTreeSet<String>) -> &'a str {
+/// Translates an old check id to the current one, and adds a notice. Any other text is returned unchanged.
+fn current_check_id<'a>(
+    text: &'a str,
+    catalogue: &Catalogue,
+    notices: &mut BTreeSet<String>,
+) -> &'a str {
     let Ok(found) = check_id::exact(text, catalogue) else {
         return text;
     };

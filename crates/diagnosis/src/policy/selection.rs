@@ -1,7 +1,7 @@
 //! Which checks run, and which facts they need.
 
 use super::Topic;
-use super::current;
+use super::current_check_id;
 use std::collections::BTreeSet;
 use swarm_facts::FactGroup;
 use swarm_model::conditions::Layer;
@@ -11,8 +11,8 @@ use swarm_options::Coverage;
 use swarm_rules::{Catalogue, check_id};
 use swarm_terminal::spelling::hint;
 
-/// The header of a report is made of these.
-const HEAD: [FactGroup; 3] = [FactGroup::Info, FactGroup::Version, FactGroup::OsRelease];
+/// The facts that the header of every report needs.
+const HEADER_FACTS: [FactGroup; 3] = [FactGroup::Info, FactGroup::Version, FactGroup::OsRelease];
 
 /// The category of checks that run only where they are asked for.
 const ON_REQUEST: &str = "posture";
@@ -47,14 +47,14 @@ struct Chosen {
     /// The requested checks.
     asked: BTreeSet<&'static str>,
     /// Their possible causes, directly and indirectly. They run, too, and are shown where they explain a finding.
-    behind: BTreeSet<&'static str>,
+    possible_causes: BTreeSet<&'static str>,
     /// The checks that were excluded with `!`.
-    refused: BTreeSet<&'static str>,
+    excluded: BTreeSet<&'static str>,
     /// The kinds of artifacts that they read.
     needs: BTreeSet<FactGroup>,
     /// How many checks there are.
-    all: usize,
-    /// Where they were chosen.
+    total: usize,
+    /// Where the checks were chosen, such as "the command line".
     by: String,
     /// Checks that were named by an old id or by a topic.
     notices: BTreeSet<String>,
@@ -64,7 +64,7 @@ impl Selection {
     /// Selects ids, categories and topics. `!` before an id or a category excludes it, also as a possible cause.
     pub fn of(words: &[String], by: &str, catalogue: &Catalogue) -> Result<Self, String> {
         let mut chosen = Chosen {
-            all: catalogue.metas().count(),
+            total: catalogue.metas().count(),
             by: by.to_owned(),
             ..Chosen::default()
         };
@@ -87,14 +87,16 @@ impl Selection {
         // Nothing shows what an unreadable rule is about, so it belongs to every selection.
         chosen.asked.extend(catalogue.unreadable_rules());
 
-        chosen.asked.retain(|check| !chosen.refused.contains(check));
+        chosen
+            .asked
+            .retain(|check| !chosen.excluded.contains(check));
         if chosen.asked.is_empty() {
             return Err(format!("{} leaves no check to run", words.join(" ")));
         }
 
         chosen.add_possible_causes(catalogue);
         for check in catalogue.metas() {
-            if chosen.asked.contains(id(check)) || chosen.behind.contains(id(check)) {
+            if chosen.asked.contains(id(check)) || chosen.possible_causes.contains(id(check)) {
                 chosen.needs.extend(check.needs.iter());
             }
         }
@@ -104,11 +106,11 @@ impl Selection {
         })
     }
 
-    /// Whether a word is the name of a check, a category or a topic. No file of that name takes its place.
+    /// Whether a word names a check, a category or a topic. Such a word is never taken for a file name.
     pub fn is_name(word: &str, catalogue: &Catalogue) -> bool {
-        Topic::named(word).is_some() && !word.contains('.')
+        (Topic::named(word).is_some() && !word.contains('.'))
             || check_id::exact(word, catalogue).is_ok()
-            || named(word, catalogue).is_ok()
+            || checks_named(word, catalogue).is_ok()
     }
 
     pub(super) fn covering(self, coverage: Coverage) -> Self {
@@ -152,10 +154,8 @@ impl Selection {
 
     /// Adds a check, unless it is excluded.
     pub(super) fn add(&mut self, check: &'static Meta) {
-        if let Some(chosen) = self
-            .chosen
-            .as_mut()
-            .filter(|chosen| !chosen.refused.contains(id(check)))
+        if let Some(chosen) = &mut self.chosen
+            && !chosen.excluded.contains(id(check))
         {
             chosen.asked.insert(id(check));
             chosen.needs.extend(check.needs.iter());
@@ -164,8 +164,8 @@ impl Selection {
 
     /// The words that exclude the same checks.
     pub(super) fn exclusions(&self) -> Vec<String> {
-        let refused = self.chosen.iter().flat_map(|chosen| &chosen.refused);
-        refused.map(|check| format!("!{check}")).collect()
+        let excluded = self.chosen.iter().flat_map(|chosen| &chosen.excluded);
+        excluded.map(|check| format!("!{check}")).collect()
     }
 
     /// All checks but those that this one excludes.
@@ -173,7 +173,7 @@ impl Selection {
         let Some(chosen) = self
             .chosen
             .as_ref()
-            .filter(|chosen| !chosen.refused.is_empty())
+            .filter(|chosen| !chosen.excluded.is_empty())
         else {
             return Self::default();
         };
@@ -198,7 +198,7 @@ impl Selection {
     pub fn excludes(&self, check: &Meta) -> bool {
         self.chosen
             .as_ref()
-            .is_some_and(|chosen| chosen.refused.contains(check.id.as_ref()))
+            .is_some_and(|chosen| chosen.excluded.contains(check.id.as_ref()))
     }
 
     /// Whether this check runs: it was requested, or may be the cause of one that was.
@@ -207,32 +207,32 @@ impl Selection {
             || self
                 .chosen
                 .as_ref()
-                .is_some_and(|chosen| chosen.behind.contains(check.id.as_ref()))
+                .is_some_and(|chosen| chosen.possible_causes.contains(check.id.as_ref()))
     }
 
     /// Whether a check that runs needs this kind of artifact.
     pub fn needs(&self, need: FactGroup) -> bool {
         self.chosen
             .as_ref()
-            .is_none_or(|chosen| HEAD.contains(&need) || chosen.needs.contains(&need))
+            .is_none_or(|chosen| HEADER_FACTS.contains(&need) || chosen.needs.contains(&need))
     }
 
     /// The note on what was left out.
     pub fn note(&self) -> Option<String> {
         let Chosen {
             asked,
-            behind,
-            all,
+            possible_causes,
+            total,
             by,
             ..
         } = self.chosen.as_ref()?;
-        let behind = match behind.len() {
+        let suffix = match possible_causes.len() {
             0 => String::new(),
             1 => "; 1 more ran as a possible cause".to_owned(),
             more => format!("; {more} more ran as possible causes"),
         };
         Some(format!(
-            "{} of {all} checks selected by {by}{behind}",
+            "{} of {total} checks selected by {by}{suffix}",
             asked.len()
         ))
     }
@@ -241,8 +241,8 @@ impl Selection {
 impl Chosen {
     fn add_word(&mut self, word: &str, catalogue: &Catalogue) -> Result<(), String> {
         if let Some(excluded) = word.strip_prefix('!') {
-            self.refused.extend(named(
-                current(excluded, catalogue, &mut self.notices),
+            self.excluded.extend(checks_named(
+                current_check_id(excluded, catalogue, &mut self.notices),
                 catalogue,
             )?);
             return Ok(());
@@ -253,13 +253,16 @@ impl Chosen {
         self.topics
             .extend(topic.into_iter().flat_map(Topic::with_included));
 
-        let checks = match named(current(word, catalogue, &mut self.notices), catalogue) {
+        let checks = match checks_named(
+            current_check_id(word, catalogue, &mut self.notices),
+            catalogue,
+        ) {
             Ok(checks) => checks,
             // Released gates rely on a topic's word also selecting the checks that have it in their title.
             Err(_) if topic.is_some() => {
-                about(word, catalogue, &mut BTreeSet::new()).unwrap_or_default()
+                search_checks(word, catalogue, &mut BTreeSet::new()).unwrap_or_default()
             }
-            Err(error) => about(word, catalogue, &mut self.notices).ok_or(error)?,
+            Err(error) => search_checks(word, catalogue, &mut self.notices).ok_or(error)?,
         };
         self.asked.extend(checks);
         Ok(())
@@ -287,7 +290,9 @@ impl Chosen {
 
     /// Returns whether the check would not have run otherwise.
     fn add_cause(&mut self, check: &'static str) -> bool {
-        !self.refused.contains(check) && !self.asked.contains(check) && self.behind.insert(check)
+        !self.excluded.contains(check)
+            && !self.asked.contains(check)
+            && self.possible_causes.insert(check)
     }
 }
 
@@ -319,8 +324,9 @@ fn category(meta: &'static Meta) -> &'static str {
     id(meta).split('/').next().unwrap_or_default()
 }
 
-/// The checks with a word in their id or title, with a notice that names them. An exclusion has to be exact, so that it hides nothing by chance.
-fn about(
+/// Finds the checks with a word in their id or title, and adds a notice that names them.
+/// Exclusions do not use this search, so that they hide nothing by chance.
+fn search_checks(
     word: &str,
     catalogue: &Catalogue,
     notices: &mut BTreeSet<String>,
@@ -334,6 +340,7 @@ fn about(
     if first.is_empty() {
         return None;
     }
+
     let hint = if others.is_empty() {
         String::new()
     } else {
@@ -348,12 +355,12 @@ fn about(
 }
 
 /// The ids that an id or a category selects.
-fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
-    let all = catalogue.metas().chain([
+fn checks_named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
+    let checks = catalogue.metas().chain([
         &swarm_checks::interrupted_fix::META,
         &swarm_checks::temporary_fix::META,
     ]);
-    let found: Vec<_> = all
+    let found: Vec<_> = checks
         .filter(|meta| id(meta) == word || category(meta) == word)
         .map(id)
         .collect();

@@ -24,7 +24,7 @@ static TABLE: LazyLock<Table> =
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Topic {
-    /// The word that asks it.
+    /// The word that selects the topic.
     pub name: String,
     /// A scenario in which it finds a fault.
     pub sample: String,
@@ -58,12 +58,12 @@ impl Topic {
         std::iter::once(self).chain(self.includes.iter().filter_map(|name| Self::named(name)))
     }
 
-    /// Whether a check looks for this topic's trouble.
+    /// Whether a check looks for problems of this topic.
     pub(crate) fn has_check(&self, check: &Meta) -> bool {
-        self.lists(&check.id, check.role)
+        self.covers_check(&check.id, check.role)
     }
 
-    /// Whether a finding is this topic's trouble, whichever check made it.
+    /// Whether a finding belongs to this topic, whichever check made it.
     pub(crate) fn has_finding(
         &self,
         finding: &Finding,
@@ -75,7 +75,7 @@ impl Topic {
         }
 
         let mut broken = vitals.iter().filter(|vital| vital.health == Health::Broken);
-        self.lists(&finding.check, finding.role)
+        self.covers_check(&finding.check, finding.role)
             || self.is_about_network(finding)
             || self.is_about_program(finding, ctx)
             || broken.any(|vital| self.has_vital(vital) && vital.is_explained_by(finding))
@@ -89,7 +89,7 @@ impl Topic {
                 let passes_own_condition = vital.hops().any(|hop| {
                     hop.condition == Condition::Vip && self.has_condition(hop.condition)
                 });
-                passes_own_condition || self.hosts_file && vital.fails_by_hosts_file
+                passes_own_condition || (self.hosts_file && vital.fails_by_hosts_file)
             }
             Part::Control => self.has_condition(Condition::Quorum),
             Part::Member { program, .. } => self
@@ -122,7 +122,7 @@ impl Topic {
         }
     }
 
-    fn lists(&self, check: &str, role: Role) -> bool {
+    fn covers_check(&self, check: &str, role: Role) -> bool {
         let category = check.split('/').next();
         self.checks
             .iter()
@@ -153,7 +153,7 @@ impl Topic {
             return false;
         };
 
-        // An error that only this program writes shows it in an image of any name.
+        // An error that only this program logs identifies the program, whatever its image is called.
         let is_its_error = finding
             .known_error
             .is_some_and(|row| row.split(['/', '-']).any(|word| word == program));

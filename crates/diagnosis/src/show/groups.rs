@@ -1,19 +1,20 @@
-//! What several services share: the swarm, a stack, a network, a volume.
+//! The sheets of objects that several services share: the swarm, a stack, a network, a volume.
 
-use super::sheet::{Section, join_present, row};
-use super::{Showing, node, settings};
+use super::sheet::{Row, Section, join_present, row};
+use super::{SheetBuilder, node, settings};
 use std::collections::BTreeSet;
+use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 use swarm_model::Subject;
 
-impl<'a> Showing<'a> {
+impl<'a> SheetBuilder<'a> {
     pub(super) fn swarm(&self) -> Vec<Section> {
         let snapshot = self.ctx.snapshot;
         let nodes = snapshot
             .nodes
             .items()
             .iter()
-            .map(|node| row(&node.name, node::listed(node)));
+            .map(|node| row(&node.name, node::summarize(node)));
         let unlisted = snapshot
             .services
             .get()
@@ -31,20 +32,19 @@ impl<'a> Showing<'a> {
         let findings = self.findings(
             |place| matches!(place, Subject::Service(own) if self.ctx.services_called(own).any(is_member)),
         );
-        let members = self
-            .client_services
-            .iter()
-            .filter(|client_service| client_service.service.is_some_and(is_member));
-        let calls: BTreeSet<_> = members
-            .map(|client_service| {
-                (
-                    client_service.name,
-                    join_present(BTreeSet::from_iter(
-                        client_service.dependencies.iter().map(ToString::to_string),
-                    )),
-                )
-            })
-            .collect();
+
+        let mut calls = BTreeSet::new();
+        for client in &self.client_services {
+            if client.service.is_some_and(is_member) {
+                let servers: BTreeSet<_> = client
+                    .dependencies
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect();
+                calls.insert((client.name, join_present(servers)));
+            }
+        }
+
         vec![
             findings,
             self.services(is_member),
@@ -56,7 +56,7 @@ impl<'a> Showing<'a> {
         ]
     }
 
-    /// One line for each, the one that changed last first.
+    /// One row for each service, the most recently changed first.
     fn services(&self, is_wanted: impl Fn(&Service) -> bool) -> Section {
         const MAX_SERVICES: usize = 50;
         let mut services: Vec<&'a Service> = self
@@ -68,105 +68,68 @@ impl<'a> Showing<'a> {
             .filter(|service| is_wanted(service))
             .collect();
         services.sort_by_key(|service| std::cmp::Reverse(service.updated));
-        let rows = services.iter().take(MAX_SERVICES).map(|service| {
-            let change = format!(
-                "{} {}",
-                if service.previous_image.is_some() {
-                    "updated"
-                } else {
-                    "created"
-                },
-                self.ago(service.updated)
-            );
-            let image = service
-                .image
-                .split('@')
-                .next()
-                .unwrap_or_default()
-                .to_owned();
-            row(
-                &service.name,
-                join_present([
-                    self.replicas(service),
-                    image,
-                    join_present(service.ports.iter().map(settings::port)),
-                    change,
-                ]),
-            )
-        });
+
+        let rows = services
+            .iter()
+            .take(MAX_SERVICES)
+            .map(|service| self.service_row(service));
         Section {
             omitted: services.len().saturating_sub(MAX_SERVICES),
             ..Section::up_to(MAX_SERVICES, "Services", rows)
         }
     }
 
-    pub(super) fn network(&self, name: &str) -> Vec<Section> {
-        let seen = || {
-            self.hosts()
-                .flat_map(|host| {
-                    host.networks
-                        .items()
-                        .iter()
-                        .map(move |network| (host, network))
-                })
-                .filter(|(_, network)| network.name == name)
+    fn service_row(&self, service: &Service) -> Row {
+        let verb = if service.previous_image.is_some() {
+            "updated"
+        } else {
+            "created"
         };
-        let Some((_, network)) =
-            seen().max_by_key(|(_, network)| network.records.as_ref().map(Vec::len))
+        let change = format!("{} {}", verb, self.ago(service.updated));
+        let image = service.image.split('@').next().unwrap_or_default();
+        let ports = join_present(service.ports.iter().map(settings::describe_port));
+        row(
+            &service.name,
+            join_present([&self.replicas(service), image, &ports, &change]),
+        )
+    }
+
+    pub(super) fn network(&self, name: &str) -> Vec<Section> {
+        let mut views = Vec::new();
+        let mut peers = Vec::new();
+        for host in self.hosts() {
+            for network in host
+                .networks
+                .items()
+                .iter()
+                .filter(|network| network.name == name)
+            {
+                let names = network
+                    .peers
+                    .iter()
+                    .flatten()
+                    .map(|peer| self.ctx.name_of(peer.addr));
+                peers.push(row(&host.name, join_present(names)));
+                views.push(network);
+            }
+        }
+
+        // Each node has its own view of the network. Show the one with the most endpoints.
+        let Some(network) = views
+            .into_iter()
+            .max_by_key(|network| network.records.as_ref().map(Vec::len))
         else {
             return Vec::new();
         };
-        let flags = [
-            (network.ingress, "ingress"),
-            (network.internal, "internal"),
-            (network.encrypted, "encrypted"),
-            (network.attachable, "attachable"),
-        ];
-        let settings = [
-            row(
-                "driver",
-                format!("{}, scope {}", network.driver, network.scope),
-            ),
-            row("subnets", join_present(&network.subnets)),
-            row(
-                "MTU",
-                network
-                    .mtu
-                    .map_or_else(|| "the default".to_owned(), |mtu| mtu.to_string()),
-            ),
-            row("VNIs", join_present(&network.vnis)),
-            row(
-                "options",
-                join_present(
-                    flags
-                        .into_iter()
-                        .filter_map(|(is_set, word)| is_set.then_some(word)),
-                ),
-            ),
-        ];
-        let peers = seen().map(|(host, own)| {
-            row(
-                &host.name,
-                join_present(
-                    own.peers
-                        .iter()
-                        .flatten()
-                        .map(|peer| self.ctx.name_of(peer.addr)),
-                ),
-            )
-        });
-        let endpoints = network.records.iter().flatten().map(|record| {
-            row(
-                record.addr,
-                join_present([
-                    record.name.clone(),
-                    join_present(record.host.map(|addr| self.ctx.name_of(addr))),
-                ]),
-            )
-        });
+        let mut endpoints = Vec::new();
+        for record in network.records.iter().flatten() {
+            let node = join_present(record.host.map(|addr| self.ctx.name_of(addr)));
+            endpoints.push(row(record.addr, join_present([&record.name, &node])));
+        }
+
         vec![
             self.findings(|place| matches!(place, Subject::Network(own) if own == name)),
-            Section::new("Settings", settings),
+            Section::new("Settings", network_settings(network)),
             self.services(|service| {
                 service.networks.iter().any(|id| id == network.id.as_str())
                     || service.vips.iter().any(|(id, _)| *id == network.id)
@@ -177,30 +140,30 @@ impl<'a> Showing<'a> {
     }
 
     pub(super) fn volume(&self, name: &str) -> Vec<Section> {
-        let (mut users, mut nodes) = (Vec::new(), BTreeSet::new());
+        let mut users = Vec::new();
+        let mut nodes = BTreeSet::new();
         for service in self.ctx.snapshot.services.items() {
             for mount in service.mounts.iter().filter(|mount| mount.source == name) {
                 users.push(row(
                     &service.name,
-                    format!("at {} ({})", mount.target, settings::mount(mount)),
+                    format!("at {} ({})", mount.target, settings::describe_mount(mount)),
                 ));
                 let started = self
                     .ctx
                     .tasks_of(service)
                     .filter(|task| task.container.is_some());
-                nodes.extend(started.map(|task| {
-                    (
-                        self.node_of(task),
-                        format!(
-                            "a task of {} ({} {})",
-                            service.name,
-                            task.state,
-                            self.ago(task.since)
-                        ),
-                    )
-                }));
+                for task in started {
+                    let usage = format!(
+                        "a task of {} ({} {})",
+                        service.name,
+                        task.state,
+                        self.ago(task.since)
+                    );
+                    nodes.insert((self.node_of(task), usage));
+                }
             }
         }
+
         vec![
             self.findings(
                 |place| matches!(place, Subject::Service(own) if users.iter().any(|user| user.key == *own)),
@@ -212,4 +175,31 @@ impl<'a> Showing<'a> {
             ),
         ]
     }
+}
+
+fn network_settings(network: &Network) -> [Row; 5] {
+    let flags = [
+        (network.ingress, "ingress"),
+        (network.internal, "internal"),
+        (network.encrypted, "encrypted"),
+        (network.attachable, "attachable"),
+    ];
+    let options = flags
+        .into_iter()
+        .filter_map(|(is_set, word)| is_set.then_some(word));
+    let mtu = match network.mtu {
+        Some(mtu) => mtu.to_string(),
+        None => "the default".to_owned(),
+    };
+
+    [
+        row(
+            "driver",
+            format!("{}, scope {}", network.driver, network.scope),
+        ),
+        row("subnets", join_present(&network.subnets)),
+        row("MTU", mtu),
+        row("VNIs", join_present(&network.vnis)),
+        row("options", join_present(options)),
+    ]
 }

@@ -1,19 +1,20 @@
 //! Logs with their repeated lines folded.
 
-use super::Showing;
+use super::SheetBuilder;
 use super::sheet::{Section, row};
 use swarm_facts::connection::Line;
 use swarm_facts::detail::{Folded, folded};
 use swarm_facts::log::Level;
 use swarm_model::tasks::exit_output::is_error;
 
-/// How many lines stand beside other facts, and alone.
-pub(super) const SHORT: usize = 20;
-pub(super) const LONG: usize = 60;
+/// How many lines are shown beside other facts.
+pub(super) const EXCERPT_LINES: usize = 20;
+/// How many lines are shown if the sheet has only the log.
+pub(super) const FULL_LINES: usize = 60;
 
-impl Showing<'_> {
-    pub(super) fn service_log(&self, name: &str, containing: &str, most: usize) -> Section {
-        let read = self
+impl SheetBuilder<'_> {
+    pub(super) fn service_log(&self, name: &str, containing: &str, max_lines: usize) -> Section {
+        let full_log = self
             .details(name)
             .filter_map(|(_, detail)| detail.output.as_ref())
             .max_by_key(|lines| lines.len());
@@ -22,28 +23,21 @@ impl Showing<'_> {
             .iter()
             .filter(|client_service| client_service.name == name)
             .filter_map(|client_service| client_service.log_source);
-        if read.is_none()
+        if full_log.is_none()
             && let Some(why) = clients.find_map(|(client, _)| client.unread_output.as_ref())
         {
             return Section::new("Log", [row("not seen", why.for_log_of(name))]);
         }
-        let mut section = self.log(
-            "Log",
-            read.cloned().unwrap_or_else(|| self.errors_of(name)),
-            containing,
-            most,
-        );
-        section.rows.extend(
-            self.examination
-                .diagnosis
-                .secrets
-                .warning([name])
-                .map(|text| row("warning", text)),
-        );
+
+        let lines = full_log.cloned().unwrap_or_else(|| self.errors_of(name));
+        let mut section = self.log_section("Log", lines, containing, max_lines);
+        if let Some(warning) = self.examination.diagnosis.secrets.warning([name]) {
+            section.rows.push(row("warning", warning));
+        }
         section
     }
 
-    /// The lines that each run keeps.
+    /// The error lines that every run collects, even without the full log.
     fn errors_of(&self, name: &str) -> Vec<Folded> {
         let exited = self
             .hosts()
@@ -55,13 +49,13 @@ impl Showing<'_> {
                 .is_some_and(|service| service.name == name)
         });
         let mut lines: Vec<&String> = own.take(1).flat_map(|exited| &exited.lines).collect();
-        for (client, _) in self
+
+        let log_source = self
             .client_services
             .iter()
-            .filter(|client_service| client_service.name == name)
-            .filter_map(|client_service| client_service.log_source)
-            .take(1)
-        {
+            .filter(|client| client.name == name)
+            .find_map(|client| client.log_source);
+        if let Some((client, _)) = log_source {
             lines.extend(
                 client
                     .dependencies
@@ -80,28 +74,21 @@ impl Showing<'_> {
         folded(lines.into_iter().map(|text| Line { at: None, text }))
     }
 
-    pub(super) fn engine_log(&self, node: &str, containing: &str, most: usize) -> Section {
+    pub(super) fn engine_log(&self, node: &str, containing: &str, max_lines: usize) -> Section {
         const TITLE: &str = "Warnings and errors of the engine";
-        let log = match self
-            .hosts()
-            .find(|host| host.name.as_str() == node)
-            .map(|host| host.log.get())
-        {
-            Some(Ok(log)) => log,
-            Some(Err(gap)) => return Section::new(TITLE, [row("not seen", gap.why)]),
-            None => {
-                return Section::new(
-                    TITLE,
-                    [row(
-                        "not seen",
-                        format!(
-                            "the node was not examined; {}",
-                            self.examination.diagnosis.hint_for_other_nodes()
-                        ),
-                    )],
-                );
-            }
+
+        let Some(host) = self.hosts().find(|host| host.name.as_str() == node) else {
+            let reason = format!(
+                "the node was not examined; {}",
+                self.examination.diagnosis.hint_for_other_nodes()
+            );
+            return Section::new(TITLE, [row("not seen", reason)]);
         };
+        let log = match host.log.get() {
+            Ok(log) => log,
+            Err(gap) => return Section::new(TITLE, [row("not seen", gap.why)]),
+        };
+
         let last: Vec<_> = log
             .lines
             .iter()
@@ -110,16 +97,22 @@ impl Showing<'_> {
             .take(1000)
             .map(|line| (line.at, line.text()))
             .collect();
-        self.log(
+        self.log_section(
             TITLE,
             folded(last.iter().rev().map(|(at, text)| Line { at: *at, text })),
             containing,
-            most,
+            max_lines,
         )
     }
 
-    /// The last lines. Where there are too many, older ones stay only if they are errors.
-    fn log(&self, title: &str, mut lines: Vec<Folded>, containing: &str, most: usize) -> Section {
+    /// Shows the last lines. If there are too many, the oldest are dropped, and errors are dropped last.
+    fn log_section(
+        &self,
+        title: &str,
+        mut lines: Vec<Folded>,
+        containing: &str,
+        max_lines: usize,
+    ) -> Section {
         // A search must not find what the answer withholds.
         let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         lines.retain(|folded| {
@@ -128,7 +121,9 @@ impl Showing<'_> {
                 .to_lowercase()
                 .contains(&containing.to_lowercase())
         });
-        let (omitted, mut rows) = (lines.len().saturating_sub(most), Vec::new());
+
+        let omitted = lines.len().saturating_sub(max_lines);
+        let mut rows = Vec::new();
         let mut to_drop = omitted;
         for Folded { at, count, line } in lines {
             if to_drop > 0 && !is_error(&line) {
@@ -147,13 +142,14 @@ impl Showing<'_> {
                 line,
             ));
         }
-        rows.extend(
-            rows.is_empty()
-                .then(|| row("", "(no lines, apart from requests)")),
-        );
+        if rows.is_empty() {
+            rows.push(row("", "(no lines, apart from requests)"));
+        }
+
+        // If the errors alone exceed the limit, the oldest of them go too.
         Section {
             omitted,
-            ..Section::up_to(most, title, rows.into_iter().skip(to_drop)).untrusted()
+            ..Section::up_to(max_lines, title, rows.into_iter().skip(to_drop)).untrusted()
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Everything that is known about one service, stack, node, network or volume. It judges nothing, so it helps where no check does.
+//! `show`: everything that is known about one service, stack, node, network or volume, without a judgement.
 
 mod groups;
 mod log;
@@ -21,12 +21,12 @@ use swarm_terminal::spelling::hint;
 use swarm_terminal::text::{cut_end, duration};
 
 /// The most columns of one value.
-const WIDEST: usize = 400;
+const MAX_VALUE_COLUMNS: usize = 400;
 /// How many valid names an error lists.
-const LISTED: usize = 40;
+const MAX_LISTED_NAMES: usize = 40;
 
 /// What a sheet is made from.
-struct Showing<'a> {
+struct SheetBuilder<'a> {
     examination: &'a Examination,
     ctx: CheckContext<'a>,
     client_services: Vec<ClientService<'a>>,
@@ -37,24 +37,25 @@ struct Showing<'a> {
 /// # Errors
 /// If nothing has that name.
 pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, ExpectedError> {
-    let showing = Showing::new(examination);
+    let builder = SheetBuilder::new(examination);
     let Some(typed) = name else {
-        return Ok(showing.sheet("swarm", String::new(), showing.swarm()));
+        return Ok(builder.sheet("swarm", String::new(), builder.swarm()));
     };
-    let (kind, name) = showing.find(typed)?;
+    let (kind, name) = builder.find(typed)?;
     let sections = match kind {
-        ObjectKind::Service => showing.service(&name),
-        ObjectKind::Stack => showing.stack(&name),
-        ObjectKind::Node => showing.node(&name),
-        ObjectKind::Network => showing.network(&name),
-        ObjectKind::Volume => showing.volume(&name),
+        ObjectKind::Service => builder.service(&name),
+        ObjectKind::Stack => builder.stack(&name),
+        ObjectKind::Node => builder.node(&name),
+        ObjectKind::Network => builder.network(&name),
+        ObjectKind::Volume => builder.volume(&name),
     };
-    let is_plain = showing
+
+    let is_plain = builder
         .client_services
         .iter()
         .any(|client_service| client_service.name == name && client_service.is_plain())
-        || swarm_model::paths::stopped_container(&name, &showing.ctx).is_some();
-    Ok(showing.sheet(
+        || swarm_model::paths::stopped_container(&name, &builder.ctx).is_some();
+    Ok(builder.sheet(
         if kind == ObjectKind::Service && is_plain {
             "container"
         } else {
@@ -74,11 +75,11 @@ pub fn logs(
     containing: &str,
     examination: &Examination,
 ) -> Result<Sheet, ExpectedError> {
-    let showing = Showing::new(examination);
-    let (kind, name) = showing.find(name)?;
+    let builder = SheetBuilder::new(examination);
+    let (kind, name) = builder.find(name)?;
     let section = match kind {
-        ObjectKind::Service => showing.service_log(&name, containing, log::LONG),
-        ObjectKind::Node => showing.engine_log(&name, containing, log::LONG),
+        ObjectKind::Service => builder.service_log(&name, containing, log::FULL_LINES),
+        ObjectKind::Node => builder.engine_log(&name, containing, log::FULL_LINES),
         _ => {
             return Err(ExpectedError::usage(format!(
                 "{name} is a {}; only a service or a node has a log",
@@ -86,15 +87,15 @@ pub fn logs(
             )));
         }
     };
-    Ok(showing.sheet(kind.word(), name, vec![section]))
+    Ok(builder.sheet(kind.word(), name, vec![section]))
 }
 
 /// The names of all objects, for an error.
 pub fn valid_names(examination: &Examination) -> String {
-    Showing::new(examination).listing()
+    SheetBuilder::new(examination).listing()
 }
 
-/// Of two objects with one name, the earlier kind is meant.
+/// If two objects have the same name, the earlier kind wins.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ObjectKind {
     Service,
@@ -106,11 +107,17 @@ enum ObjectKind {
 
 impl ObjectKind {
     fn word(self) -> &'static str {
-        ["service", "stack", "node", "network", "volume"][self as usize]
+        match self {
+            Self::Service => "service",
+            Self::Stack => "stack",
+            Self::Node => "node",
+            Self::Network => "network",
+            Self::Volume => "volume",
+        }
     }
 }
 
-impl<'a> Showing<'a> {
+impl<'a> SheetBuilder<'a> {
     fn new(examination: &'a Examination) -> Self {
         let ctx = CheckContext::new(&examination.snapshot);
         Self {
@@ -136,33 +143,20 @@ impl<'a> Showing<'a> {
                 .filter(|mount| mount.kind == "volume" && !mount.source.is_empty());
             names.extend(volumes.map(|mount| (ObjectKind::Volume, mount.source.as_str())));
         }
-        names.extend(
-            self.client_services
-                .iter()
-                .map(|client_service| (ObjectKind::Service, client_service.name)),
-        );
-        names.extend(
-            self.ctx
-                .snapshot
-                .nodes
-                .items()
-                .iter()
-                .map(|node| (ObjectKind::Node, node.name.as_str())),
-        );
+        for client in &self.client_services {
+            names.insert((ObjectKind::Service, client.name));
+        }
+        for node in self.ctx.snapshot.nodes.items() {
+            names.insert((ObjectKind::Node, node.name.as_str()));
+        }
         for host in self.hosts() {
             names.insert((ObjectKind::Node, host.name.as_str()));
-            names.extend(
-                host.stopped
-                    .items()
-                    .iter()
-                    .map(|stopped| (ObjectKind::Service, stopped.name.as_str())),
-            );
-            names.extend(
-                host.networks
-                    .items()
-                    .iter()
-                    .map(|network| (ObjectKind::Network, network.name.as_str())),
-            );
+            for stopped in host.stopped.items() {
+                names.insert((ObjectKind::Service, stopped.name.as_str()));
+            }
+            for network in host.networks.items() {
+                names.insert((ObjectKind::Network, network.name.as_str()));
+            }
         }
         names
     }
@@ -171,21 +165,23 @@ impl<'a> Showing<'a> {
         let (wanted, name) = typed.split_once('/').unwrap_or(("", typed));
         let mut names = self.names();
         names.retain(|(kind, _)| wanted.is_empty() || kind.word() == wanted);
-        let exact = names.iter().find(|(_, own)| *own == name);
+        if let Some((kind, _)) = names.iter().find(|(_, candidate)| *candidate == name) {
+            return Ok((*kind, name.to_owned()));
+        }
+
+        // Try the name without its stack prefix, among the objects of the first kind that has a match.
         let suffix = format!("_{name}");
         let short: Vec<_> = names
             .iter()
-            .filter(|(_, own)| own.ends_with(&suffix))
+            .filter(|(_, candidate)| candidate.ends_with(&suffix))
             .collect();
-        match (exact, short.chunk_by(|one, next| one.0 == next.0).next()) {
-            (Some((kind, name)), _) | (None, Some([(kind, name)])) => {
-                Ok((*kind, (*name).to_owned()))
-            }
-            (None, Some(several)) => Err(ExpectedError::usage(format!(
+        match short.chunk_by(|(kind, _), (next, _)| kind == next).next() {
+            Some([(kind, name)]) => Ok((*kind, (*name).to_owned())),
+            Some(several) => Err(ExpectedError::usage(format!(
                 "{name:?} may be any of {}",
-                join_present(several.iter().take(LISTED).map(|(_, name)| name))
+                join_present(several.iter().take(MAX_LISTED_NAMES).map(|(_, name)| name))
             ))),
-            (None, None) => {
+            None => {
                 let hint = hint(name, names.iter().map(|(_, name)| *name));
                 Err(ExpectedError::usage(format!(
                     "nothing is called {typed:?}{hint} ({})",
@@ -197,22 +193,22 @@ impl<'a> Showing<'a> {
 
     fn listing(&self) -> String {
         let names = Vec::from_iter(self.names());
-        let kinds = names.chunk_by(|one, next| one.0 == next.0).map(|same| {
-            let more = (same.len() > LISTED).then_some("…");
-            format!(
+        let mut parts = Vec::new();
+        for group in names.chunk_by(|(kind, _), (next, _)| kind == next) {
+            let (kind, _) = group[0];
+            let listed = group.iter().take(MAX_LISTED_NAMES).map(|(_, name)| *name);
+            let ellipsis = (group.len() > MAX_LISTED_NAMES).then_some("…");
+            parts.push(format!(
                 "{}s: {}",
-                same[0].0.word(),
-                join_present(same.iter().take(LISTED).map(|(_, name)| *name).chain(more))
-            )
-        });
-        let unlisted = self
-            .ctx
-            .snapshot
-            .services
-            .get()
-            .err()
-            .map(|gap| format!("the list of services: {}", gap.why));
-        kinds.chain(unlisted).collect::<Vec<_>>().join("; ")
+                kind.word(),
+                join_present(listed.chain(ellipsis))
+            ));
+        }
+
+        if let Err(gap) = self.ctx.snapshot.services.get() {
+            parts.push(format!("the list of services: {}", gap.why));
+        }
+        parts.join("; ")
     }
 
     fn sheet(&self, kind: &'static str, name: String, mut sections: Vec<Section>) -> Sheet {
@@ -220,7 +216,7 @@ impl<'a> Showing<'a> {
         let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         for row in sections.iter_mut().flat_map(|section| &mut section.rows) {
             for text in [&mut row.key, &mut row.value] {
-                *text = cut_end(&withheld.mask(text), WIDEST, false).into_owned();
+                *text = cut_end(&withheld.mask(text), MAX_VALUE_COLUMNS, false).into_owned();
             }
         }
         Sheet {
@@ -246,17 +242,9 @@ impl<'a> Showing<'a> {
     }
 
     fn ago(&self, at: Option<Timestamp>) -> String {
-        let seconds = at.map(|at| {
-            self.ctx
-                .snapshot
-                .taken
-                .duration_since(at)
-                .as_secs()
-                .max(1)
-                .unsigned_abs()
-        });
-        seconds
-            .map(|seconds| format!("{} ago", duration(seconds.saturating_mul(1000))))
-            .unwrap_or_default()
+        let Some(at) = at else { return String::new() };
+        let age = self.ctx.snapshot.taken.duration_since(at);
+        let seconds = age.as_secs().max(1).unsigned_abs();
+        format!("{} ago", duration(seconds.saturating_mul(1000)))
     }
 }

@@ -1,17 +1,17 @@
 //! A node: who it is, its network, its firewall, its disks, and how it differs from the others.
 
 use super::sheet::{Row, Section, join_present, row};
-use super::{Showing, log, settings};
+use super::{SheetBuilder, log, settings};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use swarm_facts::host::{Address, Owner, Route};
+use swarm_facts::host::{Address, Interface, Owner, Route};
 use swarm_facts::swarm::Node;
 use swarm_facts::{Fact, Host, TaskState};
 use swarm_model::Subject;
 use swarm_model::links::local_addresses::OUTSIDE;
 use swarm_model::phrase::bytes;
 
-impl Showing<'_> {
+impl SheetBuilder<'_> {
     pub(super) fn node(&self, name: &str) -> Vec<Section> {
         let host = self.hosts().find(|host| host.name.as_str() == name);
         let mut identity = Vec::new();
@@ -23,33 +23,10 @@ impl Showing<'_> {
             .iter()
             .filter(|node| node.name.as_str() == name)
         {
-            let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
-            let tasks = self.ctx.snapshot.tasks.items().iter().filter(|task| {
-                task.state == TaskState::Running && task.node.as_ref() == Some(&node.id)
-            });
-            identity.extend([
-                row("ID", &node.id),
-                row("listed as", listed(node)),
-                row("resources", settings::resources(node.resources)),
-                row(
-                    "labels",
-                    join_present(
-                        node.labels
-                            .iter()
-                            .map(|(name, value)| harmless.entry(&format!("{name}={value}"))),
-                    ),
-                ),
-                row(
-                    "runs",
-                    join_present(
-                        tasks
-                            .filter_map(|task| self.ctx.service(&task.service))
-                            .map(|service| &service.name),
-                    ),
-                ),
-            ]);
+            identity.extend(self.managers_view(node));
         }
         identity.extend(host.into_iter().flat_map(own_view));
+
         let mut sections = vec![
             self.findings(|place| {
                 place.overlaps(&Subject::Node(swarm_facts::NodeName(name.to_owned())))
@@ -57,30 +34,60 @@ impl Showing<'_> {
             Section::new("Identity", identity).untrusted(),
         ];
         if let Some(host) = host {
-            sections.extend(network(host));
-            sections.push(Section::new("Name servers", name_servers(host)));
-            sections.push(Section::new(
-                "Firewall",
-                seen(&host.firewall, |rules| {
-                    swarm_checks::host::telling_rules(rules)
-                        .into_iter()
-                        .map(|rule| row("", rule))
-                        .collect()
-                }),
-            ));
-            sections.push(Section::new("Disks", disks(host)));
-            sections.push(Section::new("Unlike other nodes", self.differences(host)));
+            sections.extend([
+                Section::new(
+                    "Interfaces",
+                    rows_or_gap(&host.interfaces, |interfaces| interface_rows(interfaces)),
+                ),
+                Section::new(
+                    "Routes",
+                    rows_or_gap(&host.routes, |routes| route_rows(routes)),
+                ),
+                Section::new("Policy rules", policy_rule_rows(host)),
+                Section::new("Listening on the host", listener_rows(host)),
+                Section::new("Lost probes", lost_probe_rows(host)),
+                Section::new("Name servers", name_server_rows(host)),
+                Section::new("Firewall", firewall_rows(host)),
+                Section::new("Disks", disk_rows(host)),
+                Section::new("Unlike other nodes", self.differences(host)),
+            ]);
         }
-        sections.push(self.engine_log(name, "", log::SHORT / 2));
+        sections.push(self.engine_log(name, "", log::EXCERPT_LINES / 2));
         sections
     }
 
+    fn managers_view(&self, node: &Node) -> [Row; 5] {
+        let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
+        let labels = node
+            .labels
+            .iter()
+            .map(|(name, value)| harmless.entry(&format!("{name}={value}")));
+        let services = self
+            .ctx
+            .snapshot
+            .tasks
+            .items()
+            .iter()
+            .filter(|task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id))
+            .filter_map(|task| self.ctx.service(&task.service))
+            .map(|service| &service.name);
+
+        [
+            row("ID", &node.id),
+            row("listed as", summarize(node)),
+            row("resources", settings::describe_resources(node.resources)),
+            row("labels", join_present(labels)),
+            row("runs", join_present(services)),
+        ]
+    }
+
+    /// The settings in which this host differs from most other hosts.
     fn differences(&self, host: &Host) -> Vec<Row> {
         let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
         let others: Vec<_> = self
             .hosts()
             .filter(|other| other.name != host.name)
-            .map(|other| traits(other, &mut harmless))
+            .map(|other| comparable_settings(other, &mut harmless))
             .collect();
         if others.is_empty() {
             return vec![row(
@@ -91,49 +98,45 @@ impl Showing<'_> {
                 ),
             )];
         }
-        let own = traits(host, &mut harmless);
+
+        let own = comparable_settings(host, &mut harmless);
         let names: BTreeSet<&String> = others
             .iter()
             .chain([&own])
             .flat_map(BTreeMap::keys)
             .collect();
-        let value = |traits: &BTreeMap<String, String>, name| {
-            traits
-                .get(name)
-                .cloned()
-                .unwrap_or_else(|| "none".to_owned())
-        };
-        let differing = names.into_iter().filter_map(|name| {
-            let unlike: Vec<String> = others
+
+        let mut rows = Vec::new();
+        for name in names {
+            let here = value_or_none(&own, name);
+            let unlike: Vec<&str> = others
                 .iter()
-                .map(|other| value(other, name))
-                .filter(|other| *other != value(&own, name))
+                .map(|other| value_or_none(other, name))
+                .filter(|value| *value != here)
                 .collect();
-            (unlike.len() * 2 > others.len()).then(|| {
-                row(
-                    name,
-                    format!(
-                        "{} here, and {} elsewhere",
-                        value(&own, name),
-                        join_present(BTreeSet::from_iter(unlike))
-                    ),
-                )
-            })
-        });
-        differing.collect()
+            if unlike.len() * 2 > others.len() {
+                let elsewhere = join_present(BTreeSet::from_iter(unlike));
+                rows.push(row(name, format!("{here} here, and {elsewhere} elsewhere")));
+            }
+        }
+        rows
     }
 }
 
+fn value_or_none<'a>(settings: &'a BTreeMap<String, String>, name: &str) -> &'a str {
+    settings.get(name).map_or("none", String::as_str)
+}
+
 /// The rows of a fact, or the reason why there is none.
-fn seen<T>(fact: &Fact<T>, rows: impl FnOnce(&T) -> Vec<Row>) -> Vec<Row> {
-    fact.get().map_or_else(
-        |gap| vec![row("not seen", gap.why)],
-        |seen| rows(&seen.value),
-    )
+fn rows_or_gap<T>(fact: &Fact<T>, rows: impl FnOnce(&T) -> Vec<Row>) -> Vec<Row> {
+    match fact.get() {
+        Ok(fact) => rows(&fact.value),
+        Err(gap) => vec![row("not seen", gap.why)],
+    }
 }
 
 /// A node as the managers list it.
-pub(super) fn listed(node: &Node) -> String {
+pub(super) fn summarize(node: &Node) -> String {
     let role = match &node.manager {
         Some(manager) if manager.leader => "leader",
         Some(manager) if manager.reachable => "manager",
@@ -151,7 +154,7 @@ pub(super) fn listed(node: &Node) -> String {
 }
 
 fn own_view(host: &Host) -> Vec<Row> {
-    let mut rows = seen(&host.info, |info| {
+    let mut rows = rows_or_gap(&host.info, |info| {
         let swarm = &info.swarm;
         vec![
             row(
@@ -165,19 +168,24 @@ fn own_view(host: &Host) -> Vec<Row> {
             ),
         ]
     });
-    rows.extend(host.os.peek().map(|os| {
-        row(
+
+    if let Some(os) = host.os.peek() {
+        rows.push(row(
             "system",
             format!("{}, kernel {}", os.pretty_name, os.kernel),
-        )
-    }));
-    let certificate = host.certificate.peek().and_then(Option::as_ref);
-    rows.extend(certificate.map(|own| {
-        row(
+        ));
+    }
+    if let Some(Some(certificate)) = host.certificate.peek() {
+        rows.push(row(
             "certificate",
-            format!("{} until {}", own.unit, own.not_after.strftime("%F")),
-        )
-    }));
+            format!(
+                "{} until {}",
+                certificate.unit,
+                certificate.not_after.strftime("%F")
+            ),
+        ));
+    }
+
     let options = host.daemon_options().ok().flatten().into_iter().flatten();
     rows.push(row(
         "daemon.json",
@@ -192,9 +200,9 @@ fn own_view(host: &Host) -> Vec<Row> {
     rows
 }
 
-fn name_servers(host: &Host) -> Vec<Row> {
+fn name_server_rows(host: &Host) -> Vec<Row> {
     let Some(answers) = host.name_servers.peek() else {
-        return seen(&host.resolv_conf, |file| {
+        return rows_or_gap(&host.resolv_conf, |file| {
             file.servers
                 .iter()
                 .map(|server| row(server, "not asked"))
@@ -215,7 +223,7 @@ fn cidr(address: &Address) -> String {
     format!("{}/{}", address.addr, address.prefix)
 }
 
-fn route(route: &Route) -> Row {
+fn route_row(route: &Route) -> Row {
     let via = route.gateway.map(|gateway| format!("via {gateway}"));
     let kind = (!route.kind.leads()).then(|| route.kind.as_str().to_owned());
     row(
@@ -224,101 +232,106 @@ fn route(route: &Route) -> Row {
     )
 }
 
-fn network(host: &Host) -> [Section; 5] {
-    let interfaces = seen(&host.interfaces, |all| {
-        // The ports of tasks are listed only where they differ from their bridge.
-        let is_usual = |link: &swarm_facts::host::Interface| {
-            link.running
-                && !link.blocked
-                && all
-                    .iter()
-                    .any(|bridge| Some(bridge.index) == link.master && bridge.mtu == link.mtu)
-        };
-        let rows = all
+fn interface_rows(interfaces: &[Interface]) -> Vec<Row> {
+    interfaces
+        .iter()
+        .filter(|link| link.name != "lo" && !is_ordinary_bridge_port(link, interfaces))
+        .map(interface_row)
+        .collect()
+}
+
+/// The bridge ports of tasks are listed only if they differ from their bridge.
+fn is_ordinary_bridge_port(link: &Interface, interfaces: &[Interface]) -> bool {
+    link.running
+        && !link.blocked
+        && interfaces
             .iter()
-            .filter(|link| link.name != "lo" && !is_usual(link))
-            .map(|link| {
-                let state = match (link.up, link.running, link.blocked) {
-                    (false, ..) => "down",
-                    (_, false, _) => "no carrier",
-                    (.., true) => "not forwarding",
-                    _ => "up",
-                };
-                let addresses = link
-                    .addresses
+            .any(|bridge| Some(bridge.index) == link.master && bridge.mtu == link.mtu)
+}
+
+fn interface_row(link: &Interface) -> Row {
+    let state = if !link.up {
+        "down"
+    } else if !link.running {
+        "no carrier"
+    } else if link.blocked {
+        "not forwarding"
+    } else {
+        "up"
+    };
+    let mtu = format!("mtu {}", link.mtu);
+    let addresses = link
+        .addresses
+        .iter()
+        .map(cidr)
+        .filter(|address| !address.starts_with("fe80:"));
+    row(
+        &link.name,
+        join_present([state, &mtu, &join_present(addresses)]),
+    )
+}
+
+fn route_rows(routes: &[Route]) -> Vec<Row> {
+    routes
+        .iter()
+        .map(route_row)
+        .filter(|row| !row.key.starts_with("fe80:"))
+        .collect()
+}
+
+fn policy_rule_rows(host: &Host) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for rule in host.policy_rules.items() {
+        let from = rule.from.as_ref().map_or_else(|| "all".to_owned(), cidr);
+        let to = rule.to.as_ref().map_or_else(|| "all".to_owned(), cidr);
+        let action = match &rule.table {
+            Some(table) => {
+                let routes = table
+                    .routes
                     .iter()
-                    .map(cidr)
-                    .filter(|address| !address.starts_with("fe80:"));
-                row(
-                    &link.name,
-                    join_present([
-                        state.to_owned(),
-                        format!("mtu {}", link.mtu),
-                        join_present(addresses),
-                    ]),
-                )
-            });
-        rows.collect()
-    });
-    let routes = seen(&host.routes, |all| {
-        all.iter()
-            .map(route)
-            .filter(|row| !row.key.starts_with("fe80:"))
-            .collect()
-    });
-    let rules = host.policy_rules.items().iter().map(|rule| {
-        let [from, to] =
-            [&rule.from, &rule.to].map(|end| end.as_ref().map_or_else(|| "all".to_owned(), cidr));
-        let action = rule.table.as_ref().map_or_else(
-            || rule.kind.as_str().to_owned(),
-            |table| {
-                format!(
-                    "table {}: {}",
-                    table.number,
-                    join_present(
-                        table
-                            .routes
-                            .iter()
-                            .map(route)
-                            .map(|row| format!("{} {}", row.key, row.value))
-                    )
-                )
-            },
-        );
-        row(rule.priority, format!("from {from} to {to} {action}"))
-    });
-    let listeners = host.listeners.items().iter().map(|socket| {
+                    .map(route_row)
+                    .map(|row| format!("{} {}", row.key, row.value));
+                format!("table {}: {}", table.number, join_present(routes))
+            }
+            None => rule.kind.as_str().to_owned(),
+        };
+        rows.push(row(rule.priority, format!("from {from} to {to} {action}")));
+    }
+    rows
+}
+
+fn listener_rows(host: &Host) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for socket in host.listeners.items() {
         let owner = match &socket.owner {
             Owner::Process { name, .. } => name,
             Owner::Kernel => "the kernel",
             Owner::Unknown => "unknown",
         };
-        row(
-            format!(
-                "{}/{}",
-                SocketAddr::new(socket.addr, socket.port),
-                socket.protocol
-            ),
-            owner,
-        )
-    });
-    let losses = host
-        .losses
+        let address = SocketAddr::new(socket.addr, socket.port);
+        rows.push(row(format!("{address}/{}", socket.protocol), owner));
+    }
+    rows
+}
+
+fn lost_probe_rows(host: &Host) -> Vec<Row> {
+    host.losses
         .items()
         .iter()
         .filter_map(|loss| swarm_checks::service::lost_packet::way(host, loss))
-        .map(|way| row("", way));
-    [
-        Section::new("Interfaces", interfaces),
-        Section::new("Routes", routes),
-        Section::new("Policy rules", rules),
-        Section::new("Listening on the host", listeners),
-        Section::new("Lost probes", losses),
-    ]
+        .map(|path| row("", path))
+        .collect()
 }
 
-fn disks(host: &Host) -> Vec<Row> {
-    let mut rows = seen(&host.disk, |_| Vec::new());
+fn firewall_rows(host: &Host) -> Vec<Row> {
+    rows_or_gap(&host.firewall, |ruleset| {
+        let rules = swarm_checks::host::telling_rules(ruleset);
+        rules.into_iter().map(|rule| row("", rule)).collect()
+    })
+}
+
+fn disk_rows(host: &Host) -> Vec<Row> {
+    let mut rows = rows_or_gap(&host.disk, |_| Vec::new());
     for disk in host.disk.peek().into_iter().chain(host.other_disks.items()) {
         rows.push(row(
             &disk.path,
@@ -329,54 +342,55 @@ fn disks(host: &Host) -> Vec<Row> {
                 if disk.read_only { ", read-only" } else { "" }
             ),
         ));
-        rows.extend(
-            disk.largest
-                .iter()
-                .map(|bulk| row("", format!("{} takes {}", bulk.path, bytes(bulk.bytes)))),
-        );
-        rows.extend(disk.largest_logs.iter().map(|log| {
-            row(
+        for bulk in &disk.largest {
+            rows.push(row(
                 "",
-                format!(
-                    "the log of the container {:.12} takes {}",
-                    log.container,
-                    bytes(log.bytes)
-                ),
-            )
-        }));
+                format!("{} takes {}", bulk.path, bytes(bulk.bytes)),
+            ));
+        }
+        for log in &disk.largest_logs {
+            let usage = format!(
+                "the log of the container {:.12} takes {}",
+                log.container,
+                bytes(log.bytes)
+            );
+            rows.push(row("", usage));
+        }
     }
     rows
 }
 
-/// What is usually the same on all nodes.
-fn traits(host: &Host, harmless: &mut swarm_redaction::Harmless) -> BTreeMap<String, String> {
-    let mut rows = Vec::from_iter(
-        host.version
-            .peek()
-            .map(|version| row("engine", &version.engine)),
-    );
-    rows.extend(
-        host.os
-            .peek()
-            .into_iter()
-            .flat_map(|os| [row("system", &os.pretty_name), row("kernel", &os.kernel)]),
-    );
+/// The settings that are usually the same on all nodes.
+fn comparable_settings(
+    host: &Host,
+    harmless: &mut swarm_redaction::Harmless,
+) -> BTreeMap<String, String> {
+    let mut rows = Vec::new();
+    if let Some(version) = host.version.peek() {
+        rows.push(row("engine", &version.engine));
+    }
+    if let Some(os) = host.os.peek() {
+        rows.extend([row("system", &os.pretty_name), row("kernel", &os.kernel)]);
+    }
+
     let links = host
         .interfaces
         .items()
         .iter()
         .filter(|link| link.master.is_none() && link.name != "lo");
     rows.extend(links.map(|link| row(format!("MTU of {}", link.name), link.mtu)));
-    rows.extend(
-        Route::to(OUTSIDE, host.routes.items())
-            .map(|default| row("default route", route(default).value)),
-    );
-    rows.extend(
-        host.resolv_conf
-            .peek()
-            .map(|file| row("DNS servers", join_present(&file.servers))),
-    );
-    let sysctls = host.sysctls.peek().into_iter().flat_map(|all| &all.0);
+    if let Some(default) = Route::to(OUTSIDE, host.routes.items()) {
+        rows.push(row("default route", route_row(default).value));
+    }
+    if let Some(file) = host.resolv_conf.peek() {
+        rows.push(row("DNS servers", join_present(&file.servers)));
+    }
+
+    let sysctls = host
+        .sysctls
+        .peek()
+        .into_iter()
+        .flat_map(|sysctls| &sysctls.0);
     rows.extend(
         sysctls
             .filter(|(name, _)| !name.contains("veth") && !name.ends_with("_count"))

@@ -1,6 +1,6 @@
 //! The routes of a proxy, and the facts of a plain container.
 
-use super::Showing;
+use super::SheetBuilder;
 use super::sheet::{Row, Section, join_present, row};
 use swarm_facts::connection::routes::{Route, RouteTable};
 use swarm_model::paths::{ClientService, listening, place_of, stopped_container};
@@ -9,17 +9,18 @@ const MAX_ROUTES: usize = 200;
 
 pub(super) fn routes(table: &RouteTable) -> Section {
     let mut routes: Vec<&Route> = table.routes.iter().collect();
+    // Routes that failed to load come first.
     routes.sort_by_key(|route| (route.is_loaded != Some(false), &route.hosts));
     let unread = table.unread.iter().map(|why| row("not seen", why));
     Section::up_to(
         MAX_ROUTES,
         "Routes",
-        unread.chain(routes.into_iter().map(route)),
+        unread.chain(routes.into_iter().map(route_row)),
     )
     .untrusted()
 }
 
-fn route(route: &Route) -> Row {
+fn route_row(route: &Route) -> Row {
     let mut parts = Vec::new();
     if route.is_loaded == Some(false) {
         parts.push("not loaded".to_owned());
@@ -41,17 +42,17 @@ fn route(route: &Route) -> Row {
     row(route, parts.join("; "))
 }
 
-impl Showing<'_> {
-    /// It is empty for a service.
+impl SheetBuilder<'_> {
+    /// The facts of a container that belongs to no service. The section is empty for a service.
     pub(super) fn plain_container(
         &self,
         name: &str,
         client_service: Option<&ClientService<'_>>,
     ) -> Section {
         let mut rows = Vec::new();
-        if let Some((client, node)) = client_service
-            .filter(|client_service| client_service.is_plain())
-            .and_then(|client_service| client_service.container)
+        if let Some(workload) = client_service
+            && workload.is_plain()
+            && let Some((client, node)) = workload.container
         {
             rows.extend([
                 row("runs on", node),

@@ -1,10 +1,11 @@
 //! A service as it runs: its tasks, its connections, its use of limits and its data.
 
 use super::sheet::{Row, Section, join_present, row};
-use super::{Showing, log, settings};
+use super::{SheetBuilder, log, settings};
 use std::collections::BTreeSet;
 use swarm_checks::service::serving::describe_gauge;
 use swarm_facts::connection::{Dependency, Origin};
+use swarm_facts::container::Container;
 use swarm_facts::detail::Detail;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::{NodeName, TaskState};
@@ -13,7 +14,7 @@ use swarm_model::paths::{ClientService, Server, listening};
 use swarm_model::tasks::usage::usage_of;
 use swarm_terminal::text::count;
 
-impl<'a> Showing<'a> {
+impl<'a> SheetBuilder<'a> {
     pub(super) fn service(&self, name: &str) -> Vec<Section> {
         let service = self
             .ctx
@@ -23,50 +24,46 @@ impl<'a> Showing<'a> {
             .client_services
             .iter()
             .find(|client_service| client_service.name == name);
+
         let mut sections =
             vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
-        sections.extend(
-            service
-                .into_iter()
-                .flat_map(|service| self.settings(service)),
-        );
-        sections.extend(service.map(|service| self.tasks(service)));
+        if let Some(service) = service {
+            sections.extend(self.settings(service));
+            sections.push(self.tasks(service));
+        }
         sections.push(self.plain_container(name, client_service));
-        sections.extend(
-            client_service
-                .and_then(ClientService::routing)
-                .map(super::proxy::routes),
-        );
-        sections
-            .push(Section::new("Inside its tasks", self.inside(name, client_service)).untrusted());
-        sections.push(
+        if let Some(table) = client_service.and_then(ClientService::routing) {
+            sections.push(super::proxy::routes(table));
+        }
+
+        let dependencies = client_service
+            .iter()
+            .flat_map(|client| &client.dependencies)
+            .map(dependency_row);
+        sections.extend([
             Section::new(
-                "Connects to",
-                client_service
-                    .iter()
-                    .flat_map(|client_service| &client_service.dependencies)
-                    .map(dependency),
+                "Inside its tasks",
+                self.rows_from_inside_tasks(name, client_service),
             )
             .untrusted(),
-        );
-        sections.push(Section::new("Called by", self.called_by(name, service)));
-        let requests = client_service
-            .and_then(|client_service| client_service.log_source)
-            .into_iter()
-            .flat_map(|(client, _)| &client.requests)
-            .map(|requests| {
-                row(
-                    &requests.route,
-                    format!(
-                        "{} logged, {} failed, {} slow; the last got {}",
-                        requests.total, requests.failed, requests.slow, requests.status
-                    ),
-                )
-            });
-        sections.push(Section::new("Requests of the last two minutes", requests).untrusted());
-        sections.push(Section::new("Data", self.data(name, service)).untrusted());
-        sections.push(Section::new("Not seen", self.not_seen(name, service)));
-        sections.push(self.service_log(name, "", log::SHORT));
+            Section::new("Connects to", dependencies).untrusted(),
+            Section::new("Called by", self.called_by(name, service)),
+            Section::new(
+                "Requests of the last two minutes",
+                request_rows(client_service),
+            )
+            .untrusted(),
+            Section::new("Data", self.data_rows(name, service)).untrusted(),
+            Section::new("Not seen", self.not_seen(name, service)),
+            self.service_log(name, "", log::EXCERPT_LINES),
+        ]);
+        sections.extend(self.file_sections(name));
+        sections
+    }
+
+    /// One section for each collected file, without its comment lines.
+    fn file_sections(&self, name: &str) -> Vec<Section> {
+        let mut sections = Vec::new();
         let mut paths = BTreeSet::new();
         for file in self
             .details(name)
@@ -92,13 +89,13 @@ impl<'a> Showing<'a> {
         &self,
         service: &str,
     ) -> impl Iterator<Item = (&'a NodeName, &'a Detail)> {
-        let all = self.hosts().flat_map(|host| {
+        let details = self.hosts().flat_map(|host| {
             host.details
                 .items()
                 .iter()
                 .map(|detail| (&host.name, detail))
         });
-        all.filter(move |(_, detail)| detail.service == service)
+        details.filter(move |(_, detail)| detail.service == service)
     }
 
     pub(super) fn replicas(&self, service: &Service) -> String {
@@ -124,22 +121,28 @@ impl<'a> Showing<'a> {
                 std::cmp::Reverse(task.since),
             )
         });
-        let rows = tasks.into_iter().map(|task| {
-            let mut parts = vec![format!("{} {}", task.state, self.ago(task.since))];
-            match task.state {
-                TaskState::Running => parts.push(join_present(&task.addresses)),
-                _ => parts.extend(task.exit_code.map(|code| format!("exit code {code}"))),
-            }
-            parts.extend(
-                (task.template != service.template).then(|| "an earlier version".to_owned()),
-            );
-            parts.push(task.error.clone());
-            row(self.node_of(task), join_present(parts))
-        });
+        let rows = tasks.into_iter().map(|task| self.task_row(task, service));
         Section::up_to(12, "Tasks", rows).untrusted()
     }
 
-    fn inside(&self, name: &str, client_service: Option<&ClientService<'a>>) -> Vec<Row> {
+    fn task_row(&self, task: &Task, service: &Service) -> Row {
+        let mut parts = vec![format!("{} {}", task.state, self.ago(task.since))];
+        match task.state {
+            TaskState::Running => parts.push(join_present(&task.addresses)),
+            _ => parts.extend(task.exit_code.map(|code| format!("exit code {code}"))),
+        }
+        if task.template != service.template {
+            parts.push("an earlier version".to_owned());
+        }
+        parts.push(task.error.clone());
+        row(self.node_of(task), join_present(parts))
+    }
+
+    fn rows_from_inside_tasks(
+        &self,
+        name: &str,
+        client_service: Option<&ClientService<'a>>,
+    ) -> Vec<Row> {
         let mut rows = Vec::new();
         let containers = self.hosts().flat_map(|host| {
             host.containers
@@ -151,79 +154,51 @@ impl<'a> Showing<'a> {
             .filter(|(_, container)| container.service_name == name && container.pid != 0)
             .take(4)
         {
-            rows.push(row(
-                "task",
-                format!(
-                    "on {node}, process {}{}",
-                    container.pid,
-                    if container.paused { ", paused" } else { "" }
-                ),
-            ));
-            if let Ok(netns) = container.netns.get() {
-                rows.push(row("listens on", listening::shown(&netns.listeners)));
-                let links = netns.interfaces.iter().filter(|link| link.name != "lo");
-                rows.push(row(
-                    "interfaces",
-                    join_present(links.map(|link| {
-                        format!(
-                            "{} mtu {}",
-                            join_present(link.addresses.iter().map(|own| own.addr)),
-                            link.mtu
-                        )
-                    })),
-                ));
-            }
-            rows.extend(
-                container
-                    .health
-                    .iter()
-                    .filter(|health| health.streak > 0)
-                    .map(|health| {
-                        row(
-                            "health check",
-                            format!("{} in a row", count(health.streak as usize, "failure")),
-                        )
-                    }),
-            );
-            let Some((_, usage)) =
-                usage_of(name, &self.ctx).find(|(_, usage)| usage.container == container.id)
-            else {
-                continue;
-            };
-            rows.push(row(
-                "limits",
-                usage
-                    .gauges
-                    .iter()
-                    .map(describe_gauge)
-                    .collect::<Vec<_>>()
-                    .join("; "),
-            ));
-            rows.push(row(
-                "processes",
-                join_present(
-                    usage
-                        .processes
-                        .iter()
-                        .map(|same| format!("{} x {} ({})", same.count, same.line, same.state)),
-                ),
-            ));
-            let connections = usage.connections.iter().map(|open| {
-                let addr = open.peer.to_string();
-                let peer = client_service
-                    .and_then(|client_service| Server::behind(&addr, client_service, &self.ctx))
-                    .map_or("", |server| server.name);
-                format!(
-                    "{} {} {} port {}",
-                    open.count,
-                    if open.is_inbound { "from" } else { "to" },
-                    format!("{peer} {addr}").trim(),
-                    open.port
-                )
-            });
-            rows.push(row("connections", join_present(connections)));
+            rows.extend(container_rows(node, container));
+            rows.extend(self.usage_rows(name, container, client_service));
         }
         rows
+    }
+
+    fn usage_rows(
+        &self,
+        name: &str,
+        container: &Container,
+        client_service: Option<&ClientService<'a>>,
+    ) -> Vec<Row> {
+        let Some((_, usage)) =
+            usage_of(name, &self.ctx).find(|(_, usage)| usage.container == container.id)
+        else {
+            return Vec::new();
+        };
+        let limits: Vec<_> = usage.gauges.iter().map(describe_gauge).collect();
+        let processes = usage
+            .processes
+            .iter()
+            .map(|group| format!("{} x {} ({})", group.count, group.line, group.state));
+
+        let mut connections = Vec::new();
+        for open in &usage.connections {
+            let addr = open.peer.to_string();
+            let peer = client_service
+                .and_then(|client| Server::behind(&addr, client, &self.ctx))
+                .map_or("", |server| server.name);
+            let peer = format!("{peer} {addr}");
+            let direction = if open.is_inbound { "from" } else { "to" };
+            connections.push(format!(
+                "{} {} {} port {}",
+                open.count,
+                direction,
+                peer.trim(),
+                open.port
+            ));
+        }
+
+        vec![
+            row("limits", limits.join("; ")),
+            row("processes", join_present(processes)),
+            row("connections", join_present(connections)),
+        ]
     }
 
     fn called_by(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
@@ -233,22 +208,22 @@ impl<'a> Showing<'a> {
             .iter()
             .filter(|client_service| client_service.name != name)
         {
-            let may_be_it = |known: &&Dependency| {
+            let may_name_service = |dependency: &&Dependency| {
                 service.is_none_or(|service| {
-                    service.is_called(known.host.trim_start_matches("tasks."))
+                    service.is_called(dependency.host.trim_start_matches("tasks."))
                 })
             };
-            let is_it = |known: &&Dependency| {
-                Server::behind(&known.host, client_service, &self.ctx)
+            let leads_to_service = |dependency: &&Dependency| {
+                Server::behind(&dependency.host, client_service, &self.ctx)
                     .is_some_and(|server| server.name == name)
             };
             calls.extend(
                 client_service
                     .dependencies
                     .iter()
-                    .filter(may_be_it)
-                    .filter(is_it)
-                    .map(|known| (client_service.name, known.to_string())),
+                    .filter(may_name_service)
+                    .filter(leads_to_service)
+                    .map(|dependency| (client_service.name, dependency.to_string())),
             );
         }
         calls
@@ -257,11 +232,11 @@ impl<'a> Showing<'a> {
             .collect()
     }
 
-    fn data(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
+    fn data_rows(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
         let mut rows: Vec<Row> = service
             .iter()
             .flat_map(|service| &service.mounts)
-            .map(|mount| row(&mount.target, settings::mount(mount)))
+            .map(|mount| row(&mount.target, settings::describe_mount(mount)))
             .collect();
         if let Some(service) = service {
             let root = if service.read_only {
@@ -274,13 +249,14 @@ impl<'a> Showing<'a> {
                 .mounts
                 .iter()
                 .any(|mount| !mount.read_only && mount.kind == "volume");
-            rows.extend((is_writable && service.update_config.start_first).then(|| {
-                row(
+            if is_writable && service.update_config.start_first {
+                rows.push(row(
                     "shared",
                     "during an update, the old and the new task both write to its volumes",
-                )
-            }));
+                ));
+            }
         }
+
         for (node, detail) in self.details(name) {
             for written in &detail.unmounted {
                 let state = if written.is_lost { "ended" } else { "running" };
@@ -312,31 +288,23 @@ impl<'a> Showing<'a> {
             .map(|task| self.node_of(task))
             .filter(|node| self.hosts().all(|host| host.name.as_str() != *node))
             .collect();
-        let mut rows = Vec::from_iter(
-            self.ctx
-                .snapshot
-                .services
-                .get()
-                .err()
-                .map(|gap| row("settings", gap.why)),
-        );
-        rows.extend((!nodes.is_empty()).then(|| {
-            row(
-                "tasks",
-                format!(
-                    "those on {} were not examined; {}",
-                    join_present(nodes),
-                    self.examination.diagnosis.hint_for_other_nodes()
-                ),
-            )
-        }));
-        rows.extend(
-            self.examination
-                .diagnosis
-                .header
-                .unprivileged
-                .then(|| row("inside", "only root sees into a task; run with sudo")),
-        );
+
+        let diagnosis = &self.examination.diagnosis;
+        let mut rows = Vec::new();
+        if let Err(gap) = self.ctx.snapshot.services.get() {
+            rows.push(row("settings", gap.why));
+        }
+        if !nodes.is_empty() {
+            let reason = format!(
+                "those on {} were not examined; {}",
+                join_present(nodes),
+                diagnosis.hint_for_other_nodes()
+            );
+            rows.push(row("tasks", reason));
+        }
+        if diagnosis.header.unprivileged {
+            rows.push(row("inside", "only root sees into a task; run with sudo"));
+        }
         if self
             .details(name)
             .all(|(_, detail)| detail.output.is_none())
@@ -350,7 +318,49 @@ impl<'a> Showing<'a> {
     }
 }
 
-fn dependency(dependency: &Dependency) -> Row {
+fn container_rows(node: &NodeName, container: &Container) -> Vec<Row> {
+    let paused = if container.paused { ", paused" } else { "" };
+    let mut rows = vec![row(
+        "task",
+        format!("on {node}, process {}{paused}", container.pid),
+    )];
+
+    if let Ok(netns) = container.netns.get() {
+        let mut interfaces = Vec::new();
+        for link in netns.interfaces.iter().filter(|link| link.name != "lo") {
+            let addresses = join_present(link.addresses.iter().map(|address| address.addr));
+            interfaces.push(format!("{addresses} mtu {}", link.mtu));
+        }
+        rows.push(row("listens on", listening::shown(&netns.listeners)));
+        rows.push(row("interfaces", join_present(interfaces)));
+    }
+
+    if let Some(health) = &container.health
+        && health.streak > 0
+    {
+        let failures = count(health.streak as usize, "failure");
+        rows.push(row("health check", format!("{failures} in a row")));
+    }
+    rows
+}
+
+fn request_rows(client_service: Option<&ClientService<'_>>) -> Vec<Row> {
+    let Some((client, _)) = client_service.and_then(|client| client.log_source) else {
+        return Vec::new();
+    };
+
+    let mut rows = Vec::new();
+    for requests in &client.requests {
+        let counts = format!(
+            "{} logged, {} failed, {} slow; the last got {}",
+            requests.total, requests.failed, requests.slow, requests.status
+        );
+        rows.push(row(&requests.route, counts));
+    }
+    rows
+}
+
+fn dependency_row(dependency: &Dependency) -> Row {
     let origin = match &dependency.origin {
         Origin::Variable { variable, .. } => variable.clone(),
         Origin::File { at, .. } => format!("line {} of {}", at.line, at.path),

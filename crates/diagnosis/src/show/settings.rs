@@ -1,6 +1,6 @@
-//! The specification of a service, with its values as a bundle would keep them.
+//! The specification of a service. Its values are redacted as they would be in a bundle.
 
-use super::Showing;
+use super::SheetBuilder;
 use super::sheet::{Section, join_present, row};
 use swarm_facts::service::{Edit, Mount, PublishedPort, Resources, Service};
 use swarm_model::networks::network_names::network_name;
@@ -8,7 +8,7 @@ use swarm_model::phrase::bytes;
 use swarm_model::tasks::last_update::{changed_files, edits};
 use swarm_redaction::Harmless;
 
-impl Showing<'_> {
+impl SheetBuilder<'_> {
     pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
         let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
         let order = if service.update_config.start_first {
@@ -19,17 +19,21 @@ impl Showing<'_> {
         let attempts = (service.restart_attempts > 0)
             .then(|| format!(", at most {} times", service.restart_attempts));
         let vips = join_present(service.vips.iter().map(|(_, vip)| vip));
+
         let rows = [
             row("image", &service.image),
             row("replicas", self.replicas(service)),
             row(
                 "command",
-                command(
+                redact_command(
                     &mut harmless,
                     &[&service.command[..], &service.args].concat(),
                 ),
             ),
-            row("health check", command(&mut harmless, &service.health_test)),
+            row(
+                "health check",
+                redact_command(&mut harmless, &service.health_test),
+            ),
             row("user", &service.user),
             row("hostname", service.hostname.as_deref().unwrap_or_default()),
             row(
@@ -50,11 +54,14 @@ impl Showing<'_> {
                     format!("vip {vips}")
                 },
             ),
-            row("ports", join_present(service.ports.iter().map(port))),
+            row(
+                "ports",
+                join_present(service.ports.iter().map(describe_port)),
+            ),
             row("extra hosts", join_present(&service.hosts)),
             row("constraints", join_present(&service.placement.constraints)),
-            row("limits", resources(service.limits)),
-            row("reserved", resources(service.reserved)),
+            row("limits", describe_resources(service.limits)),
+            row("reserved", describe_resources(service.reserved)),
             row("capabilities", join_present(&service.capabilities)),
             row(
                 "secrets",
@@ -84,20 +91,22 @@ impl Showing<'_> {
             ),
             row("update order", order),
         ];
+
         let mut sections = vec![Section::new("Settings", rows).untrusted()];
         for (title, entries) in [
             ("Variables", &service.env),
             ("Labels", &service.labels),
             ("Container labels", &service.container_labels),
         ] {
-            let own = entries
+            let user_entries = entries
                 .iter()
                 .filter(|(name, _)| !name.starts_with("com.docker.stack."));
             sections.push(
                 Section::up_to(
                     60,
                     title,
-                    own.map(|(name, value)| row("", harmless.entry(&format!("{name}={value}")))),
+                    user_entries
+                        .map(|(name, value)| row("", harmless.entry(&format!("{name}={value}")))),
                 )
                 .untrusted(),
             );
@@ -116,20 +125,25 @@ impl Showing<'_> {
                 )],
             );
         }
-        let mut shown = service.clone();
-        for Edit { name, old, new } in shown.edits.iter_mut().filter(|edit| edit.name != "image") {
-            [old, new]
-                .into_iter()
-                .flatten()
-                .for_each(|value| *value = harmless.value(name, value));
+
+        let mut redacted = service.clone();
+        for Edit { name, old, new } in redacted
+            .edits
+            .iter_mut()
+            .filter(|edit| edit.name != "image")
+        {
+            for value in [old, new].into_iter().flatten() {
+                *value = harmless.value(name, value);
+            }
         }
+
         let state = service.update.as_ref().map(|update| update.message.clone());
         let mut rows = vec![row(
             "",
             join_present([self.ago(service.updated)].into_iter().chain(state)),
         )];
         rows.extend(
-            edits(&shown, &self.ctx)
+            edits(&redacted, &self.ctx)
                 .into_iter()
                 .map(|edit| row("", edit)),
         );
@@ -143,18 +157,18 @@ impl Showing<'_> {
     }
 }
 
-fn command(harmless: &mut Harmless, words: &[String]) -> String {
-    let kept = words.iter().enumerate().map(|(at, word)| {
-        if at == 0 {
+fn redact_command(harmless: &mut Harmless, words: &[String]) -> String {
+    let kept = words.iter().enumerate().map(|(index, word)| {
+        if index == 0 {
             harmless.command(word)
         } else {
-            harmless.argument(&words[..at], word)
+            harmless.argument(&words[..index], word)
         }
     });
     kept.collect::<Vec<_>>().join(" ")
 }
 
-pub(super) fn port(port: &PublishedPort) -> String {
+pub(super) fn describe_port(port: &PublishedPort) -> String {
     let protocol = port
         .protocol
         .map(|protocol| format!("/{protocol}"))
@@ -171,20 +185,23 @@ pub(super) fn port(port: &PublishedPort) -> String {
     )
 }
 
-pub(super) fn resources(
+pub(super) fn describe_resources(
     Resources {
         nano_cpus,
         memory_bytes,
     }: Resources,
 ) -> String {
-    let cpus = (nano_cpus > 0).then(|| format!("{} CPUs", nano_cpus as f64 / 1e9));
-    join_present(
-        cpus.into_iter()
-            .chain((memory_bytes > 0).then(|| bytes(memory_bytes.unsigned_abs()))),
-    )
+    let mut parts = Vec::new();
+    if nano_cpus > 0 {
+        parts.push(format!("{} CPUs", nano_cpus as f64 / 1e9));
+    }
+    if memory_bytes > 0 {
+        parts.push(bytes(memory_bytes.unsigned_abs()));
+    }
+    join_present(parts)
 }
 
-pub(super) fn mount(mount: &Mount) -> String {
+pub(super) fn describe_mount(mount: &Mount) -> String {
     let size = if mount.size_bytes > 0 {
         bytes(mount.size_bytes)
     } else {

@@ -3,8 +3,7 @@
 use serde::Serialize;
 use swarm_facts::Timestamp;
 
-/// The most rows of a section, unless it says otherwise.
-const ROWS: usize = 30;
+const DEFAULT_MAX_ROWS: usize = 30;
 
 /// The facts about one object.
 #[derive(Debug, Serialize)]
@@ -22,22 +21,19 @@ pub struct Sheet {
 /// The facts on one topic.
 #[derive(Debug, Serialize)]
 pub struct Section {
-    /// The topic.
     pub title: String,
-    /// Whether a program, or someone who deploys, has written its text.
+    /// Whether the text comes from a program or from a deployed spec, and so cannot be trusted.
     pub untrusted: bool,
-    /// Its rows.
     pub rows: Vec<Row>,
-    /// How many more there are.
+    /// How many rows were left out.
     pub omitted: usize,
 }
 
 /// One fact.
 #[derive(Debug, Serialize)]
 pub struct Row {
-    /// What it is about; may be empty.
+    /// May be empty.
     pub key: String,
-    /// What is known.
     pub value: String,
 }
 
@@ -60,20 +56,20 @@ pub(super) fn join_present(items: impl IntoIterator<Item: ToString>) -> String {
 impl Section {
     /// Rows without a value are left out.
     pub(super) fn new(title: impl Into<String>, rows: impl IntoIterator<Item = Row>) -> Self {
-        Self::up_to(ROWS, title, rows)
+        Self::up_to(DEFAULT_MAX_ROWS, title, rows)
     }
 
     pub(super) fn up_to(
-        most: usize,
+        max_rows: usize,
         title: impl Into<String>,
         rows: impl IntoIterator<Item = Row>,
     ) -> Self {
-        let mut all = rows.into_iter().filter(|row| !row.value.is_empty());
+        let mut present = rows.into_iter().filter(|row| !row.value.is_empty());
         Self {
             title: title.into(),
             untrusted: false,
-            rows: all.by_ref().take(most).collect(),
-            omitted: all.count(),
+            rows: present.by_ref().take(max_rows).collect(),
+            omitted: present.count(),
         }
     }
 

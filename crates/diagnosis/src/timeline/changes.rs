@@ -1,42 +1,52 @@
-//! What was asked of the swarm: updates with their rollbacks, scaling, drained nodes.
+//! The changes that users made to the swarm: updates with their rollbacks, scaling, drained nodes.
 
-use super::period::{Period, grouped};
+use super::period::{Period, group_by_time};
 use super::records::Records;
 use super::{Episode, Kind, Proof};
 use std::collections::{BTreeMap, HashMap};
 use swarm_facts::SignedDuration;
 use swarm_facts::service::{Service, Task};
 
-/// The longest time between two tasks of one update, where only the tasks tell of it.
+/// If only the tasks show an update, tasks that are at most this far apart belong to the same one.
 const MAX_GAP_WITHIN_UPDATE: SignedDuration = SignedDuration::from_mins(2);
 
-pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
-    let mut episodes = updates(records);
+pub(super) fn find(records: &Records<'_>) -> Vec<Episode> {
+    let mut episodes = updates_from_events(records);
+    episodes.extend(updates_without_events(&episodes, records));
+    episodes.extend(scalings(records));
+    episodes.extend(drains(records));
+    episodes
+}
+
+/// Finds the updates that services and tasks show, apart from the `known` ones.
+fn updates_without_events(known: &[Episode], records: &Records<'_>) -> Vec<Episode> {
     let mut by_service: HashMap<_, Vec<&Task>> = HashMap::new();
-    records
-        .tasks
-        .iter()
-        .for_each(|task| by_service.entry(&task.service).or_default().push(task));
+    for task in records.tasks {
+        by_service.entry(&task.service).or_default().push(task);
+    }
+
     let mut remembered = Vec::new();
     for service in records.services {
         let mut tasks = by_service.remove(&service.id).unwrap_or_default();
-        if service.update.is_none() && tasks.iter().all(|task| task.template == tasks[0].template) {
+        let was_updated =
+            service.update.is_some() || tasks.iter().any(|task| task.template != tasks[0].template);
+        if !was_updated {
             continue;
         }
         tasks.sort_by_key(|task| task.created);
-        let is_known = |new: &Episode| {
-            episodes.iter().any(|episode| {
-                episode.subject == new.subject
-                    && episode.period().widened(5, 5).overlaps(new.period())
-            })
-        };
-        remembered.extend(
-            remembered_updates(service, &tasks, records)
-                .into_iter()
-                .filter(|it| !is_known(it)),
-        );
+        remembered.extend(remembered_updates(service, &tasks, records));
     }
-    episodes.extend(remembered);
+
+    remembered.retain(|update| !known.iter().any(|episode| is_same_update(episode, update)));
+    remembered
+}
+
+fn is_same_update(known: &Episode, update: &Episode) -> bool {
+    known.subject == update.subject && known.period().widened(5, 5).overlaps(update.period())
+}
+
+fn scalings(records: &Records<'_>) -> Vec<Episode> {
+    let mut episodes = Vec::new();
     for (event, replicas) in records.changes("replicas") {
         let name = records.service(&event.id);
         let old = event
@@ -49,14 +59,20 @@ pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
             Episode::new(Kind::Scale, &name, Period::at(event.at), what).with(records.proof(event)),
         );
     }
+    episodes
+}
+
+/// A drain lasts until the node's availability changes again.
+fn drains(records: &Records<'_>) -> Vec<Episode> {
+    let mut episodes = Vec::new();
     let availability: Vec<_> = records.changes("availability").collect();
-    for (at, (event, _)) in availability
+    for (index, (event, _)) in availability
         .iter()
         .enumerate()
         .filter(|(_, (_, new))| *new == "drain")
     {
         let name = records.name(&event.id);
-        let end = availability[at + 1..]
+        let end = availability[index + 1..]
             .iter()
             .find(|(later, _)| later.id == event.id)
             .map(|(later, _)| later.at);
@@ -76,7 +92,7 @@ pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
 }
 
 /// An update that has reached this state.
-fn update(service: &str, state: &str, period: Period) -> Episode {
+fn update_episode(service: &str, state: &str, period: Period) -> Episode {
     let (kind, what) = match state {
         "paused" => (
             Kind::Rollback,
@@ -94,12 +110,11 @@ fn update(service: &str, state: &str, period: Period) -> Episode {
     Episode::new(kind, service, period, what)
 }
 
-fn lasts(state: &str) -> bool {
+fn is_in_progress(state: &str) -> bool {
     matches!(state, "updating" | "rollback_started")
 }
 
-/// The updates in the events.
-fn updates(records: &Records<'_>) -> Vec<Episode> {
+fn updates_from_events(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
     let mut open: BTreeMap<&str, Episode> = BTreeMap::new();
     for (event, state) in records
@@ -108,103 +123,100 @@ fn updates(records: &Records<'_>) -> Vec<Episode> {
     {
         let mut before = open.remove(event.id.as_str());
         // A new update ends the one before it.
-        episodes.extend(before.take_if(|_| state == "updating").map(|it| Episode {
-            end: Some(event.at),
-            ..it
-        }));
-        let start = before.as_ref().map_or(event.at, |it| it.start);
+        if state == "updating"
+            && let Some(mut superseded) = before.take()
+        {
+            superseded.end = Some(event.at);
+            episodes.push(superseded);
+        }
+
+        let start = before.as_ref().map_or(event.at, |episode| episode.start);
         let period = Period {
             start,
-            end: (!lasts(state)).then_some(event.at),
+            end: (!is_in_progress(state)).then_some(event.at),
         };
-        let evidence = before.map(|it| it.evidence).unwrap_or_default();
+        let evidence = before.map(|episode| episode.evidence).unwrap_or_default();
         let episode = Episode {
             evidence,
-            ..update(&records.service(&event.id), state, period)
+            ..update_episode(&records.service(&event.id), state, period)
         }
         .with(records.proof(event));
-        if lasts(state) {
-            drop(open.insert(&event.id, episode))
+        if is_in_progress(state) {
+            open.insert(&event.id, episode);
         } else {
-            episodes.push(episode)
+            episodes.push(episode);
         }
     }
-    // The service of an update that never ended may be gone.
-    let exists = |id: &str| {
-        records.services.is_empty()
+
+    // An update that never ended is still running only if its service still exists.
+    for (id, mut episode) in open {
+        let may_exist = records.services.is_empty()
             || records
                 .services
                 .iter()
-                .any(|service| service.id.as_str() == id)
-    };
-    episodes.extend(open.into_iter().map(|(id, it)| Episode {
-        end: (!exists(id)).then_some(it.start),
-        ..it
-    }));
+                .any(|service| service.id.as_str() == id);
+        if !may_exist {
+            episode.end = Some(episode.start);
+        }
+        episodes.push(episode);
+    }
     episodes
 }
 
-/// The updates that a service and its tasks remember: each new specification, and the state of the last update.
+/// Reconstructs updates from the tasks whose spec changed, and from the status of the service's last update.
 fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>) -> Vec<Episode> {
     let status = service
         .update
         .as_ref()
-        .and_then(|update| Some((update, records.of_leader(update.started)?)));
-    let mut slots = BTreeMap::new();
-    let mut steps = Vec::new();
-    for task in tasks {
-        // A global service has a slot on each node.
-        let before = slots.insert(
-            (
-                task.slot,
-                if task.slot == 0 {
-                    task.node.as_ref()
-                } else {
-                    None
-                },
-            ),
-            task.template,
-        );
-        let created = if before.is_some_and(|it| it != task.template) {
-            records.of_leader(task.created)
-        } else {
-            None
-        };
-        steps.extend(created.map(|at| (Period::at(at), task.image.clone())));
+        .and_then(|update| Some((update, records.correct_leader_time(update.started)?)));
+    let mut steps = spec_changes(tasks, records);
+    if let Some((_, started)) = status {
+        steps.push((Period::at(started), &service.image));
     }
-    steps.extend(status.map(|(_, started)| (Period::at(started), service.image.clone())));
-    let episode = |(period, steps): (Period, Vec<(Period, String)>)| {
-        let status = status
-            .filter(|(_, started)| period.has(*started))
-            .map(|(it, _)| it);
-        let state = status.map_or("completed", |it| it.state.as_str());
-        let image = steps
-            .first()
-            .and_then(|(_, image)| image.split('@').next())
-            .unwrap_or_default();
-        let text = status.map_or_else(
-            || format!("new tasks with the image {image}"),
-            |it| it.message.clone(),
-        );
+
+    let mut episodes = Vec::new();
+    for (mut period, steps) in
+        group_by_time(steps, MAX_GAP_WITHIN_UPDATE.as_secs(), |(period, _)| {
+            *period
+        })
+    {
+        let (state, text) = match status {
+            Some((status, started)) if period.contains(started) => {
+                (status.state.as_str(), status.message.clone())
+            }
+            _ => {
+                let image = steps
+                    .first()
+                    .and_then(|(_, image)| image.split('@').next())
+                    .unwrap_or_default();
+                ("completed", format!("new tasks with the image {image}"))
+            }
+        };
+        if is_in_progress(state) {
+            period.end = None;
+        }
+
         let proof = Proof {
             at: period.start,
             source: format!("docker service ps {}", service.name),
             text,
         };
-        update(
-            &service.name,
-            state,
-            Period {
-                end: if lasts(state) { None } else { period.end },
-                ..period
-            },
-        )
-        .with(proof)
-    };
-    grouped(steps, MAX_GAP_WITHIN_UPDATE.as_secs(), |(period, _)| {
-        *period
-    })
-    .into_iter()
-    .map(episode)
-    .collect()
+        episodes.push(update_episode(&service.name, state, period).with(proof));
+    }
+    episodes
+}
+
+/// The creation time and image of each task whose spec differs from that of its predecessor.
+fn spec_changes<'t>(tasks: &[&'t Task], records: &Records<'_>) -> Vec<(Period, &'t str)> {
+    let mut templates = BTreeMap::new();
+    let mut changes = Vec::new();
+    for task in tasks {
+        let previous = templates.insert(super::tasks::slot_of(task), task.template);
+        if previous.is_some_and(|template| template != task.template)
+            && let Some(created) = records.correct_leader_time(task.created)
+        {
+            changes.push((Period::at(created), task.image.as_str()));
+        }
+    }
+    changes
 }

@@ -5,7 +5,7 @@ use swarm_facts::{Host, SignedDuration, Timestamp};
 /// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
 const MIN_SKEW_MS: i64 = 500;
 
-/// A time from a clock that is this far ahead, on the common clock.
+/// Converts a time from a clock that is `ahead_ms` ahead to the common clock.
 pub(super) fn corrected(at: Timestamp, ahead_ms: Option<i64>) -> Timestamp {
     at.saturating_sub(SignedDuration::from_millis(ahead_ms.unwrap_or(0)))
         .unwrap_or(at)
@@ -17,6 +17,7 @@ pub(super) fn skews(hosts: &[&Host]) -> Vec<Option<i64>> {
         return Vec::new();
     };
     let mut skews: Vec<Option<i64>> = hosts.iter().map(|host| ahead_of(observer, host)).collect();
+
     let median = median(skews.iter().flatten().copied().collect());
     for skew in skews.iter_mut().flatten() {
         let ahead = skew.saturating_sub(median);

@@ -1,6 +1,6 @@
 //! The times in which the managers had no leader.
 
-use super::period::{Period, grouped};
+use super::period::{Period, group_by_time};
 use super::records::{NodeHistory, Records};
 use super::signs::SignKind;
 use super::{Episode, Kind, Proof};
@@ -11,7 +11,7 @@ use swarm_model::conditions::Condition;
 /// The longest time until a manager notices that the leader is gone: twice the election timeout, and some time to spare.
 const MAX_DETECTION_DELAY: SignedDuration = SignedDuration::from_secs(25);
 
-/// What one manager saw.
+/// A period in which one manager saw no leader.
 struct Vacancy<'a> {
     manager: &'a str,
     period: Period,
@@ -20,22 +20,26 @@ struct Vacancy<'a> {
     proof: Proof,
 }
 
-pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
+pub(super) fn find(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
     let outages: Vec<_> = outages
         .iter()
-        .filter(|outage| outage.breaks(Condition::Quorum) && records.may_manage(&outage.subject))
+        .filter(|outage| {
+            outage.breaks(Condition::Quorum) && records.may_be_manager(&outage.subject)
+        })
         .collect();
     let mut vacancies: Vec<_> = records
         .histories
         .iter()
         .flat_map(|history| vacancies(history, records))
         .collect();
+
     // A manager that is cut off has no leader, while the others may have one.
     for outage in &outages {
         vacancies.retain(|vacancy| {
-            outage.subject != vacancy.manager || !outage.period().has(vacancy.period.start)
+            outage.subject != vacancy.manager || !outage.period().contains(vacancy.period.start)
         });
     }
+
     let names = names_by_raft_id(records);
     let present_leader = records
         .nodes
@@ -44,11 +48,12 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .map(|node| node.name.as_str());
 
     let mut episodes = Vec::new();
-    let mut elections = grouped(vacancies, 0, |vacancy| vacancy.period)
+    let mut elections = group_by_time(vacancies, 0, |vacancy| vacancy.period)
         .into_iter()
         .peekable();
     while let Some((period, seen)) = elections.next() {
-        let mut episode = without_leader(period, &outages, records);
+        let mut episode = election_episode(period, &outages, records);
+        // If no log names the winner of the last election, it must be the present leader.
         let unnamed_winner = if elections.peek().is_none() {
             present_leader
         } else {
@@ -68,7 +73,8 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
 
 /// The periods in which one manager had no leader.
 fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vacancy<'r>> {
-    let (mut vacancies, mut open) = (Vec::new(), None);
+    let mut vacancies = Vec::new();
+    let mut open = None;
     for sign in &history.signs {
         if open.is_none() && matches!(sign.kind, SignKind::LeaderLost | SignKind::LeaderChanged) {
             let period = Period {
@@ -90,7 +96,8 @@ fn vacancies<'r>(history: &'r NodeHistory<'_>, records: &Records<'_>) -> Vec<Vac
             vacancies.push(ended);
         }
     }
-    // A manager that was demoted sees no further election.
+
+    // A vacancy stays open only if no node list exists and the node is still a manager. A demoted one sees no further election.
     if records.nodes.is_empty() && history.host.is_manager() != Ok(false) {
         vacancies.extend(open);
     }
@@ -113,18 +120,18 @@ fn names_by_raft_id<'r>(records: &'r Records<'_>) -> BTreeMap<&'r str, &'r str> 
 }
 
 /// The episode of one election. Its cause is the outage of a manager, else any trouble on one.
-fn without_leader(mut period: Period, outages: &[&Episode], records: &Records<'_>) -> Episode {
+fn election_episode(mut period: Period, outages: &[&Episode], records: &Records<'_>) -> Episode {
     let noticed = period.start;
     let led_to_it = |earlier: Period| {
         earlier
             .widened(0, MAX_DETECTION_DELAY.as_secs())
-            .has(noticed)
+            .contains(noticed)
     };
     let causes: Vec<_> = outages
         .iter()
         .filter(|outage| led_to_it(outage.period()))
         .collect();
-    // The leader is gone from the moment at which the last of them went.
+    // The swarm lost its leader when the last of these managers went away.
     let starts = causes
         .iter()
         .map(|outage| outage.start)
@@ -136,13 +143,14 @@ fn without_leader(mut period: Period, outages: &[&Episode], records: &Records<'_
         for manager in records
             .histories
             .iter()
-            .filter(|history| records.may_manage(&history.name))
+            .filter(|history| records.may_be_manager(&history.name))
         {
             for trouble in manager.troubles(period) {
                 reasons.push(format!("on {}, {trouble}", manager.name));
             }
         }
     }
+
     let mut episode = Episode::new(
         Kind::Election,
         "",

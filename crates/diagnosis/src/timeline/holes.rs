@@ -3,7 +3,9 @@
 use super::clocks::corrected;
 use super::period::after;
 use super::records::{NodeHistory, Records};
+use super::signs::SignKind;
 use super::{Hole, Window};
+use swarm_facts::log::Log;
 use swarm_facts::{SignedDuration, Timestamp};
 use swarm_model::phrase::and_more;
 use swarm_terminal::text::{count, duration};
@@ -11,121 +13,130 @@ use swarm_terminal::text::{count, duration};
 /// A running member of a swarm logs the statistics of its gossip every five minutes.
 const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
 
-pub(super) fn of(records: &Records<'_>, window: Window) -> Vec<Hole> {
-    let mut holes: Vec<Hole> = records
-        .histories
-        .iter()
-        .flat_map(|history| of_node(history, window))
-        .collect();
-    let mut add = |what: String| {
-        holes.push(Hole {
-            node: None,
-            at: None,
-            what,
-        })
-    };
-    if records.nodes.is_empty() {
-        add(
-            "no manager answered, so the history of tasks and the names of other nodes are missing"
-                .into(),
-        );
+pub(super) fn find(records: &Records<'_>, window: Window) -> Vec<Hole> {
+    let mut holes = Vec::new();
+    for history in &records.histories {
+        match history.host.log.get() {
+            Ok(log) => holes.extend(holes_in_log(log, history, window)),
+            Err(gap) => holes.push(node_hole(
+                history,
+                format!("the log was not read: {}", gap.why),
+                None,
+            )),
+        }
+        holes.extend(hole_in_events(history, window));
+        holes.extend(clock_caveat(history));
     }
-    if let others @ 1.. = records
+
+    if records.nodes.is_empty() {
+        holes.push(swarm_hole(
+            "no manager answered, so the history of tasks and the names of other nodes are missing",
+        ));
+    }
+    let unread = records
         .nodes
         .iter()
         .filter(|node| records.history(node.name.as_str()).is_none())
-        .count()
-    {
-        add(format!(
+        .count();
+    if unread > 0 {
+        holes.push(swarm_hole(format!(
             "the logs of {} were not read; --all-nodes reads them",
-            count(others, "other node")
-        ));
+            count(unread, "other node")
+        )));
     }
     holes
 }
 
-fn of_node(history: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
+fn swarm_hole(text: impl Into<String>) -> Hole {
+    Hole {
+        node: None,
+        what: text.into(),
+        at: None,
+    }
+}
+
+/// A report prints the time after the text, so the text may end in "at" or "before".
+fn node_hole(history: &NodeHistory<'_>, text: impl Into<String>, at: Option<Timestamp>) -> Hole {
+    Hole {
+        node: Some(history.name.clone()),
+        what: text.into(),
+        at,
+    }
+}
+
+fn holes_in_log(log: &Log, history: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
+    let on_common_clock = |at| corrected(at, history.ahead_ms);
     let mut holes = Vec::new();
-    let mut add = |at: Option<Timestamp>, what: String| {
-        holes.push(Hole {
-            node: Some(history.name.clone()),
-            at,
-            what,
-        })
-    };
-    let own = |at| corrected(at, history.ahead_ms);
-    match history.host.log.get() {
-        Ok(log) => {
-            if let Some(first) = history
-                .written
-                .first()
-                .filter(|first| **first > after(window.since, MAX_SILENCE.as_secs()))
-            {
-                add(Some(*first), "lines of dockerd are missing before".into());
-            }
-            let lost: Vec<_> = log
-                .lost
-                .iter()
-                .filter(|it| it.at.is_none_or(|at| own(at) >= window.since))
-                .collect();
-            if let Some(first) = lost.first() {
-                let more = and_more(lost.len().saturating_sub(1));
-                add(
-                    first.at.map(own),
-                    format!(
-                        "the log is incomplete ({}{more}){}",
-                        first.text,
-                        first.at.map_or("", |_| " at")
-                    ),
-                );
-            }
-            let folded = history
-                .signs
-                .iter()
-                .filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
-            if let Some(last) = folded.map(|sign| sign.at).max() {
-                add(
-                    Some(last),
-                    "repeated lines were counted without their times, last at".into(),
-                );
-            }
-            let end = own(log.now(history.host.taken));
-            if after(end, 60) < window.until {
-                add(Some(end), "the log ends at".into());
-            }
-        }
-        Err(gap) => add(None, format!("the log was not read: {}", gap.why)),
+
+    if let Some(&first) = history.written.first()
+        && first > after(window.since, MAX_SILENCE.as_secs())
+    {
+        holes.push(node_hole(
+            history,
+            "lines of dockerd are missing before",
+            Some(first),
+        ));
     }
-    match history.host.events.get() {
-        Ok(events) => {
-            let started = history
-                .signs
-                .iter()
-                .rfind(|sign| sign.kind == super::signs::SignKind::Starting)
-                .map(|sign| sign.at);
-            let from = events
-                .from
-                .map(own)
-                .or(started)
-                .filter(|from| *from > window.since);
-            from.into_iter()
-                .for_each(|from| add(Some(from), "events are missing before".into()));
-        }
-        Err(_) => add(None, "events were not read".into()),
+
+    let losses: Vec<_> = log
+        .lost
+        .iter()
+        .filter(|loss| loss.at.is_none_or(|at| on_common_clock(at) >= window.since))
+        .collect();
+    if let [first, others @ ..] = losses.as_slice() {
+        let more = and_more(others.len());
+        let suffix = if first.at.is_some() { " at" } else { "" };
+        let text = format!("the log is incomplete ({}{more}){suffix}", first.text);
+        holes.push(node_hole(history, text, first.at.map(on_common_clock)));
     }
-    match history.ahead_ms {
-        Some(0) => {}
-        Some(ahead) => {
-            let side = if ahead > 0 { "ahead" } else { "behind" };
-            add(
-                None,
-                format!(
-                    "the clock is {} {side} now; times are corrected by that",
-                    duration(ahead.unsigned_abs())
-                ),
-            );
-        }
-        None => add(None, "the clock was not compared with the others".into()),
+
+    let repeated = history
+        .signs
+        .iter()
+        .filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
+    if let Some(last) = repeated.map(|sign| sign.at).max() {
+        holes.push(node_hole(
+            history,
+            "repeated lines were counted without their times, last at",
+            Some(last),
+        ));
+    }
+
+    let end = on_common_clock(log.now(history.host.taken));
+    if after(end, 60) < window.until {
+        holes.push(node_hole(history, "the log ends at", Some(end)));
     }
     holes
+}
+
+fn hole_in_events(history: &NodeHistory<'_>, window: Window) -> Option<Hole> {
+    let Ok(events) = history.host.events.get() else {
+        return Some(node_hole(history, "events were not read", None));
+    };
+
+    let last_start = history
+        .signs
+        .iter()
+        .rfind(|sign| sign.kind == SignKind::Starting);
+    let recorded_from = match events.from {
+        Some(from) => corrected(from, history.ahead_ms),
+        None => last_start?.at,
+    };
+    (recorded_from > window.since)
+        .then(|| node_hole(history, "events are missing before", Some(recorded_from)))
+}
+
+fn clock_caveat(history: &NodeHistory<'_>) -> Option<Hole> {
+    let text = match history.ahead_ms {
+        Some(0) => return None,
+        Some(ahead) => {
+            let side = if ahead > 0 { "ahead" } else { "behind" };
+            format!(
+                "the clock is {} {side} now; times are corrected by that",
+                duration(ahead.unsigned_abs())
+            )
+        }
+        None => "the clock was not compared with the others".to_owned(),
+    };
+    Some(node_hole(history, text, None))
 }

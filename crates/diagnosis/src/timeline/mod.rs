@@ -1,13 +1,14 @@
 //! `timeline`: what happened, as episodes with a start, an end, a cause and effects.
 //!
 //! `records` puts the logs, the events and the history of tasks on one clock, and `signs` picks the lines that matter. `absences`
-//! and `outages` tell of nodes, `elections` of the leader, `changes` of updates, `tasks` of what became of tasks.
+//! and `outages` cover nodes, `elections` the leader, `changes` updates, and `tasks` failed or moved tasks.
 
 mod absences;
 mod asked;
 mod changes;
 mod clocks;
 mod elections;
+mod gossip;
 mod holes;
 mod outages;
 mod period;
@@ -25,7 +26,7 @@ use swarm_facts::{Fact, FactGroup, Snapshot, Timestamp};
 use swarm_model::conditions::Condition;
 
 /// The most lines of evidence of an episode.
-const PROOFS: usize = 6;
+const MAX_PROOFS: usize = 6;
 
 /// The time that is asked about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -63,7 +64,7 @@ pub struct Episode {
     pub end: Option<Timestamp>,
     /// What happened.
     pub what: String,
-    /// Why, where that is known.
+    /// The cause, if it is known.
     pub cause: Option<String>,
     /// What followed from it.
     pub effects: Vec<String>,
@@ -105,9 +106,9 @@ pub enum Kind {
 pub struct Proof {
     /// Its time.
     pub at: Timestamp,
-    /// Where it stands.
+    /// The log or command that the record comes from.
     pub source: String,
-    /// What it says.
+    /// The text of the record.
     pub text: String,
 }
 
@@ -153,6 +154,15 @@ impl Episode {
     fn breaks(&self, condition: Condition) -> bool {
         self.broken
             .is_some_and(|broken| condition.fails_with(broken))
+    }
+
+    fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        self.evidence
+            .iter_mut()
+            .map(|proof| &mut proof.text)
+            .chain([&mut self.what])
+            .chain(&mut self.cause)
+            .chain(&mut self.effects)
     }
 
     fn period(&self) -> Period {
@@ -203,12 +213,15 @@ impl Timeline {
     /// The episodes of these nodes that touch the window.
     pub fn of(snapshots: &[&Snapshot], window: Window) -> Self {
         let records = Records::new(snapshots);
-        let absences = absences::of(&records);
-        let mut episodes = outages::of(&absences, &records);
-        episodes.extend(elections::of(&records, &episodes));
-        episodes.extend(outages::of_sessions(&absences, &episodes, &records));
-        episodes.extend(changes::of(&records));
+        let absences = absences::find(&records);
+        let mut episodes = outages::find(&absences, &records);
+        episodes.extend(elections::find(&records, &episodes));
+        episodes.extend(outages::find_unexplained_sessions(
+            &absences, &episodes, &records,
+        ));
+        episodes.extend(changes::find(&records));
         tasks::add(&mut episodes, &records);
+
         episodes.retain(|episode| {
             episode.period().overlaps(Period {
                 start: window.since,
@@ -216,37 +229,26 @@ impl Timeline {
             })
         });
         episodes.sort_by_key(|episode| episode.start);
+
         let withheld = swarm_facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
             episode.evidence.sort_by_key(|proof| proof.at);
-            episode.evidence.truncate(PROOFS);
-            let Episode {
-                what,
-                cause,
-                effects,
-                evidence,
-                ..
-            } = episode;
-            for text in evidence
-                .iter_mut()
-                .map(|proof| &mut proof.text)
-                .chain([what])
-                .chain(cause)
-                .chain(effects)
-            {
+            episode.evidence.truncate(MAX_PROOFS);
+            for text in episode.texts_mut() {
                 *text = withheld.mask(text);
             }
         }
+
         let read = records
             .histories
             .iter()
             .filter(|history| history.host.log.get().is_ok());
-        let nodes = read.map(|it| it.name.clone()).collect();
+        let nodes = read.map(|history| history.name.clone()).collect();
         Self {
             window,
             nodes,
             episodes,
-            holes: holes::of(&records, window),
+            holes: holes::find(&records, window),
         }
     }
 

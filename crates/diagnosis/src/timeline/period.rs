@@ -2,14 +2,14 @@
 
 use swarm_facts::{SignedDuration, Timestamp};
 
-/// From a start to an end; it has none while it lasts.
+/// `end` is `None` while the period lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Period {
     pub(super) start: Timestamp,
     pub(super) end: Option<Timestamp>,
 }
 
-/// A time so many seconds later.
+/// Adds seconds to a time. They may be negative.
 pub(super) fn after(at: Timestamp, seconds: i64) -> Timestamp {
     at.saturating_add(SignedDuration::from_secs(seconds))
         .unwrap_or(at)
@@ -27,7 +27,7 @@ impl Period {
         self.end.unwrap_or(Timestamp::MAX)
     }
 
-    /// With so many more seconds before and after it.
+    /// Extends the period by some seconds at each end.
     pub(super) fn widened(self, before: i64, later: i64) -> Self {
         Self {
             start: after(self.start, -before),
@@ -35,7 +35,7 @@ impl Period {
         }
     }
 
-    pub(super) fn has(self, at: Timestamp) -> bool {
+    pub(super) fn contains(self, at: Timestamp) -> bool {
         self.start <= at && at <= self.last()
     }
 
@@ -52,25 +52,25 @@ impl Period {
     }
 }
 
-/// Puts together what overlaps, or follows within so many seconds.
-pub(super) fn grouped<T>(
+/// Groups the items whose periods overlap or are at most `gap_secs` apart. Each group comes with its whole period.
+pub(super) fn group_by_time<T>(
     mut items: Vec<T>,
-    gap: i64,
-    period: impl Fn(&T) -> Period,
+    gap_secs: i64,
+    period_of: impl Fn(&T) -> Period,
 ) -> Vec<(Period, Vec<T>)> {
-    items.sort_by_cached_key(|item| period(item).start);
+    items.sort_by_cached_key(|item| period_of(item).start);
     let mut groups: Vec<(Period, Vec<T>)> = Vec::new();
     for item in items {
-        let own = period(&item);
+        let period = period_of(&item);
         match groups
             .last_mut()
-            .filter(|(whole, _)| whole.widened(0, gap).overlaps(own))
+            .filter(|(whole, _)| whole.widened(0, gap_secs).overlaps(period))
         {
             Some((whole, members)) => {
-                *whole = whole.with(own);
+                *whole = whole.with(period);
                 members.push(item);
             }
-            None => groups.push((own, vec![item])),
+            None => groups.push((period, vec![item])),
         }
     }
     groups

@@ -15,7 +15,7 @@ use swarm_facts::{Fact, Host, Snapshot, Timestamp};
 pub(super) struct NodeHistory<'a> {
     pub(super) host: &'a Host,
     pub(super) name: String,
-    /// By how many milliseconds its clock is ahead; `None` where no other node has measured it.
+    /// By how many milliseconds the node's clock is ahead. `None` if no other node has measured it.
     pub(super) ahead_ms: Option<i64>,
     /// In the order of time.
     pub(super) signs: Vec<Sign<'a>>,
@@ -44,7 +44,7 @@ impl<'a> Records<'a> {
         let services = first_list(newest.iter().map(|snapshot| &snapshot.services));
         let tasks = first_list(newest.iter().map(|snapshot| &snapshot.tasks));
         let hosts = distinct_hosts(&newest);
-        let names = names(&hosts, nodes, services);
+        let names = collect_names(&hosts, nodes, services);
 
         let mut histories = Vec::new();
         for (host, ahead_ms) in hosts.iter().zip(skews(&hosts)) {
@@ -63,7 +63,7 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// The name of a node or a service; its ID or address where it has none.
+    /// The name of a node or a service. Falls back to `key`, which is an ID or an address.
     pub(super) fn name(&self, key: &str) -> String {
         self.names
             .get(key)
@@ -71,7 +71,7 @@ impl<'a> Records<'a> {
             .unwrap_or_else(|| key.to_owned())
     }
 
-    /// The name of a service. One that was removed has only its ID, and so has one that a worker does not run.
+    /// The name of a service. Only the ID is known of a removed service, or on a worker that does not run it.
     pub(super) fn service(&self, id: &str) -> String {
         self.names
             .get(id)
@@ -84,15 +84,15 @@ impl<'a> Records<'a> {
     }
 
     /// Whether the node is a manager now, or may be one.
-    pub(super) fn may_manage(&self, name: &str) -> bool {
+    pub(super) fn may_be_manager(&self, name: &str) -> bool {
         self.nodes
             .iter()
             .find(|node| node.name.as_str() == name)
             .is_none_or(|node| node.manager.is_some())
     }
 
-    /// A time that the managers wrote down.
-    pub(super) fn of_leader(&self, at: Option<Timestamp>) -> Option<Timestamp> {
+    /// Converts a time from the leader's clock to the common clock.
+    pub(super) fn correct_leader_time(&self, at: Option<Timestamp>) -> Option<Timestamp> {
         Some(corrected(at?, self.leader_ahead_ms))
     }
 
@@ -100,7 +100,7 @@ impl<'a> Records<'a> {
         task.node.as_ref().map(|id| self.name(id.as_str()))
     }
 
-    /// When a task entered its state; its node dates that.
+    /// When a task entered its state. That time comes from the clock of the task's node.
     pub(super) fn since(&self, task: &Task) -> Option<Timestamp> {
         let history = self.node_of(task).and_then(|name| self.history(&name));
         Some(corrected(
@@ -140,9 +140,10 @@ impl<'a> Records<'a> {
 
 impl<'a> NodeHistory<'a> {
     fn new(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
-        let (mut signs, mut written) = (Vec::new(), Vec::new());
+        let mut signs = Vec::new();
+        let mut written = Vec::new();
         if let Ok(log) = host.log.get() {
-            signs = signs::of(log, |at| corrected(at, ahead_ms));
+            signs = signs::find(log, |at| corrected(at, ahead_ms));
             for line in &log.lines {
                 if line.program == Program::Engine
                     && let Some(at) = line.at
@@ -153,6 +154,7 @@ impl<'a> NodeHistory<'a> {
         }
         signs.sort_by_key(|sign| sign.at);
         written.sort();
+
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());
         Self {
             host,
@@ -173,23 +175,23 @@ impl<'a> NodeHistory<'a> {
     pub(super) fn wrote(&self, period: Period) -> bool {
         self.written
             .get(self.written.partition_point(|at| *at < period.start))
-            .is_some_and(|at| period.has(*at))
+            .is_some_and(|at| period.contains(*at))
     }
 
-    /// What else went wrong on it in this period or shortly before.
+    /// Other problems of the node in this period or shortly before.
     pub(super) fn troubles(&self, period: Period) -> Vec<String> {
         let near = self.within(Period {
             start: period::after(period.start, -30),
             end: period.end,
         });
-        let said = near.iter().filter_map(|sign| match sign.kind {
+        let troubles = near.iter().filter_map(|sign| match sign.kind {
             SignKind::Trouble => Some(sign.value.to_owned()),
             SignKind::OutOfMemory if sign.value != "dockerd" => {
                 Some("it ran out of memory".to_owned())
             }
             _ => None,
         });
-        said.collect::<BTreeSet<_>>().into_iter().collect()
+        troubles.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     pub(super) fn proof(&self, sign: &Sign<'_>) -> Proof {
@@ -244,6 +246,7 @@ fn merged_events(histories: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) ->
             });
         }
     }
+
     events.sort_by(|one, other| {
         (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes))
     });
@@ -252,7 +255,11 @@ fn merged_events(histories: &[NodeHistory<'_>], leader_ahead_ms: Option<i64>) ->
 }
 
 /// Names by ID and by address. The lists of the managers come last, because they know best.
-fn names(hosts: &[&Host], nodes: &[Node], services: &[Service]) -> BTreeMap<String, String> {
+fn collect_names(
+    hosts: &[&Host],
+    nodes: &[Node],
+    services: &[Service],
+) -> BTreeMap<String, String> {
     let mut names = BTreeMap::new();
     for host in hosts {
         if let Some(id) = host.own_id() {

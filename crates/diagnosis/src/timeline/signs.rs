@@ -1,4 +1,4 @@
-//! The lines of a log that tell of an episode. Their words are in `signs.toml`.
+//! Picks out the log lines that matter for the timeline, called signs. Their patterns are in `signs.toml`.
 
 use serde::Deserialize;
 use std::sync::LazyLock;
@@ -51,31 +51,36 @@ fn rows_of(program: Program) -> &'static [Row<SignKind>] {
     }
 }
 
-/// A line that tells of an episode.
+/// A log line that matters for the timeline.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sign<'a> {
     /// By the clock of the swarm.
     pub(super) at: Timestamp,
     pub(super) kind: SignKind,
+    /// The part that the pattern captures, such as a signal or a node ID, or else the row's cause.
     pub(super) value: &'a str,
     pub(super) line: &'a Line,
 }
 
 /// The signs of a log, in its order.
-pub(super) fn of(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec<Sign<'_>> {
-    // A crash is written without a time where dockerd logs to a file.
-    let mut last = None;
-    let signs = log.lines.iter().filter_map(|line| {
-        last = line.at.or(last);
-        let (kind, value) = meaning(line.program, &line.message)?;
-        Some(Sign {
-            at: corrected(last?),
-            kind,
-            value,
-            line,
-        })
-    });
-    signs.collect()
+pub(super) fn find(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec<Sign<'_>> {
+    // If dockerd logs to a file, a crash has no timestamp, so it gets that of the line before.
+    let mut last_time = None;
+    let mut signs = Vec::new();
+    for line in &log.lines {
+        last_time = line.at.or(last_time);
+        if let Some((kind, value)) = classify(line.program, &line.message)
+            && let Some(time) = last_time
+        {
+            signs.push(Sign {
+                at: corrected(time),
+                kind,
+                value,
+                line,
+            });
+        }
+    }
+    signs
 }
 
 /// Keeps the newest signs, and the lines that date a silence of dockerd: the first, the last, and those beside a sign.
@@ -85,16 +90,19 @@ pub(super) fn thin_out(lines: &mut Vec<Line>) {
         .iter()
         .map(|line| Row::first(rows_of(line.program), &line.message).is_some())
         .collect();
-    let mut keeps = (0..lines.len()).map(|at| {
-        let is_edge = at == 0 || at + 1 == is_sign.len();
-        is_edge || is_sign[at.saturating_sub(1)..].iter().take(3).any(|it| *it)
+
+    let mut index = 0;
+    lines.retain(|_| {
+        let is_edge = index == 0 || index + 1 == is_sign.len();
+        let keep = is_edge || is_sign[index - 1..=index + 1].contains(&true);
+        index += 1;
+        keep
     });
-    lines.retain(|_| keeps.next() == Some(true));
     lines.drain(..lines.len().saturating_sub(MAX_LINES));
     lines.shrink_to_fit();
 }
 
-fn meaning(program: Program, message: &str) -> Option<(SignKind, &str)> {
+fn classify(program: Program, message: &str) -> Option<(SignKind, &str)> {
     let row = Row::first(rows_of(program), message)?;
     let value = || {
         row.patterns
@@ -127,7 +135,7 @@ mod tests {
                         )),
                         "{sample}"
                     );
-                    let (kind, value) = meaning(program, sample).unwrap();
+                    let (kind, value) = classify(program, sample).unwrap();
                     assert_eq!(Some(kind), row.kind, "{sample}");
                     match &row.cause {
                         Some(cause) => assert_eq!(value, cause),

@@ -1,6 +1,6 @@
-//! What became of tasks: the effects of other episodes, and the failures that nothing else explains.
+//! Adds tasks to the timeline: as effects of other episodes, or as episodes of their own if nothing explains their failure.
 
-use super::period::{Period, grouped};
+use super::period::{Period, group_by_time};
 use super::records::Records;
 use super::signs::SignKind;
 use super::{Episode, Kind, Proof};
@@ -14,7 +14,7 @@ use swarm_terminal::text::count;
 
 /// Failures of a service with at most this much time between them are one episode.
 const MAX_GAP_WITHIN_EPISODE: SignedDuration = SignedDuration::from_mins(2);
-/// How long after its return a node reports the tasks that it lost.
+/// ExitKind long after its return a node reports the tasks that it lost.
 const MAX_REPORT_DELAY: SignedDuration = SignedDuration::from_secs(10);
 
 /// A task that failed.
@@ -26,6 +26,21 @@ struct Failure {
     error: String,
 }
 
+impl Failure {
+    fn follows_engine_outage(&self, episode: &Episode) -> bool {
+        let period = episode.period().widened(1, MAX_REPORT_DELAY.as_secs());
+        episode.breaks(Condition::Engine)
+            && Some(&episode.subject) == self.node.as_ref()
+            && period.contains(self.proof.at)
+    }
+
+    fn caused_rollback(&self, episode: &Episode) -> bool {
+        episode.kind == Kind::Rollback
+            && episode.subject == self.service
+            && episode.period().widened(1, 1).contains(self.proof.at)
+    }
+}
+
 /// Adds effects and causes to the episodes, and an episode for each other run of failures.
 pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     // Sorting all tasks is most of the work, and a quiet day needs none of it.
@@ -34,32 +49,26 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
         .iter_mut()
         .filter(|episode| episode.kind == Kind::Drain || episode.breaks(Condition::Ready))
     {
-        episode.effects.extend(moves(episode, &successors, records));
+        episode
+            .effects
+            .extend(describe_moves(episode, &successors, records));
     }
+
     let mut by_service: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
-    for failure in failures(records) {
-        let at = failure.proof.at;
-        let of_node = |episode: &Episode| {
-            let lost_it = episode.breaks(Condition::Engine)
-                && Some(&episode.subject) == failure.node.as_ref();
-            lost_it
-                && episode
-                    .period()
-                    .widened(1, MAX_REPORT_DELAY.as_secs())
-                    .has(at)
-        };
-        let of_update = |episode: &&mut Episode| {
-            episode.kind == Kind::Rollback
-                && episode.subject == failure.service
-                && episode.period().widened(1, 1).has(at)
-        };
-        if episodes.iter().any(of_node) {
+    for failure in find_failures(records) {
+        if episodes
+            .iter()
+            .any(|episode| failure.follows_engine_outage(episode))
+        {
             continue;
         }
-        match episodes.iter_mut().find(of_update) {
+        match episodes
+            .iter_mut()
+            .find(|episode| failure.caused_rollback(episode))
+        {
             Some(update) => {
                 update.cause.get_or_insert_with(|| {
-                    format!("a new task failed: {}", reason(&failure, records))
+                    format!("a new task failed: {}", describe_cause(&failure, records))
                 });
                 update.evidence.push(failure.proof);
             }
@@ -72,81 +81,106 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     if by_service.is_empty() {
         return;
     }
-    let next: HashMap<_, _> = successors
+
+    let successor_by_id: HashMap<_, _> = successors
         .iter()
         .map(|(old, new)| (old.id.as_str(), *new))
         .collect();
     for (service, failures) in by_service {
-        for (mut period, failures) in grouped(failures, MAX_GAP_WITHIN_EPISODE.as_secs(), |it| {
-            Period::at(it.proof.at)
-        }) {
-            let Some(last) = failures.last() else {
-                continue;
-            };
-            let nodes: BTreeSet<_> = failures
-                .iter()
-                .filter_map(|failure| failure.node.as_deref())
-                .collect();
-            let place = match nodes.first() {
-                Some(node) if nodes.len() == 1 => format!(" on {node}"),
-                Some(_) => format!(" on {}", count(nodes.len(), "node")),
-                None => String::new(),
-            };
-            let running = next
-                .get(last.task.as_str())
-                .filter(|task| task.state == TaskState::Running);
-            let again = running
-                .and_then(|task| records.since(task))
-                .filter(|at| period.widened(0, MAX_GAP_WITHIN_EPISODE.as_secs()).has(*at));
-            period.end = period.end.max(again);
-            let what = format!(
-                "{} of {service} failed{place}",
-                count(failures.len(), "task")
-            );
-            let mut episode = Episode::new(Kind::Task, &service, period, what);
-            episode.cause = Some(reason(last, records));
-            episode.effects.extend(
-                running
-                    .and_then(|task| records.node_of(task))
-                    .map(|node| format!("a new task runs on {node}")),
-            );
-            episode.evidence = failures.into_iter().map(|it| it.proof).collect();
-            episodes.push(episode);
+        let groups = group_by_time(failures, MAX_GAP_WITHIN_EPISODE.as_secs(), |failure| {
+            Period::at(failure.proof.at)
+        });
+        for (period, failures) in groups {
+            episodes.extend(failure_episode(
+                &service,
+                period,
+                failures,
+                &successor_by_id,
+                records,
+            ));
         }
     }
 }
 
+/// The episode lasts until a replacement for the last failed task runs, if that happens soon.
+fn failure_episode(
+    service: &str,
+    mut period: Period,
+    failures: Vec<Failure>,
+    successor_by_id: &HashMap<&str, &Task>,
+    records: &Records<'_>,
+) -> Option<Episode> {
+    let last = failures.last()?;
+    let nodes: BTreeSet<_> = failures
+        .iter()
+        .filter_map(|failure| failure.node.as_deref())
+        .collect();
+    let place = match nodes.first() {
+        Some(node) if nodes.len() == 1 => format!(" on {node}"),
+        Some(_) => format!(" on {}", count(nodes.len(), "node")),
+        None => String::new(),
+    };
+
+    let replacement = successor_by_id
+        .get(last.task.as_str())
+        .filter(|task| task.state == TaskState::Running);
+    let recovered_at = replacement
+        .and_then(|task| records.since(task))
+        .filter(|at| {
+            period
+                .widened(0, MAX_GAP_WITHIN_EPISODE.as_secs())
+                .contains(*at)
+        });
+    period.end = period.end.max(recovered_at);
+
+    let what = format!(
+        "{} of {service} failed{place}",
+        count(failures.len(), "task")
+    );
+    let mut episode = Episode::new(Kind::Task, service, period, what);
+    episode.cause = Some(describe_cause(last, records));
+    episode.effects.extend(
+        replacement
+            .and_then(|task| records.node_of(task))
+            .map(|node| format!("a new task runs on {node}")),
+    );
+    episode.evidence = failures.into_iter().map(|failure| failure.proof).collect();
+    Some(episode)
+}
+
+/// Identifies the slot that a task shares with its replacements. A global service has one slot on each node.
+pub(super) fn slot_of(task: &Task) -> impl Ord {
+    let node = if task.slot == 0 {
+        task.node.as_ref()
+    } else {
+        None
+    };
+    (&task.service, task.slot, node)
+}
+
 /// Each task with the one that replaced it in its slot.
 fn successors<'a>(records: &Records<'a>) -> Vec<(&'a Task, &'a Task)> {
-    // A global service has a slot on each node.
-    let slot = |task: &'a Task| {
-        (
-            &task.service,
-            task.slot,
-            if task.slot == 0 {
-                task.node.as_ref()
-            } else {
-                None
-            },
-        )
-    };
     let mut tasks: Vec<&Task> = records.tasks.iter().collect();
-    tasks.sort_by_cached_key(|task| (slot(task), task.created));
+    tasks.sort_by_cached_key(|task| (slot_of(task), task.created));
     tasks
         .iter()
         .zip(tasks.iter().skip(1))
-        .filter(|(old, new)| slot(old) == slot(new))
+        .filter(|(old, new)| slot_of(old) == slot_of(new))
         .map(|(old, new)| (*old, *new))
         .collect()
 }
 
-/// Where the tasks of a node went.
-fn moves(episode: &Episode, successors: &[(&Task, &Task)], records: &Records<'_>) -> Vec<String> {
+/// Describes where the tasks of the episode's node went.
+fn describe_moves(
+    episode: &Episode,
+    successors: &[(&Task, &Task)],
+    records: &Records<'_>,
+) -> Vec<String> {
     let period = episode.period().widened(1, MAX_REPORT_DELAY.as_secs());
     let replaced = successors.iter().filter(|(old, new)| {
         records
-            .of_leader(new.created)
-            .is_some_and(|at| period.has(at))
+            .correct_leader_time(new.created)
+            .is_some_and(|at| period.contains(at))
             && records.node_of(old).as_ref() == Some(&episode.subject)
     });
     let mut targets: BTreeMap<String, BTreeSet<Option<String>>> = BTreeMap::new();
@@ -156,41 +190,47 @@ fn moves(episode: &Episode, successors: &[(&Task, &Task)], records: &Records<'_>
             .or_default()
             .insert(records.node_of(new));
     }
+
     // Services that went to the same nodes are named together.
     let mut alike: BTreeMap<BTreeSet<Option<String>>, Vec<String>> = BTreeMap::new();
-    targets
-        .into_iter()
-        .for_each(|(service, nodes)| alike.entry(nodes).or_default().push(service));
-    let effect = |(nodes, services): (BTreeSet<Option<String>>, Vec<String>)| {
-        let others: Vec<_> = nodes
-            .iter()
-            .flatten()
-            .filter(|node| **node != episode.subject)
-            .cloned()
-            .collect();
-        match (others.is_empty(), nodes.contains(&None)) {
-            (false, _) => format!(
-                "{} moved to {}",
-                first_names(&services),
-                first_names(&others)
-            ),
-            (true, false) => format!("{} restarted", first_names(&services)),
-            (true, true) => format!("{} found no other node", first_names(&services)),
-        }
-    };
-    alike.into_iter().map(effect).collect()
+    for (service, nodes) in targets {
+        alike.entry(nodes).or_default().push(service);
+    }
+    alike
+        .iter()
+        .map(|(nodes, services)| describe_move(services, &episode.subject, nodes))
+        .collect()
+}
+
+/// `None` among the `nodes` stands for a task that was not assigned to any node.
+fn describe_move(services: &[String], origin: &str, nodes: &BTreeSet<Option<String>>) -> String {
+    let others: Vec<_> = nodes
+        .iter()
+        .flatten()
+        .filter(|node| *node != origin)
+        .cloned()
+        .collect();
+
+    let services = first_names(services);
+    if !others.is_empty() {
+        format!("{services} moved to {}", first_names(&others))
+    } else if nodes.contains(&None) {
+        format!("{services} found no other node")
+    } else {
+        format!("{services} restarted")
+    }
 }
 
 fn first_names(names: &[String]) -> String {
     match names.len() {
         0..=4 => names.join(", "),
-        all => format!("{} and {} more", names[..3].join(", "), all - 3),
+        total => format!("{} and {} more", names[..3].join(", "), total - 3),
     }
 }
 
 /// The failures in the logs and in the history of tasks, which keeps five for each slot.
-fn failures(records: &Records<'_>) -> Vec<Failure> {
-    let mut all = Vec::new();
+fn find_failures(records: &Records<'_>) -> Vec<Failure> {
+    let mut failures = Vec::new();
     for history in &records.histories {
         for sign in history
             .signs
@@ -201,7 +241,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             let Some(service) = field("service.id") else {
                 continue;
             };
-            all.push(Failure {
+            failures.push(Failure {
                 task: field("task.id").unwrap_or_default(),
                 service: records.service(&service),
                 node: Some(history.name.clone()),
@@ -210,7 +250,11 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             });
         }
     }
-    let logged: BTreeSet<String> = all.iter().map(|it| it.task.clone()).collect();
+
+    let logged: BTreeSet<String> = failures
+        .iter()
+        .map(|failure| failure.task.clone())
+        .collect();
     let failed = records
         .tasks
         .iter()
@@ -225,7 +269,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             source: format!("docker service ps {service}"),
             text: task.error.clone(),
         };
-        all.push(Failure {
+        failures.push(Failure {
             task: task.id.to_string(),
             service,
             node: records.node_of(task),
@@ -233,11 +277,11 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             error: task.error.clone(),
         });
     }
-    all.sort_by_key(|failure| failure.proof.at);
-    all
+    failures.sort_by_key(|failure| failure.proof.at);
+    failures
 }
 
-fn reason(failure: &Failure, records: &Records<'_>) -> String {
+fn describe_cause(failure: &Failure, records: &Records<'_>) -> String {
     let error = failure.error.trim_start_matches("task: ");
     let is_killed = error.contains("(137)");
     let history = if is_killed {
@@ -248,6 +292,7 @@ fn reason(failure: &Failure, records: &Records<'_>) -> String {
     let near = history
         .map(|history| history.within(Period::at(failure.proof.at).widened(3, 1)))
         .unwrap_or_default();
+
     if shows(Error::Unhealthy, error) {
         "its health check failed".to_owned()
     } else if near.iter().any(|sign| sign.kind == SignKind::OutOfMemory) {

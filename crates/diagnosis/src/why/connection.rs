@@ -1,6 +1,6 @@
 //! The hops of a connection from a container.
 
-use super::{AnswerBuilder, State, Unknown, words};
+use super::{AnswerBuilder, State, UnknownName, words};
 use crate::judge::Diagnosis;
 use swarm_facts::NodeName;
 use swarm_facts::connection::{Dependency, Origin};
@@ -21,8 +21,8 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         })
     }
 
-    pub(super) fn runs_here(&mut self, client_service: &ClientService<'a>) {
-        if !self.runs(client_service.name) {
+    pub(super) fn show_local_tasks(&mut self, client_service: &ClientService<'a>) {
+        if !self.show_replicas(client_service.name) {
             // Without the list of services, one container does not show that its service has all its tasks.
             let part = if client_service.is_plain() {
                 ""
@@ -36,17 +36,17 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         }
     }
 
-    pub(super) fn connection(
+    pub(super) fn show_connection(
         &mut self,
         client: &str,
         host: &str,
         port: Option<u16>,
-    ) -> Result<(), Unknown> {
+    ) -> Result<(), UnknownName> {
         let Some(client_service) = client_service_meant(client, self.client_services, self.ctx)
         else {
             // A service that is scaled to 0 connects to nothing.
-            self.name(client)?;
-            self.unprobed(
+            self.show_named(client)?;
+            self.show_unprobed(
                 client,
                 host,
                 port,
@@ -54,34 +54,37 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             );
             return Ok(());
         };
-        self.runs_here(client_service);
-        self.follow(client_service.name, host, port);
+
+        self.show_local_tasks(client_service);
+        self.show_path(client_service.name, host, port);
         Ok(())
     }
 
-    /// The connection of a client to a host. Without a port, one that has a port says most.
+    /// Finds a client's connection to a host. If several match, prefers a broken one, and then one with a port.
     pub(super) fn connection_to(
         &self,
         client: &str,
         host: &str,
         port: Option<u16>,
     ) -> Option<(&'v Vital, &'v Connection)> {
-        let same = self.vitals.connections().filter(|(_, to)| {
+        let matching = self.vitals.connections().filter(|(_, to)| {
             to.client == client
                 && to.host.eq_ignore_ascii_case(host)
                 && (to.port == port || port.is_none())
         });
-        same.max_by_key(|(vital, to)| (vital.state() == State::Broken, to.port.is_some()))
+        matching.max_by_key(|(vital, to)| (vital.state() == State::Broken, to.port.is_some()))
     }
 
     /// The hops from a client to a host, up to the first that is broken.
-    pub(super) fn follow(&mut self, client: &str, host: &str, port: Option<u16>) {
+    pub(super) fn show_path(&mut self, client: &str, host: &str, port: Option<u16>) {
         let Some((vital, to)) = self.connection_to(client, host, port) else {
-            return self.unprobed(client, host, port, "it was not probed");
+            return self.show_unprobed(client, host, port, "it was not probed");
         };
+
         for hop in vital.hops() {
-            // A service that is stopped on purpose is in order, and still answers no connection.
-            let has_shown_tasks = hop.condition == Condition::Replicas && self.runs(&to.server);
+            // A service that is stopped on purpose is healthy, but still answers no connection.
+            let has_shown_tasks =
+                hop.condition == Condition::Replicas && self.show_replicas(&to.server);
             if !has_shown_tasks {
                 self.show_hop(vital, hop);
             }
@@ -89,26 +92,28 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         self.answer
             .elsewhere
             .extend(vital.elsewhere.iter().cloned());
-        match self.relate_to_path(vital, to) {
-            _ if self.has_broken_hop() => {}
-            Some(finding) => self.show_finding(
-                words::of_vital(&vital.part),
-                Condition::Reach,
-                client,
-                finding,
-            ),
-            None if vital.failed_hops().next().is_some() || vital.state() == State::Broken => {
-                self.show_vital(vital)
+
+        let finding = self.attach_path_findings(vital, to);
+        if !self.has_broken_hop() {
+            if let Some(finding) = finding {
+                self.show_finding(
+                    words::describe_vital(&vital.part),
+                    Condition::Reach,
+                    client,
+                    finding,
+                );
+            } else if has_failed(vital) {
+                self.show_vital(vital);
             }
-            None => {}
         }
+
         if to.server == to.host && vital.state() == State::Holds {
-            self.large_packets_outside(&vital.vantage);
+            self.show_mtu_doubt(&vital.vantage);
         }
     }
 
-    /// A probe is small, so it passes where the answers of a server do not.
-    fn large_packets_outside(&mut self, node: &NodeName) {
+    /// A probe is small, so it can pass although the server's large answers do not.
+    fn show_mtu_doubt(&mut self, node: &NodeName) {
         let here = Subject::Node(node.clone());
         let is_of_mtu = |finding: &&Finding| {
             finding.check == swarm_checks::network::GATEWAY_MTU.id && finding.subject == here
@@ -125,19 +130,19 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     }
 
     /// One hop for each host that the client is known to need.
-    pub(super) fn dependencies(&mut self, client: &str) {
+    pub(super) fn show_dependencies(&mut self, client: &str) {
         for (vital, to) in self
             .vitals
             .connections()
             .filter(|(_, to)| to.client == client)
         {
-            let finding = self.relate_to_path(vital, to);
+            let finding = self.attach_path_findings(vital, to);
             let resolved = vital
                 .hops()
                 .find(|hop| hop.condition == Condition::Name && hop.state == State::Holds);
             match (finding, resolved) {
                 (Some(finding), _) => self.show_finding(
-                    words::of_vital(&vital.part),
+                    words::describe_vital(&vital.part),
                     Condition::Reach,
                     client,
                     finding,
@@ -154,15 +159,18 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         }
     }
 
-    /// Notes the findings about a connection, or about the server at which it breaks; returns the worst.
-    pub(super) fn relate_to_path(&mut self, vital: &Vital, to: &Connection) -> Option<&'v Finding> {
-        let (ends, server) = (
-            (to.client.clone(), to.target.clone()),
-            Subject::workload(&to.server),
-        );
-        let has_failed = vital.failed_hops().next().is_some() || vital.state() == State::Broken;
+    /// Adds the findings about a connection, or about the server at which it breaks, to the answer. Returns the worst.
+    pub(super) fn attach_path_findings(
+        &mut self,
+        vital: &Vital,
+        to: &Connection,
+    ) -> Option<&'v Finding> {
+        let ends = (to.client.clone(), to.target.clone());
+        let server = Subject::workload(&to.server);
+        let has_failed = has_failed(vital);
         let on_link = error_on_link(vital, self.diagnosis, self.ctx);
-        self.relate(|finding| {
+
+        self.attach_findings(|finding| {
             let is_of_route = matches!(vital.part, Part::Route(_))
                 && (finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded))
                 && finding.connections.is_empty()
@@ -170,17 +178,21 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             on_link == Some(finding)
                 || finding.connections.contains(&ends)
                 || is_of_route
-                || has_failed && vital.is_explained_by(finding)
+                || (has_failed && vital.is_explained_by(finding))
         })
     }
 
-    fn unprobed(&mut self, client: &str, host: &str, port: Option<u16>, reason: &str) {
+    fn show_unprobed(&mut self, client: &str, host: &str, port: Option<u16>, reason: &str) {
         let target = Dependency::new(host, port, Origin::Asked).to_string();
         self.show(
             words::reaches(client, &target),
             workload::unseen(Condition::Reach, client, reason, self.ctx),
         );
     }
+}
+
+fn has_failed(vital: &Vital) -> bool {
+    vital.failed_hops().next().is_some() || vital.state() == State::Broken
 }
 
 /// The error that explains why the nodes at the two ends of a connection do not reach each other.

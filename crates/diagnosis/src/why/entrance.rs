@@ -1,4 +1,4 @@
-//! The hops of a published port: who has it, and whether clients get there.
+//! The hops of a published port: which workload has it, and whether clients reach it.
 
 use super::way_in::WayIn;
 use super::{AnswerBuilder, Hop, State, words};
@@ -11,19 +11,19 @@ use swarm_model::vitals::{Channel, Health, Part, Vital};
 use swarm_model::{Condition, Severity, Subject};
 
 impl<'v> AnswerBuilder<'_, 'v> {
-    /// The port, and what the workload behind it forwards to or needs.
-    pub(super) fn behind_port(&mut self, number: u16) {
-        let workload = self.port(number);
-        self.way_from_outside(number, workload, None);
+    /// Shows the port, and the connections of the workload behind it.
+    pub(super) fn show_port_and_workload(&mut self, number: u16) {
+        let workload = self.show_port(number);
+        self.show_way_in(number, workload, None);
         if let Some(name) = workload.filter(|name| self.client_service(name).is_some()) {
-            self.dependencies(name);
-            self.other_errors(name);
+            self.show_dependencies(name);
+            self.show_other_errors(name);
         }
     }
 
-    /// Returns the name of the workload behind the port.
-    pub(super) fn port(&mut self, number: u16) -> Option<&'v str> {
-        // A number that is published for several protocols stands for its TCP port.
+    /// Shows the hops of a port, and returns the name of the workload behind it.
+    pub(super) fn show_port(&mut self, number: u16) -> Option<&'v str> {
+        // If several entries have this number, prefer a service to a plain container, and TCP to other protocols.
         let published = self
             .vitals
             .ports()
@@ -32,19 +32,21 @@ impl<'v> AnswerBuilder<'_, 'v> {
         let meant = published
             .min_by_key(|(_, name, port)| (is_plain(name), port.protocol != Protocol::Tcp));
         let Some((vital, name, port)) = meant else {
-            self.unpublished(number);
+            self.show_unpublished_port(number);
             return None;
         };
+
         for hop in hops_about(vital, Condition::Settings) {
             self.show_hop(vital, hop);
         }
         if vital.is_in_mesh {
-            self.mesh();
+            self.show_mesh();
         }
-        self.runs(name);
+        self.show_replicas(name);
+
         if port.protocol == Protocol::Tcp {
-            self.behind_published_port(vital);
-            // Whoever asks about a port expects an answer there, even if its service is stopped on purpose.
+            self.show_path_to_listener(vital);
+            // A user who asks about a port expects it to answer, even if its service is stopped on purpose.
             if !self.has_broken_hop()
                 && let Some(without_task) =
                     hops_about(vital, Condition::Published).find(|hop| hop.object.is_none())
@@ -58,17 +60,17 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     /// A port that no workload publishes. A program of the host may have it.
-    fn unpublished(&mut self, number: u16) {
+    fn show_unpublished_port(&mut self, number: u16) {
         let seen = unpublished_port(number, self.ctx);
         let what = match seen.state {
             State::Holds => format!("port {number} is open").into(),
-            _ => words::of_port(number, Condition::Settings, "", None),
+            _ => words::describe_port(number, Condition::Settings, "", None),
         };
         self.show(what, seen);
     }
 
     /// The hops from the nodes to the listener.
-    pub(super) fn behind_published_port(&mut self, vital: &Vital) {
+    pub(super) fn show_path_to_listener(&mut self, vital: &Vital) {
         for hop in vital.hops() {
             let is_balancer = !matches!(
                 hop.condition,
@@ -82,31 +84,34 @@ impl<'v> AnswerBuilder<'_, 'v> {
             .failed_hops()
             .filter(|hop| hop.condition == Condition::Mesh)
         {
-            self.broken_overlay_from(&hop.vantage);
+            self.show_broken_overlay(&hop.vantage);
         }
-        self.on_nodes(vital, hops_about(vital, Condition::Entrance).collect());
+
+        self.show_node_probes(vital, hops_about(vital, Condition::Entrance).collect());
         for listener in hops_about(vital, Condition::Published).filter(|hop| hop.object.is_some()) {
             self.show_hop(vital, listener);
         }
+
         self.answer
             .elsewhere
             .extend(vital.elsewhere.iter().cloned());
-        self.findings_of_port(vital);
+        self.show_port_findings(vital);
     }
 
     /// Relates the findings about a port. An error that no hop shows gets a hop of its own.
-    fn findings_of_port(&mut self, vital: &Vital) {
+    fn show_port_findings(&mut self, vital: &Vital) {
         let Part::Port { port, .. } = vital.part else {
             return;
         };
-        let has_failed = vital.failed_hops().next().is_some() && !vital.is_unused
+        let has_failed = (vital.failed_hops().next().is_some() && !vital.is_unused)
             || vital.health == Health::Broken;
-        let finding = self.relate(|finding| {
+        let finding = self.attach_findings(|finding| {
             let is_own =
                 finding.subject == vital.part.subject() && finding.shows(Condition::Published);
-            is_own && (finding.flows.is_empty() || finding.flows.contains(&port))
-                || has_failed && vital.is_explained_by(finding)
+            let covers_port = finding.flows.is_empty() || finding.flows.contains(&port);
+            (is_own && covers_port) || (has_failed && vital.is_explained_by(finding))
         });
+
         match finding
             .filter(|finding| finding.severity == Severity::Error && !self.has_broken_hop())
         {
@@ -114,7 +119,7 @@ impl<'v> AnswerBuilder<'_, 'v> {
                 let seen =
                     self.model
                         .reported_by(error, Condition::Published, vital.part.subject());
-                self.show(words::of_vital(&vital.part), seen);
+                self.show(words::describe_vital(&vital.part), seen);
             }
             None if vital.health == Health::Starting && !has_failed => self.show_vital(vital),
             None => {}
@@ -122,20 +127,23 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     /// Shows why the mesh of a node does not reach the tasks on others.
-    fn broken_overlay_from(&mut self, node: &NodeName) {
-        let is_own = |link: &Vital| matches!(&link.part, Part::Link { from, channel: Channel::Overlay, .. } if from == node);
+    fn show_broken_overlay(&mut self, node: &NodeName) {
+        let is_own = |link: &Vital| match &link.part {
+            Part::Link { from, channel, .. } => from == node && *channel == Channel::Overlay,
+            _ => false,
+        };
         if let Some(link) = self
             .vitals
             .iter()
             .find(|link| is_own(link) && link.state() == State::Broken)
         {
             self.show_vital(link);
-            self.relate(|finding| link.is_explained_by(finding));
+            self.attach_findings(|finding| link.is_explained_by(finding));
         }
     }
 
     /// One hop for the probes of all nodes.
-    fn on_nodes(&mut self, vital: &Vital, mut probes: Vec<Observation>) {
+    fn show_node_probes(&mut self, vital: &Vital, mut probes: Vec<Observation>) {
         let Some(worst) = probes.iter().map(|probe| probe.state).max() else {
             return;
         };
@@ -146,7 +154,9 @@ impl<'v> AnswerBuilder<'_, 'v> {
         } else {
             join_names(&nodes)
         };
-        let Some(mut hop) = Hop::summing_up(words::of_hop(&vital.part, &probes[0]), probes) else {
+
+        let Some(mut hop) = Hop::summing_up(words::describe_hop(&vital.part, &probes[0]), probes)
+        else {
             return;
         };
         if worst == State::Holds {
@@ -156,14 +166,14 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     /// Adds a hop where a node stops the clients of a port, or may do so.
-    pub(super) fn way_from_outside(
+    pub(super) fn show_way_in(
         &mut self,
         port: u16,
         workload: Option<&str>,
         crossed: Option<&NodeName>,
     ) {
         let way = WayIn::new(port, workload, crossed, self.ctx);
-        let Some(worst) = self.relate(|finding| way.is_blocked_by(finding)) else {
+        let Some(worst) = self.attach_findings(|finding| way.is_blocked_by(finding)) else {
             return;
         };
         if !self.has_broken_hop() {

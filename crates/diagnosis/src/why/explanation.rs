@@ -8,12 +8,12 @@ use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::{GapReason, NodeName, Snapshot};
 use swarm_model::conditions::observe::Observer;
 use swarm_model::requests::{Visit, visits};
-use swarm_model::{CheckContext, Condition};
+use swarm_model::{CheckContext, Condition, shell_quote};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::spelling::hint;
 
-/// The hops of a question, and why those that are broken are so.
+/// The answer to a question: its hops, and the causes of those that are broken.
 #[derive(Debug)]
 pub struct Explanation {
     /// The question as it was typed, without the secret parts of a URL.
@@ -28,9 +28,9 @@ pub struct Explanation {
     pub causes: Vec<Cause>,
     /// The nodes on which more can be seen.
     pub elsewhere: Vec<NodeName>,
-    /// The service to look at next, where no reason was found.
+    /// The service to look at next, if no cause was found.
     pub suspect: Option<String>,
-    /// What is unusual about it, or about those that it connects to.
+    /// Anything unusual about the suspect, or about the services that it connects to.
     pub leads: Vec<String>,
     /// What the hops do not show, as a sentence.
     pub note: Option<String>,
@@ -108,7 +108,7 @@ pub fn explain(
         interest: question.interest(),
         ..CheckContext::new(snapshot)
     };
-    let (visit, note) = requests(&question, subject, &ctx);
+    let (visit, note) = find_visit(&question, subject, &ctx);
     let WhyAnswer {
         mut hops,
         related,
@@ -116,19 +116,8 @@ pub fn explain(
         mut suspect,
         mut leads,
         reply,
-    } = super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(|unknown| {
-        let hint = match unknown.name.parse::<u16>() {
-            Ok(port) => format!("; for a port, write :{port}"),
-            Err(_) if swarm_redaction::is_domain(&unknown.name) => {
-                format!("; for a site, write https://{}", unknown.name)
-            }
-            Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
-        };
-        ExpectedError::usage(format!(
-            "there is no service, stack, container or node {:?}{hint}",
-            unknown.name
-        ))
-    })?;
+    } = super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(unknown_name_error)?;
+
     let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
     for text in hops
         .iter_mut()
@@ -140,6 +129,7 @@ pub fn explain(
     for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {
         observation.evidence = withheld.mask(&observation.evidence);
     }
+
     let is_on_path = |cause: &&Cause| cause.findings().any(|finding| related.contains(finding));
     let causes: Vec<Cause> = diagnosis
         .findings
@@ -150,26 +140,13 @@ pub fn explain(
     if let Some(Cause { finding, .. }) = causes.first()
         && let Some(name) = finding.unexplained_service()
     {
-        (suspect, leads) = (Some(name.to_owned()), finding.leads.clone());
+        suspect = Some(name.to_owned());
+        leads = finding.leads.clone();
     }
-    let (words, is_masked) = match question {
-        Question::Url(url) if url.masked() != url || subject.contains(['@', '#']) => {
-            (vec![url.masked().to_string()], url.masked() != url)
-        }
-        Question::Connection { client, host, port } => (
-            vec![
-                client,
-                Dependency::new(&host, port, Origin::Asked).to_string(),
-            ],
-            false,
-        ),
-        _ => (vec![subject.to_owned()], false),
-    };
-    let question = words
-        .iter()
-        .map(|word| swarm_model::shell_quote(word))
-        .collect::<Vec<_>>()
-        .join(" ");
+
+    let is_masked = matches!(&question, Question::Url(url) if url.masked() != *url);
+    let question = quote_question(&question, subject);
+
     let warning = diagnosis
         .secrets
         .warning_for(causes.iter().flat_map(Cause::findings));
@@ -183,6 +160,7 @@ pub fn explain(
         .into_iter()
         .chain(warning.map(|warning| format!("The {warning}.")));
     let note = sentences.reduce(|first, second| format!("{first} {second}"));
+
     let elsewhere = elsewhere.into_iter().collect();
     Ok(Explanation {
         question,
@@ -198,6 +176,34 @@ pub fn explain(
     .with_missing_nodes(diagnosis))
 }
 
+fn unknown_name_error(unknown: super::UnknownName) -> ExpectedError {
+    let name = &unknown.name;
+    let hint = if let Ok(port) = name.parse::<u16>() {
+        format!("; for a port, write :{port}")
+    } else if swarm_redaction::is_domain(name) {
+        format!("; for a site, write https://{name}")
+    } else {
+        hint(name, unknown.known.iter().map(String::as_str))
+    };
+    ExpectedError::usage(format!(
+        "there is no service, stack, container or node {name:?}{hint}"
+    ))
+}
+
+/// Formats the question as shell words, without the secret parts of a URL.
+fn quote_question(question: &Question, typed: &str) -> String {
+    match question {
+        Question::Url(url) if url.masked() != *url || typed.contains(['@', '#']) => {
+            shell_quote(&url.masked().to_string())
+        }
+        Question::Connection { client, host, port } => {
+            let target = Dependency::new(host, *port, Origin::Asked).to_string();
+            format!("{} {}", shell_quote(client), shell_quote(&target))
+        }
+        _ => shell_quote(typed),
+    }
+}
+
 /// Earlier releases stored the digest of a URL with its path as it was typed, before percent-encoding.
 fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
     let path = typed.split('#').next()?.splitn(4, '/').nth(3)?;
@@ -211,7 +217,7 @@ fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
 }
 
 /// The requests that were sent for the question, and a note that says how many.
-fn requests<'a>(
+fn find_visit<'a>(
     question: &Question,
     typed: &str,
     ctx: &CheckContext<'a>,
@@ -226,18 +232,17 @@ fn requests<'a>(
         }
         Question::Name(_) | Question::Connection { .. } => return (None, None),
     };
-    let digests = Vec::from_iter(
-        digest_as_typed(url, typed)
-            .into_iter()
-            .chain([swarm_os::sha256::of(url.to_string())]),
-    );
+
+    let mut digests = vec![swarm_os::sha256::of(url.to_string())];
+    digests.extend(digest_as_typed(url, typed));
     if let Some(visit) = visits(ctx)
         .into_iter()
         .find(|visit| digests.contains(&visit.sent.request.digest))
     {
-        let note = super::request::account(&visit, ctx);
+        let note = super::request::describe_requests(&visit, ctx);
         return (Some(visit), note);
     }
+
     let reason = ctx
         .snapshot
         .hosts

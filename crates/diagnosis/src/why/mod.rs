@@ -1,6 +1,7 @@
 //! Answers a question about one service, stack, node, connection, port or URL: each hop that has to hold, and whether it does.
 //!
-//! A question only selects. Its hops are those of the vitals of the run, and its causes are the root causes that are about them.
+//! A hop is one step that a request depends on, such as "db resolves". A question judges nothing itself: it selects its hops
+//! from the vitals of the run, and its causes from the run's root causes.
 
 /// The [`Statement`] of a hop, from two format strings with the same arguments.
 macro_rules! statement {
@@ -45,9 +46,9 @@ struct WhyAnswer {
     hops: Vec<Hop>,
     /// The findings of the run that are about the hops.
     related: Vec<Finding>,
-    /// The service to look at next, where no reason was found.
+    /// The service to look at next, if no cause was found.
     suspect: Option<String>,
-    /// What is unusual about it, or about those that it connects to.
+    /// Anything unusual about the suspect, or about the services that it connects to.
     leads: Vec<String>,
     /// The nodes on which the unknown hops can be seen.
     elsewhere: BTreeSet<NodeName>,
@@ -55,12 +56,11 @@ struct WhyAnswer {
     reply: Option<swarm_facts::connection::request::Reply>,
 }
 
-/// The name in a question stands for nothing that was examined.
+/// The name in a question matches nothing that was examined.
 #[derive(Debug)]
-struct Unknown {
-    /// The name.
+struct UnknownName {
     name: String,
-    /// The names that there are.
+    /// The valid names.
     known: Vec<String>,
 }
 
@@ -80,7 +80,7 @@ fn answer<'a>(
     visit: Option<&Visit<'a>>,
     ctx: &CheckContext<'a>,
     diagnosis: &Diagnosis,
-) -> Result<WhyAnswer, Unknown> {
+) -> Result<WhyAnswer, UnknownName> {
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
     let model = Model {
         ctx,
@@ -96,19 +96,21 @@ fn answer<'a>(
         vitals: &diagnosis.vitals,
         answer: WhyAnswer::default(),
     };
+
     match (question, visit) {
-        (Question::Name(name), _) => builder.name(name)?,
+        (Question::Name(name), _) => builder.show_named(name)?,
         (Question::Connection { client, host, port }, _) => {
-            builder.connection(client, host, *port)?
+            builder.show_connection(client, host, *port)?
         }
-        (Question::Port(port), _) => builder.behind_port(*port),
-        (Question::Url(url), None) => builder.url(url),
-        (Question::Url(url), Some(visit)) => builder.requested(url, visit),
+        (Question::Port(port), _) => builder.show_port_and_workload(*port),
+        (Question::Url(url), None) => builder.show_declared_route(url),
+        (Question::Url(url), Some(visit)) => builder.show_request(url, visit),
     }
+
     if builder.answer.related.is_empty()
         && let Question::Name(name) | Question::Connection { client: name, .. } = question
     {
-        builder.suspect(
+        builder.set_suspect(
             ctx.service_meant(name)
                 .map_or(name, |service| &service.name),
         );
@@ -116,7 +118,7 @@ fn answer<'a>(
     Ok(builder.answer)
 }
 
-impl<'v> AnswerBuilder<'_, 'v> {
+impl<'a, 'v> AnswerBuilder<'a, 'v> {
     fn show(&mut self, what: impl Into<Statement>, seen: Observation) {
         self.answer.hops.push(Hop::new(what, seen));
     }
@@ -126,8 +128,9 @@ impl<'v> AnswerBuilder<'_, 'v> {
         what: impl Into<Statement> + Clone,
         seen: impl IntoIterator<Item = Observation>,
     ) {
-        seen.into_iter()
-            .for_each(|seen| self.show(what.clone(), seen));
+        for observation in seen {
+            self.show(what.clone(), observation);
+        }
     }
 
     /// Shows a vital as one hop.
@@ -135,40 +138,22 @@ impl<'v> AnswerBuilder<'_, 'v> {
         self.answer
             .elsewhere
             .extend(vital.elsewhere.iter().cloned());
-        self.show(words::of_vital(&vital.part), vital.observation());
+        self.show(words::describe_vital(&vital.part), vital.observation());
     }
 
-    /// Shows one hop of a vital. A finding about that load balancer says more than its table does.
+    /// Shows one hop of a vital. For a load balancer, a finding says more than the IPVS table, so it takes the table's place.
     fn show_hop(&mut self, vital: &Vital, hop: Observation) {
-        let (what, node) = (
-            words::of_hop(&vital.part, &hop),
-            Subject::Node(hop.vantage.clone()),
-        );
-        let network = if hop.condition == Condition::Backends {
-            hop.object.clone().map(Subject::Network)
+        let statement = words::describe_hop(&vital.part, &hop);
+        let seen = if hop.condition == Condition::Backends
+            && let Some(network) = &hop.object
+            && let Some(finding) =
+                self.attach_findings(|finding| is_about_balancer(finding, &hop, network))
+        {
+            self.model.reported_by(finding, hop.condition, hop.subject)
         } else {
-            None
+            hop
         };
-        let finding = network.and_then(|network| {
-            self.relate(|finding| {
-                let mut networks = finding
-                    .places()
-                    .filter(|place| matches!(place, Subject::Network(_)))
-                    .peekable();
-                let is_there = finding.shows_on(&node)
-                    && (networks.peek().is_none() || networks.any(|own| *own == network));
-                let is_of_service = finding.places().any(|place| *place == hop.subject);
-                is_there
-                    && (finding.breaks_any(&[Condition::Balancer])
-                        || is_of_service && finding.breaks_any(&[Condition::Backends]))
-            })
-        });
-        self.show(
-            what,
-            finding.map_or(hop.clone(), |finding| {
-                self.model.reported_by(finding, hop.condition, hop.subject)
-            }),
-        );
+        self.show(statement, seen);
     }
 
     /// Shows what a finding says about a workload.
@@ -186,8 +171,8 @@ impl<'v> AnswerBuilder<'_, 'v> {
         );
     }
 
-    /// Names the workload to look at next, where nothing was found to be broken.
-    fn suspect(&mut self, name: &str) {
+    /// Names the workload to look at next, for an answer in which nothing is broken.
+    fn set_suspect(&mut self, name: &str) {
         if self.client_service(name).is_some() {
             self.answer.suspect = Some(name.to_owned());
             self.answer.leads = swarm_checks::service::inquiry::leads(name, "", self.ctx);
@@ -201,8 +186,8 @@ impl<'v> AnswerBuilder<'_, 'v> {
             .any(|hop| hop.state == State::Broken)
     }
 
-    /// Notes the warnings and errors that fit, and returns the worst.
-    fn relate(&mut self, fits: impl Fn(&Finding) -> bool) -> Option<&'v Finding> {
+    /// Adds the matching warnings and errors to the answer, and returns the first of the most severe.
+    fn attach_findings(&mut self, fits: impl Fn(&Finding) -> bool) -> Option<&'v Finding> {
         let related = self
             .model
             .found
@@ -212,8 +197,8 @@ impl<'v> AnswerBuilder<'_, 'v> {
         related.rev().max_by_key(|finding| finding.severity)
     }
 
-    /// Shows what the model knows as a hop. Where it knows nothing, there is no hop.
-    fn present(&mut self, what: Statement, evaluation: Evaluation<'_>) {
+    /// Shows an evaluation as one hop, unless it has no observations.
+    fn show_evaluation(&mut self, what: Statement, evaluation: Evaluation<'_>) {
         self.answer
             .related
             .extend(evaluation.findings.into_iter().cloned());
@@ -223,44 +208,38 @@ impl<'v> AnswerBuilder<'_, 'v> {
     }
 
     /// A service, a container, a stack or a node.
-    fn name(&mut self, name: &str) -> Result<(), Unknown> {
-        let (ctx, snapshot) = (self.ctx, self.ctx.snapshot);
+    fn show_named(&mut self, name: &str) -> Result<(), UnknownName> {
+        let ctx = self.ctx;
+        let snapshot = ctx.snapshot;
         let services = snapshot
             .services
             .get()
-            .map(|all| all.as_slice())
+            .map(|services| services.as_slice())
             .unwrap_or_default();
         let nodes = snapshot.nodes.items().iter().map(|node| &node.name);
         let mut nodes = nodes.chain(snapshot.hosts.iter().map(|host| &host.name));
-        if let Some(service) = ctx.services_called(name).find(|it| it.name == name) {
-            self.service(service);
+
+        if let Some(service) = ctx
+            .services_called(name)
+            .find(|service| service.name == name)
+        {
+            self.show_service(service);
         } else if let Some(client_service) = self.client_service(name) {
-            self.runs_here(client_service);
-            let published = self
-                .vitals
-                .ports()
-                .filter(|(_, owner, _)| *owner == client_service.name);
-            for (vital, ..) in published.filter(|(vital, ..)| vital.state() == State::Broken) {
-                self.behind_published_port(vital);
-            }
-            self.workload(
-                client_service.name,
-                client_service
-                    .container
-                    .map_or(&[], |(client, _)| &client.listeners),
-            );
+            self.show_container(client_service);
         } else if let Some(stopped) = workload::container_stopped(name, ctx) {
             self.show(format!("{name} runs"), stopped);
-            self.other_errors(name);
+            self.show_other_errors(name);
         } else if services.iter().any(|service| service.stack() == Some(name)) {
-            services
+            for service in services
                 .iter()
                 .filter(|service| service.stack() == Some(name))
-                .for_each(|service| self.service(service));
+            {
+                self.show_service(service);
+            }
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
-            self.node(node);
+            self.show_node(node);
         } else if let Some(service) = ctx.service_meant(name) {
-            self.service(service);
+            self.show_service(service);
         } else if snapshot.services.peek().is_some()
             && self
                 .model
@@ -269,15 +248,30 @@ impl<'v> AnswerBuilder<'_, 'v> {
                 .any(|finding| finding.subject == Subject::workload(name))
         {
             // A container that is gone.
-            self.other_errors(name);
+            self.show_other_errors(name);
         } else {
-            return self.unknown(name);
+            return self.handle_unknown_name(name);
         }
         Ok(())
     }
 
-    /// Without the list of services a name may still be one; with it, the name is wrong.
-    fn unknown(&mut self, name: &str) -> Result<(), Unknown> {
+    fn show_container(&mut self, container: &ClientService<'a>) {
+        self.show_local_tasks(container);
+        for (vital, owner, _) in self.vitals.ports() {
+            if owner == container.name && vital.state() == State::Broken {
+                self.show_path_to_listener(vital);
+            }
+        }
+        self.show_workload(
+            container.name,
+            container
+                .container
+                .map_or(&[], |(client, _)| &client.listeners),
+        );
+    }
+
+    /// An unknown name is an error only if the list of services is known. Otherwise it may be a service on another node.
+    fn handle_unknown_name(&mut self, name: &str) -> Result<(), UnknownName> {
         let snapshot = self.ctx.snapshot;
         let services = match snapshot.services.get() {
             Ok(services) => services,
@@ -290,31 +284,50 @@ impl<'v> AnswerBuilder<'_, 'v> {
                 let managers = self
                     .model
                     .evaluate(&[Condition::Engine, Condition::Quorum], &|_| true);
-                // That this node's own engine answers shows nothing about the managers.
+                // A working engine on this node proves nothing about the managers, so only a problem is shown.
                 if managers.state() != State::Holds {
-                    self.present(
+                    self.show_evaluation(
                         statement!("the managers answer", "the managers do not answer"),
                         managers,
                     );
                 }
-                self.other_errors(name);
+                self.show_other_errors(name);
                 return Ok(());
             }
         };
+
         let of_services = services
             .iter()
             .flat_map(|service| service.stack().into_iter().chain([service.name.as_str()]));
         let of_nodes = snapshot.nodes.items().iter().map(|node| node.name.as_str());
-        let all = of_services.chain(of_nodes).chain(
+        let names = of_services.chain(of_nodes).chain(
             self.client_services
                 .iter()
                 .map(|client_service| client_service.name),
         );
-        Err(Unknown {
+        Err(UnknownName {
             name: name.to_owned(),
-            known: all.map(str::to_owned).collect(),
+            known: names.map(str::to_owned).collect(),
         })
     }
+}
+
+/// Whether a finding breaks the load balancer that `hop` passes on this network.
+fn is_about_balancer(finding: &Finding, hop: &Observation, network: &str) -> bool {
+    let names_any_network = finding
+        .places()
+        .any(|place| matches!(place, Subject::Network(_)));
+    let names_this_network = finding
+        .places()
+        .any(|place| matches!(place, Subject::Network(name) if name == network));
+    let is_on_node = finding.shows_on(&Subject::Node(hop.vantage.clone()));
+    if !is_on_node || (names_any_network && !names_this_network) {
+        return false;
+    }
+
+    let names_service = finding.places().any(|place| *place == hop.subject);
+    finding.breaks_any(&[Condition::Balancer])
+        || (names_service && finding.breaks_any(&[Condition::Backends]))
 }
 
 fn is_about(finding: &Finding, service: &str) -> bool {

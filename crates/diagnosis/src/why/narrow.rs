@@ -1,6 +1,6 @@
-//! An answer as a diagnosis, so that each format of `run` can hold it.
+//! Turns an answer into a diagnosis, so that every output format of `run` can show it.
 
-use super::{Explanation, State};
+use super::{Explanation, Hop, State};
 use crate::judge::{Diagnosis, Status, Verdict};
 use crate::policy::Policy;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use swarm_facts::{FactGroup, Gap, GapReason, Source};
 use swarm_model::{Evidence, Findings, Severity, Subject};
 
 impl Explanation {
-    /// What is left of a diagnosis for this question: a verdict for each hop that does not fail, and the findings behind those that do.
+    /// Narrows a diagnosis to this question: the findings behind the broken hops, and a verdict for each other hop.
     pub fn narrow(&self, mut diagnosis: Diagnosis, policy: &Policy) -> Diagnosis {
         let source = Source {
             need: FactGroup::Services,
@@ -17,52 +17,38 @@ impl Explanation {
             origin: format!("why {}", self.question),
         };
         diagnosis.extent = crate::judge::Extent::Narrowed(vec![self.question.clone()]);
+
         let broken = self.hops.iter().find(|hop| hop.state == State::Broken);
         diagnosis.findings = if broken.is_some() {
             self.causes.clone()
         } else {
             Vec::new()
         };
-        // What is only a warning for the swarm, such as a rollback, is an error for the question that it fails.
+        // A mere warning for the swarm, such as a rollback, is an error for the question that it breaks.
         if let Some(first) = diagnosis.findings.first_mut() {
             first.finding.severity = Severity::Error;
         }
-        let mut verdicts = std::mem::take(&mut diagnosis.verdicts);
-        verdicts.retain_mut(|verdict| {
-            let own = diagnosis
+
+        let mut verdicts = Vec::new();
+        for mut verdict in std::mem::take(&mut diagnosis.verdicts) {
+            let worst = diagnosis
                 .all_findings()
-                .filter(|finding| finding.check == verdict.check);
-            let worst = own.map(|finding| finding.severity).max();
-            verdict.unknown.clear();
-            worst.map(|worst| verdict.status = worst.into()).is_some()
-        });
-        for hop in self.hops.iter().filter(|hop| hop.state != State::Broken) {
-            let why = GapReason::Undecidable {
-                what: hop.detail.clone(),
-            };
-            let is_open = hop.state == State::Unknown && self.state() == State::Unknown;
-            verdicts.push(Verdict {
-                check: format!("why/{}", hop.what).into(),
-                title: hop.what.to_string().into(),
-                healthy: hop.detail.clone().into(),
-                status: match hop.state {
-                    State::Holds => Status::Healthy,
-                    _ if is_open => Status::Unknown,
-                    _ => Status::Skipped,
-                },
-                unknown: Vec::from_iter(is_open.then(|| {
-                    (
-                        Subject::Cluster,
-                        Gap {
-                            source: source.clone(),
-                            why,
-                        },
-                    )
-                })),
-                took: Duration::ZERO,
-            });
+                .filter(|finding| finding.check == verdict.check)
+                .map(|finding| finding.severity)
+                .max();
+            if let Some(worst) = worst {
+                verdict.status = worst.into();
+                verdict.unknown.clear();
+                verdicts.push(verdict);
+            }
         }
-        (diagnosis.verdicts, diagnosis.ignored) = (verdicts, Vec::new());
+        for hop in self.hops.iter().filter(|hop| hop.state != State::Broken) {
+            verdicts.push(self.verdict_for(hop, &source));
+        }
+        diagnosis.verdicts = verdicts;
+        diagnosis.ignored.clear();
+
+        // A broken hop must fail the run, even if no check explains it.
         if let Some(hop) = broken
             && diagnosis.findings.is_empty()
         {
@@ -78,5 +64,33 @@ impl Explanation {
             diagnosis.add_first(out, policy);
         }
         diagnosis
+    }
+
+    /// An unknown hop makes the run incomplete only if no other hop is broken.
+    fn verdict_for(&self, hop: &Hop, source: &Source) -> Verdict {
+        let status = match hop.state {
+            State::Holds => Status::Healthy,
+            State::Unknown if self.state() == State::Unknown => Status::Unknown,
+            _ => Status::Skipped,
+        };
+        let mut unknown = Vec::new();
+        if status == Status::Unknown {
+            let gap = Gap {
+                source: source.clone(),
+                why: GapReason::Undecidable {
+                    what: hop.detail.clone(),
+                },
+            };
+            unknown.push((Subject::Cluster, gap));
+        }
+
+        Verdict {
+            check: format!("why/{}", hop.what).into(),
+            title: hop.what.to_string().into(),
+            healthy: hop.detail.clone().into(),
+            status,
+            unknown,
+            took: Duration::ZERO,
+        }
     }
 }

@@ -7,6 +7,7 @@ use swarm_model::conditions::observe::Observer;
 use swarm_model::vitals::{Health, Part};
 use swarm_model::{Condition, Severity, Subject};
 
+/// Each layer, with the wording of its hop if it holds and if it fails.
 const LAYERS: [(Layer, &str, &str); 5] = [
     (Layer::Host, "the host is healthy", "the host has a fault"),
     (Layer::Engine, "its engine runs", "its engine has a fault"),
@@ -28,13 +29,14 @@ const LAYERS: [(Layer, &str, &str); 5] = [
 ];
 
 impl AnswerBuilder<'_, '_> {
-    pub(super) fn node(&mut self, node: &NodeName) {
+    pub(super) fn show_node(&mut self, node: &NodeName) {
         let is_examined = self
             .ctx
             .snapshot
             .hosts
             .iter()
             .any(|host| host.name == *node);
+
         let errors = self
             .model
             .found
@@ -43,17 +45,18 @@ impl AnswerBuilder<'_, '_> {
         let failing: Vec<&Subject> = errors.map(|finding| &finding.subject).collect();
         let subject = Subject::Node(node.clone());
         let is_asked = |place: &Subject| match place {
-            // What this node sees of a failing one is about that one.
+            // A broken link to a failing node is that node's problem, not this one's.
             Subject::Link { from, to } if from == node => {
                 !failing.contains(&&Subject::Node(to.clone()))
             }
             _ => place.overlaps(&subject),
         };
+
         let observer = Observer::of_swarm(self.ctx.snapshot);
         for (layer, holds, fails) in LAYERS {
             let what = statement!("{holds}", "{fails}");
             let mut conditions = Condition::ALL.to_vec();
-            // A firewall rule shows at the port that it closes.
+            // A firewall rule already shows as the port that it closes, so leave it out.
             conditions.retain(|condition| {
                 condition.layer() == layer && *condition != Condition::Firewall
             });
@@ -61,11 +64,20 @@ impl AnswerBuilder<'_, '_> {
             if evaluation.deciding.is_empty() && !is_examined {
                 self.show(what.clone(), observer.misses_node(conditions[0], node));
             }
-            self.present(what, evaluation);
+            self.show_evaluation(what, evaluation);
         }
-        // An error that none of these layers shows, such as tasks that do not start here.
-        let error =
-            self.relate(|found| found.severity == Severity::Error && found.subject == subject);
+
+        self.show_other_node_errors(node);
+        if !is_examined {
+            self.answer.elsewhere.insert(node.clone());
+        }
+    }
+
+    /// Shows a failure that none of the layers shows, such as tasks that do not start on the node.
+    fn show_other_node_errors(&mut self, node: &NodeName) {
+        let subject = Subject::Node(node.clone());
+        let error = self
+            .attach_findings(|found| found.severity == Severity::Error && found.subject == subject);
         if let Some(error) = error
             && !self.has_broken_hop()
         {
@@ -74,6 +86,7 @@ impl AnswerBuilder<'_, '_> {
                 .reported_by(error, Condition::Containers, subject.clone());
             self.show(statement!("{node} works", "{node} has an error"), seen);
         }
+
         let vital = self
             .vitals
             .get(&Part::Node(node.clone()))
@@ -81,11 +94,8 @@ impl AnswerBuilder<'_, '_> {
         if let Some(vital) = vital
             && !self.has_broken_hop()
         {
-            self.relate(|finding| vital.is_explained_by(finding));
+            self.attach_findings(|finding| vital.is_explained_by(finding));
             self.show_vital(vital);
-        }
-        if !is_examined {
-            self.answer.elsewhere.insert(node.clone());
         }
     }
 }

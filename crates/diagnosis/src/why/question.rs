@@ -39,12 +39,14 @@ impl Question {
                 port,
             });
         }
+
         if let Some(port) = first.strip_prefix(':') {
             let port = port.parse().ok().filter(|port| *port != 0);
             return port
                 .map(Self::Port)
                 .ok_or_else(|| format!("{first:?} is no port; write :1 to :65535"));
         }
+
         if !first.contains(':') {
             return Ok(Self::Name(first.to_owned()));
         }
@@ -59,7 +61,7 @@ impl Question {
             })
     }
 
-    /// What the checks have to look at for it, besides their usual subjects.
+    /// What the checks must look at for this question, besides their usual subjects.
     pub fn interest(&self) -> Interest {
         match self.clone() {
             Self::Url(url) => Interest {

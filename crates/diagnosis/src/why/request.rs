@@ -1,32 +1,37 @@
 //! The hops of a request that was sent.
 
 use super::{AnswerBuilder, State, words};
+use std::collections::BTreeMap;
 use swarm_checks::service::serving::servers;
 use swarm_facts::connection::request::{Backend, Reply, Url};
+use swarm_model::conditions::Observation;
 use swarm_model::conditions::observe::workload;
 use swarm_model::paths::ClientService;
 use swarm_model::requests::Visit;
-use swarm_model::vitals::{Part, Vital};
+use swarm_model::vitals::{Connection, Part, Vital};
 use swarm_model::{CheckContext, Condition, Confidence, Finding, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
-    pub(super) fn requested(&mut self, url: &Url, visit: &Visit<'a>) {
-        let (request, server) = (visit.sent.request, visit.server());
+    pub(super) fn show_request(&mut self, url: &Url, visit: &Visit<'a>) {
+        let request = visit.sent.request;
+        let server = visit.server();
         let site = self.vitals.iter().find_map(|vital| match &vital.part {
             Part::Site(site) if site.digest == request.digest => Some((vital, site)),
             _ => None,
         });
         let Some((vital, site)) = site else {
-            return self.url(url);
+            return self.show_declared_route(url);
         };
-        self.port(visit.port());
+
+        self.show_port(visit.port());
         if visit.has_arrived() {
-            self.keep_what_the_request_leaves_open(visit);
+            self.drop_settled_doubts(visit);
         }
+
         self.answer.reply = Some(request.front.reply);
-        self.relate(|finding| finding.urls.contains(&request.digest));
-        self.answers(vital, request.front.reply);
-        self.way_from_outside(
+        self.attach_findings(|finding| finding.urls.contains(&request.digest));
+        self.show_replies(vital, request.front.reply);
+        self.show_way_in(
             visit.port(),
             visit.workload,
             visit.has_crossed_firewall().then_some(&visit.node),
@@ -36,18 +41,19 @@ impl<'a> AnswerBuilder<'a, '_> {
             .failed_hops()
             .any(|hop| hop.condition == Condition::Request);
         match &site.unreached {
-            Some((host, port)) => self.follow(&server, host, Some(*port)),
-            None if visit.has_arrived() && !has_failed => self.rest_of_route(&server, visit),
+            Some((host, port)) => self.show_path(&server, host, Some(*port)),
+            None if visit.has_arrived() && !has_failed => self.show_backends(&server, visit),
             None => {}
         }
         if request.front.succeeded() {
-            self.intermittent_failures(url, &server);
+            self.show_intermittent_failures(url, &server);
         }
-        self.nodes_to_examine(visit);
+        self.add_nodes_to_examine(visit);
     }
 
-    /// The request says more than any doubt about the hops that it has passed. It has entered at one node only, though.
-    fn keep_what_the_request_leaves_open(&mut self, visit: &Visit<'a>) {
+    /// A request that arrived settles the doubts about the hops that it passed.
+    /// It entered at one node only, so problems of the port on other nodes remain.
+    fn drop_settled_doubts(&mut self, visit: &Visit<'a>) {
         let port = self
             .vitals
             .ports()
@@ -60,8 +66,9 @@ impl<'a> AnswerBuilder<'a, '_> {
                 hop.observations[0].condition,
                 Condition::Entrance | Condition::Mesh
             );
-            hop.state == State::Holds || is_of_port && port.is_some()
+            hop.state == State::Holds || (is_of_port && port.is_some())
         });
+
         self.answer.elsewhere = port
             .iter()
             .flat_map(|vital| vital.elsewhere.clone())
@@ -71,13 +78,13 @@ impl<'a> AnswerBuilder<'a, '_> {
             .retain(|finding| port.is_some_and(|vital| vital.is_explained_by(finding)));
     }
 
-    /// The certificate, the answer, and those at the public addresses and at the backend.
-    fn answers(&mut self, site: &Vital, reply: Reply) {
+    /// Shows the certificate and the replies: from the port, from the public addresses and from the backend.
+    fn show_replies(&mut self, site: &Vital, reply: Reply) {
         let has_bad_certificate = site
             .failed_hops()
             .any(|hop| hop.condition == Condition::Certificate);
         for hop in site.hops() {
-            let mut what = words::of_hop(&site.part, &hop);
+            let mut what = words::describe_hop(&site.part, &hop);
             if hop.condition == Condition::Request {
                 if let Reply::Status(status @ 400..) = reply {
                     what.fails = format!("the request fails with {status}");
@@ -91,11 +98,8 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 
     /// A login page or one good task can hide a broken backend, so what the run has found on the route counts too.
-    fn rest_of_route(&mut self, proxy: &str, visit: &Visit<'a>) {
+    fn show_backends(&mut self, proxy: &str, visit: &Visit<'a>) {
         let request = visit.sent.request;
-        let is_served = request.front.succeeded()
-            && !request.front.is_redirect()
-            && request.first_backends.is_empty();
         let mut shown = Vec::new();
         for backends in [&request.first_backends, &request.backends] {
             for backend in backends {
@@ -104,32 +108,17 @@ impl<'a> AnswerBuilder<'a, '_> {
                 else {
                     continue;
                 };
-                let is_clear = vital.state() != State::Broken
-                    && vital.failed_hops().next().is_none()
-                    && vital.hops().all(|hop| {
-                        hop.condition != Condition::Replicas || hop.state == State::Holds
-                    });
-                if is_clear || shown.contains(&to) {
+                if is_clear(vital) || shown.contains(&to) {
                     continue;
                 }
                 shown.push(to);
-                let ends = (to.client.clone(), to.target.clone());
-                let finding = if is_served {
-                    self.relate(|finding| finding.connections.contains(&ends))
-                } else {
-                    self.relate_to_path(vital, to)
+                let Some(seen) = self.observe_backend(vital, to, visit) else {
+                    continue;
                 };
-                let seen = match finding {
-                    Some(finding) => {
-                        self.model
-                            .reported_by(finding, Condition::Reach, vital.part.subject())
-                    }
-                    None if is_served => continue,
-                    None => vital.observation(),
-                };
-                // Of several backends, another one may be that of this URL.
+
+                // With several backends, this one may not be the one that serves the URL.
                 self.show(
-                    words::of_vital(&vital.part),
+                    words::describe_vital(&vital.part),
                     if backends.len() == 1 {
                         seen
                     } else {
@@ -138,8 +127,9 @@ impl<'a> AnswerBuilder<'a, '_> {
                 );
             }
         }
+
         let is_refused = request.first_backends.is_empty() && !request.front.succeeded();
-        self.behind_login(
+        self.show_app_behind_login(
             proxy,
             if is_refused {
                 &request.backends
@@ -149,16 +139,47 @@ impl<'a> AnswerBuilder<'a, '_> {
         );
     }
 
+    fn observe_backend(
+        &mut self,
+        vital: &Vital,
+        to: &Connection,
+        visit: &Visit<'a>,
+    ) -> Option<Observation> {
+        let request = visit.sent.request;
+        let is_served = request.front.succeeded()
+            && !request.front.is_redirect()
+            && request.first_backends.is_empty();
+
+        // If the page was served, only a finding about this very connection counts against it.
+        let ends = (to.client.clone(), to.target.clone());
+        let finding = if is_served {
+            self.attach_findings(|finding| finding.connections.contains(&ends))
+        } else {
+            self.attach_path_findings(vital, to)
+        };
+        match finding {
+            Some(finding) => Some(self.model.reported_by(
+                finding,
+                Condition::Reach,
+                vital.part.subject(),
+            )),
+            None if is_served => None,
+            None => Some(vital.observation()),
+        }
+    }
+
     /// The page that was asked for was never served, so an error of its application still stands.
-    fn behind_login(&mut self, proxy: &str, backends: &[Backend]) {
+    fn show_app_behind_login(&mut self, proxy: &str, backends: &[Backend]) {
         let [backend] = backends else { return };
         let Some((_, to)) = self.connection_to(proxy, &backend.host, Some(backend.port)) else {
             return;
         };
-        let (name, application) = (&to.server, Subject::workload(&to.server));
+
+        let name = &to.server;
+        let application = Subject::workload(name);
         let is_its_own =
             |finding: &Finding| finding.leads_to.is_empty() && finding.cuts_off(&application);
-        if let Some(finding) = self.relate(is_its_own) {
+        if let Some(finding) = self.attach_findings(is_its_own) {
             self.show_finding(
                 statement!("{name} works", "{name} fails"),
                 Condition::Response,
@@ -174,20 +195,21 @@ impl<'a> AnswerBuilder<'a, '_> {
                     workload::unseen(Condition::Response, name, reason, self.ctx),
                 );
             }
-            self.suspect(name);
+            self.set_suspect(name);
         }
     }
 
-    /// The request may have been lucky, and the access log shows the others.
-    fn intermittent_failures(&mut self, url: &Url, server: &str) {
+    /// Our one request may have been lucky, so check the access log for others that failed.
+    fn show_intermittent_failures(&mut self, url: &Url, server: &str) {
         let Some(proxy) = self.client_service(server) else {
             return;
         };
         let Some(seen) = workload::intermittent_failures(proxy, url, self.ctx) else {
             return;
         };
+
         self.show("other requests succeed", seen);
-        self.suspect(server);
+        self.set_suspect(server);
         let nodes = servers(proxy, self.ctx)
             .into_iter()
             .flat_map(|behind| behind.instances)
@@ -197,8 +219,8 @@ impl<'a> AnswerBuilder<'a, '_> {
             .extend(nodes.filter(|node| !self.ctx.is_examined(node)));
     }
 
-    /// Where the run has only a hint at the reason, says on which nodes more can be seen.
-    fn nodes_to_examine(&mut self, visit: &Visit<'a>) {
+    /// If the run has only a hint at the cause, lists the nodes on which more can be seen.
+    fn add_nodes_to_examine(&mut self, visit: &Visit<'a>) {
         for cause in &self.diagnosis.findings {
             let Some(own) = cause
                 .findings()
@@ -219,11 +241,19 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 }
 
-/// Says how many requests went where, unless the hops show the only one, and what they leave untried.
-pub(super) fn account(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<String> {
-    let all = &visit.all;
-    let mut counts = std::collections::BTreeMap::<String, usize>::new();
-    for sent in all {
+fn is_clear(connection: &Vital) -> bool {
+    let has_all_replicas = connection
+        .hops()
+        .filter(|hop| hop.condition == Condition::Replicas)
+        .all(|hop| hop.state == State::Holds);
+    connection.state() != State::Broken
+        && connection.failed_hops().next().is_none()
+        && has_all_replicas
+}
+
+fn count_requests_by_target(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for sent in &visit.all {
         *counts.entry(sent.node(ctx).to_string()).or_default() += 1
             + sent.request.redirects.followed.len()
             + sent.request.discarded.len()
@@ -242,7 +272,14 @@ pub(super) fn account(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<Strin
             *counts.entry(format!("{host}:{port}")).or_default() += tasks.len();
         }
     }
+    counts
+}
+
+/// Says how many requests went where, if there were several, and what they did not test.
+pub(super) fn describe_requests(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+    let counts = count_requests_by_target(visit, ctx);
     let total: usize = counts.values().sum();
+
     let mut sentences = Vec::new();
     if total > 1 {
         let places: Vec<String> = counts
@@ -254,13 +291,14 @@ pub(super) fn account(visit: &Visit<'_>, ctx: &CheckContext<'_>) -> Option<Strin
             places.join(", ")
         ));
     }
-    if all.iter().any(|sent| sent.request.is_held_back) {
+    if visit.all.iter().any(|sent| sent.request.is_held_back) {
         sentences.push(
             "No backend was asked, because the proxy may have refused the request on purpose."
                 .to_owned(),
         );
     }
-    if all
+    if visit
+        .all
         .iter()
         .all(|sent| sent.request.resolved.as_ref().is_some_and(Vec::is_empty))
     {

@@ -1,4 +1,4 @@
-//! The route of a URL by the settings alone, where no request was sent.
+//! The route of a URL according to the settings alone, if no request was sent.
 
 use super::AnswerBuilder;
 use swarm_checks::service::serving::unrouted;
@@ -8,13 +8,14 @@ use swarm_model::conditions::observe::workload::unseen;
 use swarm_model::{Condition, Subject};
 
 impl AnswerBuilder<'_, '_> {
-    pub(super) fn url(&mut self, url: &Url) {
-        let workload = self.port(url.port);
-        self.way_from_outside(url.port, workload, None);
+    pub(super) fn show_declared_route(&mut self, url: &Url) {
+        let workload = self.show_port(url.port);
+        self.show_way_in(url.port, workload, None);
         let Some(proxy) = workload.and_then(|name| self.client_service(name)) else {
             return;
         };
-        let what = statement!(
+
+        let statement = statement!(
             "{} has a route for {}",
             "{} has no working route for {}",
             proxy.name,
@@ -31,23 +32,21 @@ impl AnswerBuilder<'_, '_> {
                 let mut route = self
                     .model
                     .evaluate(&[Condition::Proxy], &|place| ends.contains(place));
-                route.add(
-                    unrouted(proxy, url, None, self.ctx).map_or(seen, |(_, flaw)| {
-                        unseen(
-                            Condition::Proxy,
-                            &service.name,
-                            format!("probably not{}", flaw.clause),
-                            self.ctx,
-                        )
-                    }),
-                );
-                self.present(what.clone(), route);
+                route.add(match unrouted(proxy, url, None, self.ctx) {
+                    Some((_, flaw)) => {
+                        let reason = format!("probably not{}", flaw.clause);
+                        unseen(Condition::Proxy, &service.name, reason, self.ctx)
+                    }
+                    None => seen,
+                });
+                self.show_evaluation(statement.clone(), route);
             } else {
-                self.show(what.clone(), seen);
+                self.show(statement.clone(), seen);
             }
-            backends
-                .iter()
-                .for_each(|(host, port)| self.follow(proxy.name, host, *port));
+
+            for (host, port) in &backends {
+                self.show_path(proxy.name, host, *port);
+            }
         }
     }
 }

@@ -9,37 +9,35 @@ use swarm_model::vitals::{Health, Part};
 use swarm_model::{Condition, Severity, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
-    pub(super) fn service(&mut self, service: &'a Service) {
+    pub(super) fn show_service(&mut self, service: &'a Service) {
         let name = service.name.as_str();
-        self.runs(name);
+        self.show_replicas(name);
         if service.ports.iter().any(|port| port.ingress) {
-            self.mesh();
+            self.show_mesh();
         }
         for (vital, owner, port) in self.vitals.ports() {
             if owner == name && port.protocol == Protocol::Tcp {
-                self.behind_published_port(vital);
+                self.show_path_to_listener(vital);
             }
         }
-        let mut containers = self
+
+        let containers = self
             .ctx
             .snapshot
             .hosts
             .iter()
             .flat_map(|host| host.containers.items());
         let running = &self.ctx.state_of(service).running;
-        let inside = containers.find_map(|task| {
-            if running.contains(&task.task) {
-                task.netns.peek()
-            } else {
-                None
-            }
-        });
-        let unpublished = if service.ports.is_empty() {
-            inside
-        } else {
-            None
+        let netns = containers
+            .filter(|container| running.contains(&container.task))
+            .find_map(|container| container.netns.peek());
+        // The listeners behind published ports were shown above.
+        let listeners = match netns {
+            Some(netns) if service.ports.is_empty() => netns.listeners.as_slice(),
+            _ => &[],
         };
-        self.workload(name, unpublished.map_or(&[], |netns| &netns.listeners));
+        self.show_workload(name, listeners);
+
         if let Some(known) = Panel::in_image(&service.image) {
             self.show_all(
                 statement!(
@@ -58,15 +56,15 @@ impl<'a> AnswerBuilder<'a, '_> {
         }
     }
 
-    /// What services and plain containers have in common.
-    pub(super) fn workload(&mut self, name: &str, listeners: &[Listener]) {
+    /// Shows the hops that services and plain containers have in common.
+    pub(super) fn show_workload(&mut self, name: &str, listeners: &[Listener]) {
         let ctx = self.ctx;
         self.show_all(
             format!("{name} listens"),
             workload::listening(name, listeners, ctx),
         );
-        self.members(name);
-        self.dependencies(name);
+        self.show_cluster_member(name);
+        self.show_dependencies(name);
         self.show_all(
             format!("{name} sees the files of its image"),
             workload::covered_files(name, ctx),
@@ -75,23 +73,25 @@ impl<'a> AnswerBuilder<'a, '_> {
             format!("{name} keeps its files"),
             workload::lost_files(name, ctx),
         );
-        self.other_errors(name);
+        self.show_other_errors(name);
     }
 
-    /// The hops of the member that is worst off.
-    fn members(&mut self, name: &str) {
-        let own = self
+    /// Shows the hops of the least healthy member of a clustered application.
+    fn show_cluster_member(&mut self, name: &str) {
+        let members = self
             .vitals
             .iter()
             .filter(|vital| matches!(&vital.part, Part::Member { service, .. } if service == name));
-        if let Some(member) = own.max_by_key(|vital| vital.health) {
-            member.hops().for_each(|hop| self.show_hop(member, hop));
+        if let Some(member) = members.max_by_key(|vital| vital.health) {
+            for hop in member.hops() {
+                self.show_hop(member, hop);
+            }
         }
     }
 
     /// Relates all findings about a service, and shows an error that none of the hops so far does.
-    pub(super) fn other_errors(&mut self, service: &str) {
-        let worst = self.relate(|finding| is_about(finding, service));
+    pub(super) fn show_other_errors(&mut self, service: &str) {
+        let worst = self.attach_findings(|finding| is_about(finding, service));
         if let Some(error) =
             worst.filter(|finding| finding.severity == Severity::Error && !self.has_broken_hop())
         {
@@ -102,6 +102,7 @@ impl<'a> AnswerBuilder<'a, '_> {
                 error,
             );
         }
+
         if let Some(gap) = self.diagnosis.start_of(&Subject::workload(service))
             && self.answer.hops.iter().all(|hop| hop.state == State::Holds)
         {
@@ -111,18 +112,18 @@ impl<'a> AnswerBuilder<'a, '_> {
     }
 
     /// Shows whether a service runs all its tasks. Returns false if no manager lists it.
-    pub(super) fn runs(&mut self, name: &str) -> bool {
+    pub(super) fn show_replicas(&mut self, name: &str) -> bool {
         let Some(vital) = self.vitals.of_service(name) else {
             return false;
         };
         if vital.health == Health::Broken {
-            self.relate(|finding| is_about(finding, name));
+            self.attach_findings(|finding| is_about(finding, name));
         }
         self.show(words::runs(name), vital.observation());
         true
     }
 
-    pub(super) fn mesh(&mut self) {
+    pub(super) fn show_mesh(&mut self) {
         use Condition::{
             Backends, Balancer, Chains, ForwardRules, Forwarding, Ingress, IngressSandbox, Ipvs,
             MeshRules,
@@ -138,7 +139,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             Balancer,
             Backends,
         ];
-        self.present(
+        self.show_evaluation(
             statement!("the routing mesh works", "the routing mesh is broken"),
             self.model.evaluate(&needed, &|_| true),
         );

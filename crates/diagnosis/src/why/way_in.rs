@@ -8,7 +8,7 @@ use swarm_model::Condition::{
 use swarm_model::tasks::task_slots::nodes_of;
 use swarm_model::{CheckContext, Finding, Flow, Severity, Subject};
 
-/// The way of clients to a published port, to select the findings on it.
+/// The path that clients take to a published port.
 pub(super) struct WayIn<'w> {
     port: u16,
     workload: Option<&'w str>,
@@ -19,7 +19,8 @@ pub(super) struct WayIn<'w> {
 }
 
 impl<'w> WayIn<'w> {
-    /// A request from another node to the node `crossed` clears what stops everyone there, but no rule that depends on the client.
+    /// `crossed` is a node that a request from another node has passed. Nothing blocks all clients there, so it is left out.
+    /// Rules that depend on the client still count.
     pub(super) fn new(
         port: u16,
         workload: Option<&'w str>,
@@ -38,12 +39,13 @@ impl<'w> WayIn<'w> {
             .iter()
             .filter(|host| Some(&host.name) != crossed)
             .collect();
+
         let mut ingress = None;
         if let Some(service) = service {
             if service
                 .ports
                 .iter()
-                .any(|own| own.published == port && own.ingress)
+                .any(|published| published.published == port && published.ingress)
             {
                 let mut networks = ctx
                     .snapshot
@@ -62,6 +64,7 @@ impl<'w> WayIn<'w> {
                 hosts.retain(|host| with_task.contains(&host.name));
             }
         }
+
         Self {
             port,
             workload,
@@ -77,22 +80,25 @@ impl<'w> WayIn<'w> {
         if finding.severity != Severity::Error {
             return false;
         }
+
         // These depend on the client's address, or on the size of the answer, so no probe clears them.
         if let Some(ingress) = &self.ingress
             && (finding.places().any(|place| place == ingress) || finding.breaks_any(&[PathMtu]))
         {
             return true;
         }
+
         finding.flows.is_empty()
-            && self.needs_what_breaks(finding)
+            && self.breaks_part_of_path(finding)
             && self.nodes.iter().any(|node| finding.affected_by(node))
     }
 
     /// Whether a finding breaks a part of a node that these clients pass.
-    fn needs_what_breaks(&self, finding: &Finding) -> bool {
+    fn breaks_part_of_path(&self, finding: &Finding) -> bool {
         if self.ingress.is_some() && finding.breaks_any(&[IngressSandbox, MeshRules]) {
             return true;
         }
+
         let breaks_forwarding = finding.breaks_any(&[Bridge, Chains, ForwardRules, Forwarding]);
         if self.workload.is_some_and(|name| is_about(finding, name)) {
             return breaks_forwarding || finding.breaks_any(&[Egress]);

@@ -1,11 +1,11 @@
-//! The words for the hops of a vital.
+//! The wording of hops: one sentence for a hop that holds, and one for a hop that fails.
 
 use swarm_model::conditions::{Observation, Statement};
 use swarm_model::vitals::{Connection, Part};
 use swarm_model::{Condition, Subject};
 
-/// For a vital as a whole.
-pub(super) fn of_vital(part: &Part) -> Statement {
+/// The wording for a vital as a whole.
+pub(super) fn describe_vital(part: &Part) -> Statement {
     match part {
         Part::Service(name) => runs(name),
         Part::Route(to) | Part::Dependency(to) => reaches(&to.client, &to.target),
@@ -27,9 +27,10 @@ pub(super) fn reaches(client: &str, target: &str) -> Statement {
     )
 }
 
-/// For one hop on its way.
-pub(super) fn of_hop(part: &Part, hop: &Observation) -> Statement {
-    let (name, node) = (workload(&hop.subject), &hop.vantage);
+/// The wording for one hop of a vital.
+pub(super) fn describe_hop(part: &Part, hop: &Observation) -> Statement {
+    let name = service_name(&hop.subject);
+    let node = &hop.vantage;
     let object = hop.object.as_deref();
     match (hop.condition, part) {
         // Without a manager's list, nothing shows that these are all its tasks.
@@ -48,14 +49,14 @@ pub(super) fn of_hop(part: &Part, hop: &Observation) -> Statement {
                 "the mesh on {node} cannot reach {name}"
             )
         }
-        (_, Part::Route(to) | Part::Dependency(to)) => of_connection(to, hop.condition, name),
-        (condition, Part::Port { port, .. }) => of_port(port.port, condition, name, object),
-        (condition, Part::Member { program, .. }) => of_member(program, condition, object),
-        (condition, _) => of_request(condition, object),
+        (_, Part::Route(to) | Part::Dependency(to)) => describe_connection(to, hop.condition, name),
+        (condition, Part::Port { port, .. }) => describe_port(port.port, condition, name, object),
+        (condition, Part::Member { program, .. }) => describe_member(program, condition, object),
+        (condition, _) => describe_request(condition, object),
     }
 }
 
-fn of_connection(to: &Connection, condition: Condition, server: &str) -> Statement {
+fn describe_connection(to: &Connection, condition: Condition, server: &str) -> Statement {
     let Connection {
         client,
         host,
@@ -86,7 +87,7 @@ fn of_connection(to: &Connection, condition: Condition, server: &str) -> Stateme
     }
 }
 
-pub(super) fn of_port(
+pub(super) fn describe_port(
     port: u16,
     condition: Condition,
     name: &str,
@@ -110,7 +111,7 @@ pub(super) fn of_port(
     }
 }
 
-fn of_member(program: &str, condition: Condition, address: Option<&str>) -> Statement {
+fn describe_member(program: &str, condition: Condition, address: Option<&str>) -> Statement {
     match (condition, address) {
         (Condition::Serving, Some(address)) => format!("{program} answers at {address}").into(),
         (Condition::Serving, None) => format!("{program} answers").into(),
@@ -122,7 +123,7 @@ fn of_member(program: &str, condition: Condition, address: Option<&str>) -> Stat
     }
 }
 
-fn of_request(condition: Condition, object: Option<&str>) -> Statement {
+fn describe_request(condition: Condition, object: Option<&str>) -> Statement {
     match (condition, object) {
         (Condition::Certificate, _) => {
             statement!("the certificate is valid", "the certificate is not valid")
@@ -142,7 +143,7 @@ fn of_request(condition: Condition, object: Option<&str>) -> Statement {
     }
 }
 
-fn workload(subject: &Subject) -> &str {
+fn service_name(subject: &Subject) -> &str {
     match subject {
         Subject::Service(name) => name,
         _ => "",

@@ -1,6 +1,6 @@
-//! What the other services, and the way to them, mean for one service of a deployment.
+//! How other services, and the connections to them, affect one service of a deployment.
 
-use super::{Standing, is_only_slow, is_starting};
+use super::standing::{Standing, is_only_slow, is_starting};
 use crate::judge::Diagnosis;
 use crate::why::State;
 use crate::why::connection::error_on_link;
@@ -21,16 +21,18 @@ pub(super) fn may_await_peers<'a>(
     diagnosis: &Diagnosis,
     ctx: &CheckContext<'a>,
 ) -> bool {
-    let holds_it_up = |peer: &'a Service| {
+    let may_become_ready = |peer: &'a Service| {
         is_starting(peer, diagnosis)
             || is_migrating(peer, ctx)
-            || is_crashing(peer, ctx) && deserves_another_try(peer, diagnosis, ctx)
+            || (is_crashing(peer, ctx) && deserves_another_try(peer, diagnosis, ctx))
     };
     deserves_another_try(service, diagnosis, ctx)
-        || peers(service, diagnosis, ctx).into_iter().any(holds_it_up)
+        || peers(service, diagnosis, ctx)
+            .into_iter()
+            .any(may_become_ready)
 }
 
-/// Whether all its tasks run, and have outlived those that crashed. The error about the crashes takes a little longer to go.
+/// Whether the service runs again after crashes. The error about the crashes takes a little longer to disappear.
 pub(super) fn is_recovering<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
     let has_crashed = ctx
         .tasks_of(service)
@@ -82,7 +84,7 @@ fn peers<'a>(service: &Service, diagnosis: &Diagnosis, ctx: &CheckContext<'a>) -
     ctx.known_services().iter().filter(is_peer).collect()
 }
 
-/// Whether it runs a task that swarm will not start again, as a migration is deployed.
+/// Whether the service is running a one-off task, which is how migrations are deployed.
 fn is_migrating<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> bool {
     let runs_once = service.job || service.restart == RestartCondition::None;
     runs_once && !ctx.state_of(service).running.is_empty()
@@ -135,15 +137,16 @@ pub(super) fn lost_server<'d>(
             is_final: !may_await_peers(server, diagnosis, ctx),
             ..failed_by(connection, error)
         }),
-        // The user ignores what is wrong with the server.
+        // A broken server without an error means that the user ignores its finding.
         None if vital.health == Health::Broken => None,
         _ => {
             let reason = format!("its server {} is not up yet", server.name);
-            Some(Standing {
-                seen: unseen(Condition::Progress, client, reason, ctx),
-                is_final: false,
-                error: None,
-            })
+            Some(Standing::pending(unseen(
+                Condition::Progress,
+                client,
+                reason,
+                ctx,
+            )))
         }
     }
 }
@@ -156,7 +159,7 @@ fn is_out_of_service<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> bool {
 
     let mut running = state.running.iter().filter_map(|id| ctx.task(id));
     let has_steady_task = running.any(|task| ctx.age_of(task.since) > STEADY_AGE);
-    state.running.is_empty() || is_crashing(server, ctx) && !has_steady_task
+    state.running.is_empty() || (is_crashing(server, ctx) && !has_steady_task)
 }
 
 fn failed_by<'d>(connection: &Vital, error: &'d Finding) -> Standing<'d> {
