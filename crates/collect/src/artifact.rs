@@ -1,11 +1,11 @@
-//! What a collector returns.
+//! The result of a collector.
 
 use std::time::Instant;
 use swarm_facts::bundle::{ArtifactStatus, Entry};
 use swarm_facts::redact::redacted;
 use swarm_facts::{FactGroup, GapReason, artifact};
 
-/// One thing that was looked for, and its content where it was found.
+/// A file of the bundle, or the reason why it is missing.
 #[derive(Clone, Debug)]
 pub struct Artifact {
     /// The entry in the manifest.
@@ -14,7 +14,7 @@ pub struct Artifact {
     pub content: Option<Vec<u8>>,
 }
 
-/// The place of one artifact: its kind, its path in the bundle and where it is looked for.
+/// An artifact that is being collected: its fact group, its path in the bundle and its source.
 #[derive(Clone, Debug)]
 pub struct ArtifactLocation {
     pub(crate) need: FactGroup,
@@ -24,17 +24,17 @@ pub struct ArtifactLocation {
 }
 
 impl ArtifactLocation {
-    /// The place of the artifact that holds a fact.
+    /// The location of the artifact `A`.
     pub(crate) fn of<A: artifact::Artifact>(origin: impl Into<String>) -> Self {
         Self::new(A::NEED, A::PATH, origin)
     }
 
-    /// The place of the details of one object in the list that the artifact holds.
+    /// The location for the details of one object that the artifact `A` lists.
     pub(crate) fn member<A: artifact::Artifact>(id: &str, origin: impl Into<String>) -> Self {
         Self::new(A::NEED, artifact::member(A::PATH, id), origin)
     }
 
-    /// A place, from which on the time is counted.
+    /// Creates a location, and starts to measure how long the collection takes.
     pub fn new(need: FactGroup, artifact: impl Into<String>, origin: impl Into<String>) -> Self {
         Self {
             need,
@@ -44,7 +44,7 @@ impl ArtifactLocation {
         }
     }
 
-    /// The thing was there. No secret in it goes any further.
+    /// Records the content, after redacting its secrets.
     pub fn collected(self, content: Vec<u8>) -> Artifact {
         let content = redacted(&self.artifact, content);
         Artifact {
@@ -53,7 +53,7 @@ impl ArtifactLocation {
         }
     }
 
-    /// The thing was there, and is kept as JSON.
+    /// Records the value as JSON.
     pub fn collected_as_json(self, value: &impl serde::Serialize) -> Artifact {
         match serde_json::to_vec_pretty(value) {
             Ok(content) => self.collected(content),
@@ -64,7 +64,7 @@ impl ArtifactLocation {
         }
     }
 
-    /// The thing is not there, and that is a fact.
+    /// Records that the source does not exist, which is a fact and not a gap.
     pub fn absent(self) -> Artifact {
         Artifact {
             entry: self.entry(ArtifactStatus::Absent),
@@ -72,7 +72,7 @@ impl ArtifactLocation {
         }
     }
 
-    /// The thing could not be seen.
+    /// Records why the source could not be read.
     pub fn unavailable(self, why: GapReason) -> Artifact {
         Artifact {
             entry: self.entry(ArtifactStatus::Failed { why }),

@@ -3,76 +3,76 @@
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use std::io;
 
-/// A socket that sees what the program accepts, in both directions, in the network namespace of this thread.
-/// With `Type::DGRAM` a packet begins at its IP header, and with `Type::RAW` at that of Ethernet.
-pub(super) fn watch(kind: Type, program: &[SockFilter]) -> io::Result<Socket> {
+/// Opens a socket that captures the packets which `program` accepts, in both directions, in this thread's network namespace.
+/// With `Type::DGRAM` a packet begins at its IP header, and with `Type::RAW` at its Ethernet header.
+pub(super) fn open_packet_socket(kind: Type, program: &[SockFilter]) -> io::Result<Socket> {
     // Only a socket for all protocols sees outgoing packets.
-    let all = Protocol::from(i32::from((libc::ETH_P_ALL as u16).to_be()));
-    let socket = Socket::new(Domain::PACKET, kind, Some(all))?;
+    let all_protocols = Protocol::from(i32::from((libc::ETH_P_ALL as u16).to_be()));
+    let socket = Socket::new(Domain::PACKET, kind, Some(all_protocols))?;
     socket.attach_filter(program)?;
     Ok(socket)
 }
 
-const fn step(code: u32, value: u32) -> SockFilter {
+const fn statement(code: u32, value: u32) -> SockFilter {
     SockFilter::new(code as u16, 0, 0, value)
 }
 
 /// Loads one byte.
-pub(super) const fn byte(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_B | libc::BPF_ABS, at)
+pub(super) const fn load_u8(offset: u32) -> SockFilter {
+    statement(libc::BPF_LD | libc::BPF_B | libc::BPF_ABS, offset)
 }
 
 /// Loads two bytes.
-pub(super) const fn word(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, at)
+pub(super) const fn load_u16(offset: u32) -> SockFilter {
+    statement(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, offset)
 }
 
 /// Loads four bytes.
-pub(super) const fn address(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, at)
+pub(super) const fn load_u32(offset: u32) -> SockFilter {
+    statement(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset)
 }
 
 /// Loads one byte after the IPv4 header, whose length is in X.
-pub(super) const fn byte_behind(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_B | libc::BPF_IND, at)
+pub(super) const fn load_payload_u8(offset: u32) -> SockFilter {
+    statement(libc::BPF_LD | libc::BPF_B | libc::BPF_IND, offset)
 }
 
 /// Loads two bytes after the IPv4 header.
-pub(super) const fn word_behind(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_H | libc::BPF_IND, at)
+pub(super) const fn load_payload_u16(offset: u32) -> SockFilter {
+    statement(libc::BPF_LD | libc::BPF_H | libc::BPF_IND, offset)
 }
 
 /// Loads the length of the IPv4 header into X.
-pub(super) const fn header() -> SockFilter {
-    step(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0)
+pub(super) const fn load_header_length() -> SockFilter {
+    statement(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0)
 }
 
 /// Masks all but the IP version.
-pub(super) const fn high_nibble() -> SockFilter {
-    step(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0xf0)
+pub(super) const fn keep_ip_version() -> SockFilter {
+    statement(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0xf0)
 }
 
-/// Jumps to one instruction if the value equals the loaded one, and to another if not.
-pub(super) const fn when(here: u8, value: u32, is: u8, is_not: u8) -> SockFilter {
-    jump(libc::BPF_JEQ, here, value, is, is_not)
+/// Jumps to `if_true` if the loaded value equals `value`. `index` is the position of this instruction in the program.
+pub(super) const fn jump_if_equal(index: u8, value: u32, if_true: u8, if_false: u8) -> SockFilter {
+    jump(libc::BPF_JEQ, index, value, if_true, if_false)
 }
 
-/// Jumps to one instruction if any of these bits is set, and to another if not.
-pub(super) const fn when_any(here: u8, bits: u32, is: u8, is_not: u8) -> SockFilter {
-    jump(libc::BPF_JSET, here, bits, is, is_not)
+/// Jumps to `if_true` if the loaded value has any of `bits` set.
+pub(super) const fn jump_if_any_bit(index: u8, bits: u32, if_true: u8, if_false: u8) -> SockFilter {
+    jump(libc::BPF_JSET, index, bits, if_true, if_false)
 }
 
-/// A jump has the number of instructions to skip.
-const fn jump(kind: u32, here: u8, value: u32, is: u8, is_not: u8) -> SockFilter {
+/// BPF jumps are relative, so this turns positions into numbers of instructions to skip.
+const fn jump(kind: u32, index: u8, value: u32, if_true: u8, if_false: u8) -> SockFilter {
     SockFilter::new(
         (libc::BPF_JMP | kind | libc::BPF_K) as u16,
-        is - here - 1,
-        is_not - here - 1,
+        if_true - index - 1,
+        if_false - index - 1,
         value,
     )
 }
 
 /// Accepts this many bytes of the packet; 0 drops it.
-pub(super) const fn give(bytes: u16) -> SockFilter {
-    step(libc::BPF_RET | libc::BPF_K, bytes as u32)
+pub(super) const fn keep_bytes(bytes: u16) -> SockFilter {
+    statement(libc::BPF_RET | libc::BPF_K, bytes as u32)
 }

@@ -1,7 +1,7 @@
 //! Whether the clock is synchronised, and the running time service.
 
 use super::namespaces::Scope;
-use super::{Artifact, Session, why};
+use super::{Artifact, Session, io_gap};
 use std::fs;
 use std::io;
 use swarm_facts::host::Clock;
@@ -17,23 +17,22 @@ const SERVICES: [(&str, &str); 6] = [
     ("phc2sys", "phc2sys"),
 ];
 
-pub(super) async fn clock(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_clock(session: &Session) -> Vec<Artifact> {
     session
-        .read_in::<artifact::Clock>(Scope::Kernel, "adjtimex(2)", || {
-            let timex = kernel_clock().map_err(|error| why(&error, "adjtimex"))?;
+        .collect_in::<artifact::Clock>(Scope::Kernel, "adjtimex(2)", || {
+            let timex = read_kernel_clock().map_err(|error| io_gap(&error, "adjtimex"))?;
             let synchronised = timex.status & libc::STA_UNSYNC == 0;
             Ok(Clock {
                 synchronised,
                 max_error_us: timex.maxerror,
-                service: service()?,
+                service: find_time_service()?,
             })
         })
         .await
 }
 
-/// The clock status of the kernel; nothing is changed.
 #[expect(unsafe_code, reason = "neither std nor nix has adjtimex")]
-fn kernel_clock() -> io::Result<libc::timex> {
+fn read_kernel_clock() -> io::Result<libc::timex> {
     // SAFETY: `timex` is a struct of integers, all of which may be zero.
     let mut timex: libc::timex = unsafe { std::mem::zeroed() };
     // SAFETY: `timex` lives through the call, and `modes` of zero asks the kernel to write to it and set nothing.
@@ -43,18 +42,21 @@ fn kernel_clock() -> io::Result<libc::timex> {
     }
 }
 
-/// The time service that is running.
-fn service() -> Result<Option<String>, GapReason> {
-    let processes = fs::read_dir("/proc").map_err(|error| why(&error, "list /proc"))?;
-    let pid = |entry: &fs::DirEntry| {
-        entry
-            .file_name()
-            .as_encoded_bytes()
-            .iter()
-            .all(u8::is_ascii_digit)
-    };
-    let name = |entry: fs::DirEntry| fs::read_to_string(entry.path().join("comm")).ok();
-    Ok(service_among(processes.flatten().filter(pid).filter_map(name)).map(str::to_owned))
+fn find_time_service() -> Result<Option<String>, GapReason> {
+    let processes = fs::read_dir("/proc").map_err(|error| io_gap(&error, "list /proc"))?;
+    let names = processes
+        .flatten()
+        .filter(is_process)
+        .filter_map(|entry| fs::read_to_string(entry.path().join("comm")).ok());
+    Ok(service_among(names).map(str::to_owned))
+}
+
+fn is_process(entry: &fs::DirEntry) -> bool {
+    entry
+        .file_name()
+        .as_encoded_bytes()
+        .iter()
+        .all(u8::is_ascii_digit)
 }
 
 fn service_among(names: impl Iterator<Item = String>) -> Option<&'static str> {
@@ -70,7 +72,7 @@ mod tests {
 
     #[test]
     fn the_kernel_tells_of_its_clock() {
-        let timex = kernel_clock().unwrap();
+        let timex = read_kernel_clock().unwrap();
         assert!(
             (0..=16_000_000).contains(&timex.maxerror),
             "{}",
@@ -89,6 +91,6 @@ mod tests {
         );
         assert_eq!(among(&["ntpd", "chronyd"]), Some("chronyd"));
         assert_eq!(among(&["systemd", "chronyd-helper"]), None);
-        assert!(service().is_ok());
+        assert!(find_time_service().is_ok());
     }
 }

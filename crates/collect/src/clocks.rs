@@ -1,8 +1,9 @@
-//! The clocks of the other nodes, by the only question about them that a kernel answers to anyone: ICMP's for the time of
-//! day (RFC 792), to the millisecond. One packet a node.
+//! Measures the clocks of the other nodes with ICMP timestamp requests (RFC 792), which a kernel answers for any sender.
+//!
+//! Each node gets one packet, and replies with its time of day in milliseconds.
 
-use super::ip::{self, word};
-use super::{Artifact, Session, why};
+use super::ip::{self, u16_at};
+use super::{Artifact, Session, io_gap};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
 use std::io;
@@ -12,40 +13,50 @@ use swarm_facts::artifact;
 use swarm_facts::link::PeerClock;
 use tracing::debug;
 
-const QUESTION: u8 = 13;
-const ANSWER: u8 = 14;
-/// The milliseconds of a day.
-const DAY: u32 = 86_400_000;
+const TIMESTAMP_REQUEST: u8 = 13;
+const TIMESTAMP_REPLY: u8 = 14;
+const MILLIS_PER_DAY: u32 = 86_400_000;
 
-pub(super) async fn clocks(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_peer_clocks(session: &Session) -> Vec<Artifact> {
     let peers = session.peer_addresses().await;
-    let patience = session.options.probe_deadline;
-    let read = move || ask(&peers, patience).map_err(|error| why(&error, "open a raw socket"));
+    let timeout = session.options.probe_deadline;
+    let read = move || {
+        measure_clocks(&peers, timeout).map_err(|error| io_gap(&error, "open a raw socket"))
+    };
     session
-        .read_here::<artifact::Clocks>("ICMP timestamps", read)
+        .collect_from_network::<artifact::Clocks>("ICMP timestamps", read)
         .await
 }
 
-/// Asks all of them, and waits until each has answered or the time is over.
-fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
+/// Sends a request to each peer, and waits until all have replied or the timeout is over.
+fn measure_clocks(peers: &[IpAddr], timeout: Duration) -> io::Result<Vec<PeerClock>> {
     let socket = UdpSocket::from(Socket::new(
         Domain::IPV4,
         Type::RAW,
         Some(Protocol::ICMPV4),
     )?);
     let identifier = u16::try_from(std::process::id() & 0xffff).unwrap_or_default();
-    let mut open: BTreeMap<IpAddr, Option<i64>> = peers.iter().map(|addr| (*addr, None)).collect();
-    let until = Instant::now() + patience;
+    let mut offsets: BTreeMap<IpAddr, Option<i64>> =
+        peers.iter().map(|addr| (*addr, None)).collect();
+    let deadline = Instant::now() + timeout;
+
     let mut waiting = 0;
     for addr in peers {
-        if let IpAddr::V4(addr) = addr {
-            let sent = socket.send_to(&question(identifier, now()), SocketAddrV4::new(*addr, 0));
-            waiting += usize::from(sent.is_ok());
+        if let IpAddr::V4(addr) = addr
+            && socket
+                .send_to(
+                    &build_request(identifier, millis_since_midnight()),
+                    SocketAddrV4::new(*addr, 0),
+                )
+                .is_ok()
+        {
+            waiting += 1;
         }
     }
+
     let mut packet = [0; 128];
     while waiting > 0 {
-        let left = until.saturating_duration_since(Instant::now());
+        let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
             break;
         }
@@ -55,71 +66,73 @@ fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(_) => break,
         };
-        let answer = packet
-            .get(..size)
-            .and_then(|packet| answer(packet, identifier, now()));
-        if let Some((addr, ahead)) = answer
-            && let Some(clock @ None) = open.get_mut(&addr)
+
+        if let Some((addr, ahead)) =
+            parse_reply(&packet[..size], identifier, millis_since_midnight())
+            && let Some(clock) = offsets.get_mut(&addr)
+            && clock.is_none()
         {
             debug!("probe clock {addr}: {ahead} ms ahead");
             *clock = Some(ahead);
             waiting -= 1;
         }
     }
-    Ok(open
+
+    Ok(offsets
         .into_iter()
         .map(|(addr, ahead_ms)| PeerClock { addr, ahead_ms })
         .collect())
 }
 
-/// The time of day in milliseconds, by UTC.
-fn now() -> u32 {
+/// ICMP timestamps count from midnight UTC.
+fn millis_since_midnight() -> u32 {
     let since = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();
-    u32::try_from(since.as_millis() % u128::from(DAY)).unwrap_or_default()
+    u32::try_from(since.as_millis() % u128::from(MILLIS_PER_DAY)).unwrap_or_default()
 }
 
-fn question(identifier: u16, now: u32) -> Vec<u8> {
-    let mut packet = vec![QUESTION, 0, 0, 0];
+fn build_request(identifier: u16, now: u32) -> Vec<u8> {
+    let mut packet = vec![TIMESTAMP_REQUEST, 0, 0, 0]; // Type, code and checksum.
     packet.extend(identifier.to_be_bytes());
-    packet.extend([0, 1]);
+    packet.extend([0, 1]); // Sequence number.
     packet.extend(now.to_be_bytes());
-    packet.extend([0; 8]);
-    let words = packet
-        .chunks(2)
-        .filter_map(|pair| word(pair, 0))
-        .map(u32::from);
-    let sum: u32 = words.sum();
-    let folded = (sum & 0xffff) + (sum >> 16);
-    let sum = !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or_default();
-    if let Some(place) = packet.get_mut(2..4) {
-        place.copy_from_slice(&sum.to_be_bytes());
-    }
+    packet.extend([0; 8]); // The peer fills in its receive and transmit times.
+
+    let checksum = ip::internet_checksum(&packet);
+    packet[2..4].copy_from_slice(&checksum.to_be_bytes());
     packet
 }
 
-/// Who answered our question, and by how much its clock is ahead: in the middle between question and answer.
-fn answer(packet: &[u8], identifier: u16, back: u32) -> Option<(IpAddr, i64)> {
-    let (from, _, _, icmp) = ip::read(packet)?;
-    let time = |at: usize| {
-        let bytes = <[u8; 4]>::try_from(icmp.get(at..at + 4)?).ok()?;
-        // A time with the highest bit set is none of the day.
-        Some(u32::from_be_bytes(bytes)).filter(|time| *time < DAY)
-    };
-    if *icmp.first()? != ANSWER || word(icmp, 4)? != identifier {
+/// Returns the sender of a reply to our request, and how many milliseconds its clock is ahead.
+fn parse_reply(packet: &[u8], identifier: u16, arrived: u32) -> Option<(IpAddr, i64)> {
+    let ip::IpPacket {
+        from,
+        payload: icmp,
+        ..
+    } = ip::parse(packet)?;
+    if *icmp.first()? != TIMESTAMP_REPLY || u16_at(icmp, 4)? != identifier {
         return None;
     }
-    let (asked, received, answered) = (time(8)?, time(12)?, time(16)?);
-    Some((
-        from,
-        (apart_by(asked, received) + apart_by(back, answered)) / 2,
-    ))
+
+    let sent = read_timestamp(icmp, 8)?;
+    let peer_received = read_timestamp(icmp, 12)?;
+    let peer_replied = read_timestamp(icmp, 16)?;
+    // Averaging both directions cancels the travel time.
+    let ahead = (time_difference(sent, peer_received) + time_difference(arrived, peer_replied)) / 2;
+    Some((from, ahead))
 }
 
-/// From one time of the day to another by the shorter way, which may lead over midnight.
-fn apart_by(from: u32, to: u32) -> i64 {
-    let day = i64::from(DAY);
+fn read_timestamp(icmp: &[u8], offset: usize) -> Option<u32> {
+    let bytes = <[u8; 4]>::try_from(icmp.get(offset..offset + 4)?).ok()?;
+    let time = u32::from_be_bytes(bytes);
+    // A peer sets the highest bit if its value is not a time of day.
+    (time < MILLIS_PER_DAY).then_some(time)
+}
+
+/// Returns the shortest signed distance between two times of day, which may cross midnight.
+fn time_difference(from: u32, to: u32) -> i64 {
+    let day = i64::from(MILLIS_PER_DAY);
     (i64::from(to) - i64::from(from) + day + day / 2).rem_euclid(day) - day / 2
 }
 
@@ -129,15 +142,15 @@ mod tests {
     use crate::probe::in_new_namespace;
 
     /// What a node with that clock answers.
-    fn answered(asked: u32, there: u32, back: u32) -> Option<(IpAddr, i64)> {
+    fn answered(asked: u32, there: u32, arrived: u32) -> Option<(IpAddr, i64)> {
         let mut packet = vec![
             0x45, 0, 0, 40, 0, 0, 0, 0, 64, 1, 0, 0, 192, 0, 2, 2, 192, 0, 2, 1,
         ];
-        packet.extend([ANSWER, 0, 0, 0, 0, 7, 0, 1]);
+        packet.extend([TIMESTAMP_REPLY, 0, 0, 0, 0, 7, 0, 1]);
         [asked, there, there]
             .iter()
             .for_each(|time| packet.extend(time.to_be_bytes()));
-        answer(&packet, 7, back)
+        parse_reply(&packet, 7, arrived)
     }
 
     #[test]
@@ -145,7 +158,10 @@ mod tests {
         let addr = IpAddr::from([192, 0, 2, 2]);
         assert_eq!(answered(1000, 1001, 1002), Some((addr, 0)));
         assert_eq!(answered(1000, 91_001, 1002), Some((addr, 90_000)));
-        assert_eq!(answered(1000, DAY - 998, 1004), Some((addr, -2000)));
+        assert_eq!(
+            answered(1000, MILLIS_PER_DAY - 998, 1004),
+            Some((addr, -2000))
+        );
         assert_eq!(answered(1000, 1 << 31, 1002), None);
     }
 
@@ -154,7 +170,7 @@ mod tests {
         let here = IpAddr::from([127, 0, 0, 1]);
         let absent = IpAddr::from([192, 0, 2, 9]);
         let clocks = in_new_namespace(&[], move || {
-            ask(&[here, absent], Duration::from_millis(300)).unwrap()
+            measure_clocks(&[here, absent], Duration::from_millis(300)).unwrap()
         });
         let Some(clocks) = clocks else { return };
         assert!(

@@ -1,6 +1,6 @@
-//! Doing several things at once.
+//! Runs blocking work on threads, and joins futures.
 
-use crate::why;
+use crate::io_gap;
 use futures_util::stream::{self, StreamExt as _};
 use swarm_facts::GapReason;
 
@@ -9,24 +9,28 @@ use swarm_facts::GapReason;
 pub(crate) async fn spawn_detached<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, GapReason> + Send + 'static,
 ) -> Result<T, GapReason> {
-    let (send, received) = tokio::sync::oneshot::channel();
-    let work = move || drop(send.send(read()));
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let work = move || {
+        // The receiver is gone if the caller has timed out.
+        let _ = sender.send(read());
+    };
     std::thread::Builder::new()
         .spawn(work)
-        .map_err(|error| why(&error, "start a thread"))?;
-    received.await.unwrap_or_else(|_| {
+        .map_err(|error| io_gap(&error, "start a thread"))?;
+
+    receiver.await.unwrap_or_else(|_| {
         Err(GapReason::Unreachable {
             what: "the thread that read it died".into(),
         })
     })
 }
 
-/// The results of all futures, in their order.
+/// Runs the futures concurrently, and returns their results in the original order.
 pub(crate) async fn join_all<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F::Output> {
     join_at_most(usize::MAX, futures).await
 }
 
-/// The same, with at most `limit` of them under way at a time.
+/// Like [`join_all`], but runs at most `limit` futures at a time.
 pub(crate) async fn join_at_most<F: Future>(
     limit: usize,
     futures: impl IntoIterator<Item = F>,
@@ -40,6 +44,7 @@ pub(crate) async fn join_at_most<F: Future>(
         .buffer_unordered(limit)
         .collect()
         .await;
+
     let mut slots: Vec<_> = finished.iter().map(|_| None).collect();
     for (index, result) in finished {
         slots[index] = Some(result);

@@ -1,4 +1,4 @@
-//! Where the engine is spoken to, found the way the docker command finds it.
+//! Finds the Docker API endpoint in the same way as the docker CLI.
 
 use super::files;
 use serde::Deserialize;
@@ -9,41 +9,39 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use swarm_terminal::error::ExpectedError;
 
-const DEFAULT: &str = "unix:///var/run/docker.sock";
+const DEFAULT_HOST: &str = "unix:///var/run/docker.sock";
 
-/// Where the engine is spoken to.
+/// The Docker API endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     shown: String,
     pub(super) address: Address,
 }
 
-/// The two kinds of places an engine listens at.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Address {
     Unix(PathBuf),
     Tcp(Tcp),
 }
 
-/// An engine that is reached over TCP.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Tcp {
     /// A name or an address, IPv6 without its brackets.
     pub(super) host: String,
     pub(super) port: u16,
-    /// What comes before the path of every request, without a slash at its end; empty for most.
+    /// The prefix of every request path, without a trailing slash. Usually empty.
     pub(super) base: String,
     pub(super) tls: Option<Tls>,
 }
 
-/// The files that TLS is spoken with.
+/// The client's TLS settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tls {
-    /// The authority that signed the engine's certificate; without it, those that the system trusts.
+    /// The CA that signed the engine's certificate. If there is none, the system's CAs are trusted.
     pub(super) authority: Option<PathBuf>,
-    /// The certificate and the key that this client shows.
+    /// The client's certificate and key.
     pub(super) identity: Option<(PathBuf, PathBuf)>,
-    /// Any certificate of the engine will do.
+    /// Accept any certificate of the engine.
     pub(super) unverified: bool,
 }
 
@@ -52,29 +50,18 @@ pub(super) struct Tls {
 pub enum EndpointError {
     /// Both a host and a context were given.
     Conflict,
-    /// The address needs a program on the other side.
+    /// The host is an `ssh://` address, which needs a program on the other side.
     Ssh(String),
-    /// The address is none.
-    Address {
-        /// As it was given.
-        host: String,
-        /// What is wrong with it.
-        what: String,
-    },
+    /// The address is invalid.
+    Address { host: String, what: String },
     /// There is no such context.
     Context {
-        /// Its name.
         name: String,
-        /// Where it was looked for.
+        /// The file that should describe the context.
         looked: PathBuf,
     },
     /// A file of the docker command cannot be read.
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it.
-        what: String,
-    },
+    File { path: PathBuf, what: String },
 }
 
 impl fmt::Display for EndpointError {
@@ -135,9 +122,10 @@ impl Endpoint {
         let config = env("DOCKER_CONFIG")
             .map(PathBuf::from)
             .or_else(|| env("HOME").map(|home| Path::new(&home).join(".docker")))
-            // A service of the system has no home in its environment, and runs as root.
+            // A system service has no HOME, and runs as root.
             .unwrap_or_else(|| PathBuf::from("/root/.docker"));
-        let named = match (host, context) {
+
+        let context_name = match (host, context) {
             (Some(_), Some(_)) => return Err(EndpointError::Conflict),
             (Some(_), None) => None,
             (None, Some(name)) => Some(name.to_owned()),
@@ -147,22 +135,23 @@ impl Endpoint {
                 None => current_context(&config),
             },
         };
-        if let Some(name) = named.filter(|name| !name.is_empty() && name != "default") {
-            return Self::of_context(&name, &config);
+        if let Some(name) = context_name.filter(|name| !name.is_empty() && name != "default") {
+            return Self::from_context(&name, &config);
         }
-        let tls = tls_of_environment(&env, &config);
+
+        let tls = tls_from_environment(&env, &config);
         let host = host
             .map(str::to_owned)
             .or_else(|| env("DOCKER_HOST"))
             .unwrap_or_default();
         match (host.trim(), &tls) {
-            ("", None) => Self::parse(DEFAULT, None),
+            ("", None) => Self::parse(DEFAULT_HOST, None),
             ("", Some(_)) => Self::parse("tcp://localhost:2376", tls),
             (host, _) => Self::parse(host, tls),
         }
     }
 
-    /// The path of the socket, where it is a unix socket.
+    /// The path of the socket, unless the endpoint uses TCP.
     pub fn local_socket(&self) -> Option<&Path> {
         match &self.address {
             Address::Unix(path) => Some(path),
@@ -170,13 +159,13 @@ impl Endpoint {
         }
     }
 
-    /// Whether it is the socket at which an engine listens by default.
+    /// Whether this is the engine's default socket.
     pub fn is_default_socket(&self) -> bool {
         let path = self.local_socket().and_then(Path::to_str);
         matches!(path, Some("/var/run/docker.sock" | "/run/docker.sock"))
     }
 
-    /// Whether the address is one of this machine. It may still be forwarded to another.
+    /// Whether the address belongs to this machine. It may still be forwarded to another machine.
     pub fn may_be_local(&self) -> bool {
         match &self.address {
             Address::Unix(_) => true,
@@ -190,7 +179,7 @@ impl Endpoint {
         }
     }
 
-    fn of_context(name: &str, config: &Path) -> Result<Self, EndpointError> {
+    fn from_context(name: &str, config: &Path) -> Result<Self, EndpointError> {
         let digest = swarm_os::sha256::of(name);
         let meta = config.join("contexts/meta").join(&digest).join("meta.json");
         let Some(Meta { endpoints }) = read_json(&meta)? else {
@@ -205,38 +194,42 @@ impl Endpoint {
                 what: "it names no endpoint for docker".into(),
             });
         };
-        let material = config.join("contexts/tls").join(&digest).join("docker");
-        let mut tls = Tls::in_directory(&material);
+
+        let tls_directory = config.join("contexts/tls").join(&digest).join("docker");
+        let mut tls = Tls::in_directory(&tls_directory);
         tls.unverified = docker.skip_tls_verify;
         let host = if docker.host.is_empty() {
-            DEFAULT
+            DEFAULT_HOST
         } else {
             &docker.host
         };
-        Self::parse(host, (tls != Tls::default()).then_some(tls))
+        let uses_tls = tls != Tls::default();
+        Self::parse(host, uses_tls.then_some(tls))
     }
 
     fn parse(host: &str, tls: Option<Tls>) -> Result<Self, EndpointError> {
-        let wrong = |what: &str| EndpointError::Address {
+        let invalid = |what: &str| EndpointError::Address {
             host: host.to_owned(),
             what: what.to_owned(),
         };
+
         let (scheme, rest) = host.split_once("://").unwrap_or(("tcp", host));
         let address = match scheme {
-            "unix" if rest.is_empty() => return Self::parse(DEFAULT, None),
+            "unix" if rest.is_empty() => return Self::parse(DEFAULT_HOST, None),
             "unix" if rest.starts_with('/') => Address::Unix(rest.into()),
-            "unix" => return Err(wrong("the path of a socket begins with a slash")),
+            "unix" => return Err(invalid("the path of a socket begins with a slash")),
             "tcp" => {
                 let port = if tls.is_some() { 2376 } else { 2375 };
-                Address::Tcp(Tcp::parse(rest, port, tls).map_err(wrong)?)
+                Address::Tcp(Tcp::parse(rest, port, tls).map_err(invalid)?)
             }
-            "http" => Address::Tcp(Tcp::parse(rest, 80, None).map_err(wrong)?),
+            "http" => Address::Tcp(Tcp::parse(rest, 80, None).map_err(invalid)?),
             "https" => {
-                Address::Tcp(Tcp::parse(rest, 443, Some(tls.unwrap_or_default())).map_err(wrong)?)
+                Address::Tcp(Tcp::parse(rest, 443, Some(tls.unwrap_or_default())).map_err(invalid)?)
             }
             "ssh" => return Err(EndpointError::Ssh(host.to_owned())),
-            _ => return Err(wrong("its scheme is not one that is spoken here")),
+            _ => return Err(invalid("its scheme is not one that is spoken here")),
         };
+
         Ok(Self {
             shown: if host.contains("://") {
                 host.into()
@@ -256,11 +249,11 @@ impl Tcp {
         } else {
             ""
         };
-        let zone = rest
-            .find('%')
-            .zip(rest.find(']'))
-            .and_then(|(from, to)| rest.get(from..to))
-            .unwrap_or_default();
+        let zone = match (rest.find('%'), rest.find(']')) {
+            (Some(start), Some(end)) if start < end => &rest[start..end],
+            _ => "",
+        };
+
         let url = url::Url::parse(&format!(
             "tcp://{default_host}{}",
             rest.replacen(zone, "", 1)
@@ -272,6 +265,7 @@ impl Tcp {
         if url.authority().contains('@') || url.query().is_some() || url.fragment().is_some() {
             return Err("it has more than a host, a port and a path");
         }
+
         let host = format!(
             "{}{zone}",
             url.host_str().unwrap_or_default().trim_matches(['[', ']'])
@@ -284,7 +278,7 @@ impl Tcp {
         })
     }
 
-    /// The host and the port, as they stand in an address.
+    /// Formats the address as `host:port`, with brackets around an IPv6 address.
     pub(super) fn authority(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)
@@ -295,16 +289,9 @@ impl Tcp {
 }
 
 impl Tls {
-    /// What a directory has of `ca.pem`, `cert.pem` and `key.pem`.
+    /// Uses `ca.pem`, `cert.pem` and `key.pem`, as far as the directory has them.
     fn in_directory(directory: &Path) -> Self {
-        // A file that is there and may not be read counts as there: to speak without it would mislead.
-        let file = |name| {
-            let path = directory.join(name);
-            let absent = path
-                .metadata()
-                .is_err_and(|error| error.kind() == ErrorKind::NotFound);
-            (!absent).then_some(path)
-        };
+        let file = |name| unless_missing(directory.join(name));
         Self {
             authority: file("ca.pem"),
             identity: file("cert.pem").zip(file("key.pem")),
@@ -313,15 +300,24 @@ impl Tls {
     }
 }
 
-/// The TLS that `DOCKER_TLS_VERIFY` and `DOCKER_TLS` ask for; like the docker command, whatever their value.
-fn tls_of_environment(env: &dyn Fn(&str) -> Option<String>, config: &Path) -> Option<Tls> {
+/// An unreadable file counts as present, because connecting without it would give a misleading error.
+fn unless_missing(path: PathBuf) -> Option<PathBuf> {
+    match path.metadata() {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        _ => Some(path),
+    }
+}
+
+/// As in the docker CLI, any value of `DOCKER_TLS_VERIFY` or `DOCKER_TLS` turns TLS on.
+fn tls_from_environment(env: &dyn Fn(&str) -> Option<String>, config: &Path) -> Option<Tls> {
     let verified = env("DOCKER_TLS_VERIFY").is_some();
     if !verified && env("DOCKER_TLS").is_none() {
         return None;
     }
+
     let directory = env("DOCKER_CERT_PATH").map_or_else(|| config.to_owned(), PathBuf::from);
     let mut tls = Tls::in_directory(&directory);
-    // The docker command insists on the authority's file here; to trust the system's would be another question.
+    // The docker CLI requires ca.pem here, and does not fall back to the system's CAs.
     tls.authority = verified.then(|| directory.join("ca.pem"));
     tls.unverified = !verified;
     Some(tls)
@@ -347,7 +343,7 @@ struct Config {
     current_context: Option<String>,
 }
 
-/// The current context. Like the docker command, this goes on without a config.json that it cannot use.
+/// Like the docker CLI, this ignores a config.json that it cannot use.
 fn current_context(config: &Path) -> Option<String> {
     static WARNING: std::sync::Once = std::sync::Once::new();
 
@@ -370,18 +366,18 @@ fn current_context(config: &Path) -> Option<String> {
     }
 }
 
-/// A small JSON file, or `None` where there is none.
+/// Returns `None` if the file does not exist.
 fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, EndpointError> {
-    let wrong = |what: String| EndpointError::File {
+    let invalid = |what: String| EndpointError::File {
         path: path.to_owned(),
         what,
     };
     match files::read(path) {
         Ok(Some(file)) => serde_json::from_slice(&file.content)
             .map(Some)
-            .map_err(|error| wrong(error.to_string())),
+            .map_err(|error| invalid(error.to_string())),
         Ok(None) => Ok(None),
-        Err(why) => Err(wrong(why.to_string())),
+        Err(why) => Err(invalid(why.to_string())),
     }
 }
 
@@ -456,7 +452,7 @@ mod tests {
     fn takes_the_local_socket_when_nothing_is_said() {
         let endpoint =
             resolve(None, None, &[("HOME", "/nonexistent"), ("DOCKER_HOST", "")]).unwrap();
-        assert_eq!(endpoint.to_string(), DEFAULT);
+        assert_eq!(endpoint.to_string(), DEFAULT_HOST);
         assert_eq!(
             endpoint.local_socket(),
             Some(Path::new("/var/run/docker.sock"))
@@ -481,7 +477,7 @@ mod tests {
         assert_eq!(shown(None, None, &[all[0]]), "tcp://far.example:2376");
         assert_eq!(
             shown(None, None, &[all[0], ("DOCKER_CONTEXT", "default")]),
-            DEFAULT
+            DEFAULT_HOST
         );
         assert_eq!(
             resolve(Some("unix:///a"), Some("far"), &all),
@@ -526,7 +522,7 @@ mod tests {
             "{empty}"
         );
         std::fs::write(directory.path().join("config.json"), "{").unwrap();
-        assert_eq!(shown(None, None, &config), DEFAULT);
+        assert_eq!(shown(None, None, &config), DEFAULT_HOST);
         assert_eq!(shown(Some("unix:///a"), None, &config), "unix:///a");
     }
 
@@ -584,8 +580,8 @@ mod tests {
         );
         assert_eq!(tcp(parse("http://m1").unwrap()).port, 80);
         assert_eq!(tcp(parse("https://m1").unwrap()).tls, Some(Tls::default()));
-        assert_eq!(parse("unix://").unwrap().to_string(), DEFAULT);
-        for wrong in [
+        assert_eq!(parse("unix://").unwrap().to_string(), DEFAULT_HOST);
+        for invalid in [
             "fd://",
             "npipe:////./pipe/docker",
             "unix://a",
@@ -593,7 +589,7 @@ mod tests {
             "tcp://[::1",
             "tcp://a b",
         ] {
-            let error = parse(wrong).unwrap_err().to_string();
+            let error = parse(invalid).unwrap_err().to_string();
             assert!(
                 error.contains("give unix:///PATH or tcp://HOST:PORT"),
                 "{error}"

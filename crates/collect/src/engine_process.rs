@@ -1,8 +1,10 @@
 //! The engine as the operating system reports it: its process, its socket, its program and its service.
 
-use super::engine_service::{service, settings_changed, unit_file, unit_mistake, unit_written};
+use super::engine_service::{
+    detect_service, find_unit_mistake, settings_changed, unit_file, unit_written,
+};
 use super::namespaces::Scope;
-use super::{Artifact, Session, files};
+use super::{Artifact, Endpoint, Session, files};
 use nix::unistd::{AccessFlags, eaccess};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -20,35 +22,38 @@ const PROGRAMS: [&str; 6] = [
 ];
 
 /// The running dockerd, without its API.
-pub(super) async fn engine_process(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_engine_process(session: &Session) -> Vec<Artifact> {
     let endpoint = session.options.endpoint.clone();
     let origin = format!("/proc and {endpoint}");
-    let look = move || {
-        let process = dockerd(Path::new("/proc"), Path::new("/run/docker.pid"));
-        let service = service(Path::new("/"), process.as_ref().map(|process| process.pid));
-        Ok(EngineProcess {
-            socket: endpoint.local_socket().and_then(socket),
-            endpoint: endpoint.to_string(),
-            containerd: Some(containerds(
-                Path::new("/proc"),
-                process.as_ref().map(|process| process.pid),
-            )),
-            booted: booted(Path::new("/proc")),
-            unit_written: unit_written(Path::new("/"), &service),
-            settings_changed: settings_changed(Path::new("/"), &service),
-            unit_mistake: unit_mistake(Path::new("/"), &service),
-            service: Some(service),
-            others: process
-                .as_ref()
-                .map(|first| others(Path::new("/proc"), first.pid))
-                .unwrap_or_default(),
-            process,
-            program: program().map(str::to_owned),
-        })
-    };
     session
-        .read_in::<artifact::EngineProcess>(Scope::Processes, &origin, look)
+        .collect_in::<artifact::EngineProcess>(Scope::Processes, &origin, move || {
+            Ok(read_engine_process(&endpoint))
+        })
         .await
+}
+
+fn read_engine_process(endpoint: &Endpoint) -> EngineProcess {
+    let root = Path::new("/");
+    let proc = Path::new("/proc");
+    let process = find_dockerd(proc, Path::new("/run/docker.pid"));
+    let pid = process.as_ref().map(|process| process.pid);
+    let service = detect_service(root, pid);
+
+    EngineProcess {
+        socket: endpoint.local_socket().and_then(describe_socket),
+        endpoint: endpoint.to_string(),
+        containerd: Some(find_containerds(proc, pid)),
+        booted: boot_time(proc),
+        unit_written: unit_written(root, &service),
+        settings_changed: settings_changed(root, &service),
+        unit_mistake: find_unit_mistake(root, &service),
+        service: Some(service),
+        others: pid
+            .map(|pid| find_other_dockerds(proc, pid))
+            .unwrap_or_default(),
+        process,
+        program: find_program().map(str::to_owned),
+    }
 }
 
 /// The version in `DOCKER_MIN_API_VERSION`. Nothing else of an environment is kept: it may hold passwords.
@@ -62,52 +67,60 @@ fn min_api_variable(environ: &[u8]) -> Option<String> {
     ))
 }
 
-/// The path of the dockerd program, where it is installed.
-fn program() -> Option<&'static str> {
+fn find_program() -> Option<&'static str> {
     PROGRAMS.into_iter().find(|path| Path::new(path).exists())
 }
 
 /// Whether this host has an engine, running or not.
 pub(super) fn is_installed() -> bool {
-    program().is_some()
+    find_program().is_some()
 }
 
 /// The dockerd that runs on this host now.
-pub(super) fn running() -> Option<Process> {
-    let process = dockerd(Path::new("/proc"), Path::new("/run/docker.pid"));
-    process.filter(|process| !matches!(process.state, 'Z' | 'X'))
+pub(super) fn running_dockerd() -> Option<Process> {
+    let process = find_dockerd(Path::new("/proc"), Path::new("/run/docker.pid"));
+    process.filter(is_alive)
+}
+
+fn is_alive(process: &Process) -> bool {
+    !matches!(process.state, 'Z' | 'X')
 }
 
 /// Whether systemd listens at the socket for an engine that does not run, so that a connection would start it
 /// (`docker.socket`). An operator may have stopped it on purpose, for example to copy its raft log.
 pub(super) fn awaits_activation(root: &Path, socket: &Path) -> bool {
-    let (proc, pid_file) = (root.join("proc"), root.join("run/docker.pid"));
-    // With hidepid a user sees neither process 1 nor dockerd.
-    let sees_processes = || proc.join("1/comm").exists();
-    // An engine may have a name that is not known here.
-    let is_pid_in_use = || pid_in(&pid_file).is_some_and(|pid| proc.join(pid.to_string()).exists());
-    // Podman and Docker Desktop link the path to their sockets.
-    let is_of_unit = || {
-        let own = root.join("run/docker.sock").canonicalize();
-        socket
-            .canonicalize()
-            .is_ok_and(|socket| own.is_ok_and(|own| own == socket))
-            && !root.join("run/docker.sock").is_symlink()
-    };
-    let listens = || {
-        swarm_os::proc_table::text(proc.join("net/unix")).is_ok_and(|table| has_listener(&table))
-    };
-    has_socket_unit(root)
-        && !is_pid_in_use()
-        && sees_processes()
-        && is_of_unit()
-        && dockerd(&proc, &pid_file).is_none_or(|process| process.state == 'Z')
-        && listens()
+    let proc = root.join("proc");
+    let pid_file = root.join("run/docker.pid");
+    if !has_socket_unit(root) {
+        return false;
+    }
+
+    // An engine may run under a name that we do not know, so any process in the pid file counts.
+    if read_pid_file(&pid_file).is_some_and(|pid| proc.join(pid.to_string()).exists()) {
+        return false;
+    }
+    // With hidepid, a user sees neither process 1 nor dockerd, so a missing dockerd proves nothing.
+    if !proc.join("1/comm").exists() {
+        return false;
+    }
+
+    is_socket_of_unit(root, socket)
+        && find_dockerd(&proc, &pid_file).is_none_or(|process| process.state == 'Z')
+        && swarm_os::proc_table::text(proc.join("net/unix")).is_ok_and(|table| has_listener(&table))
+}
+
+/// Podman and Docker Desktop link /run/docker.sock to their own sockets, so a link does not count.
+fn is_socket_of_unit(root: &Path, socket: &Path) -> bool {
+    let unit_socket = root.join("run/docker.sock");
+    match (unit_socket.canonicalize(), socket.canonicalize()) {
+        (Ok(expected), Ok(actual)) => expected == actual && !unit_socket.is_symlink(),
+        _ => false,
+    }
 }
 
 /// The systemd unit of the engine, whether or not it runs.
 pub fn engine_unit() -> String {
-    crate::engine_service::unit(Path::new("/"), running().map(|process| process.pid))
+    crate::engine_service::find_unit(Path::new("/"), running_dockerd().map(|process| process.pid))
 }
 
 /// Whether systemd runs, and has the unit `docker.socket`.
@@ -120,31 +133,21 @@ fn has_listener(table: &str) -> bool {
     const LISTENS: &str = "00010000";
     table.lines().any(|line| {
         let columns: Vec<&str> = line.split_whitespace().collect();
-        matches!(
-            columns[..],
-            [
-                _,
-                _,
-                _,
-                LISTENS,
-                _,
-                _,
-                _,
-                "/run/docker.sock" | "/var/run/docker.sock"
-            ]
-        )
+        let [_, _, _, flags, _, _, _, path] = columns[..] else {
+            return false;
+        };
+        flags == LISTENS && matches!(path, "/run/docker.sock" | "/var/run/docker.sock")
     })
 }
 
-/// The number in a pid file.
-fn pid_in(pid_file: &Path) -> Option<u32> {
+fn read_pid_file(pid_file: &Path) -> Option<u32> {
     String::from_utf8_lossy(&files::read(pid_file).ok()??.content)
         .trim()
         .parse()
         .ok()
 }
 
-fn socket(path: &Path) -> Option<SocketFile> {
+fn describe_socket(path: &Path) -> Option<SocketFile> {
     let metadata = path
         .metadata()
         .ok()
@@ -158,63 +161,55 @@ fn socket(path: &Path) -> Option<SocketFile> {
     })
 }
 
-/// The dockerd that its pid file names, otherwise the one with the lowest pid in this pid namespace: an engine inside a
-/// container has a separate one. A zombie is the last choice.
-fn dockerd(proc: &Path, pid_file: &Path) -> Option<Process> {
-    let named = pid_in(pid_file)
-        .and_then(|pid| process(proc, pid))
+/// Finds the dockerd that the pid file names, or else the one with the lowest pid. Engines inside containers are skipped,
+/// and a zombie is the last choice.
+fn find_dockerd(proc: &Path, pid_file: &Path) -> Option<Process> {
+    let named = read_pid_file(pid_file)
+        .and_then(|pid| read_dockerd(proc, pid))
         .filter(|process| process.state != 'Z');
     if named.is_some() {
         return named;
     }
-    let pids = std::fs::read_dir(proc)
-        .ok()?
-        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-    pids.filter(|pid| !elsewhere(proc, *pid))
-        .filter_map(|pid| process(proc, pid))
+
+    list_pids(proc)
+        .filter(|pid| !is_in_other_pid_namespace(proc, *pid))
+        .filter_map(|pid| read_dockerd(proc, pid))
         .min_by_key(|process| (process.state == 'Z', process.pid))
 }
 
-/// The other dockerd processes beside this one. A rootless engine has a separate network namespace, and a child of dockerd
-/// has its name until it starts another program.
-fn others(proc: &Path, first: u32) -> Vec<Process> {
-    let network = |pid: u32| std::fs::read_link(proc.join(pid.to_string()).join("ns/net")).ok();
-    let own = process(proc, first).map(|it| it.args);
-    let pids = std::fs::read_dir(proc)
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-    let found = pids
+fn list_pids(proc: &Path) -> impl Iterator<Item = u32> {
+    let entries = std::fs::read_dir(proc).into_iter().flatten();
+    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
+}
+
+/// Finds the dockerd processes that compete with `first`.
+fn find_other_dockerds(proc: &Path, first: u32) -> Vec<Process> {
+    let first_args = read_dockerd(proc, first).map(|process| process.args);
+    list_pids(proc)
         .filter(|pid| *pid != first)
-        .filter_map(|pid| process(proc, pid));
-    let is_beside = |it: &Process| {
-        !elsewhere(proc, it.pid) && network(it.pid).is_some_and(|it| Some(it) == network(first))
-    };
-    found
-        .filter(|it| {
-            !matches!(it.state, 'Z' | 'X') && Some(&it.args) != own.as_ref() && is_beside(it)
+        .filter_map(|pid| read_dockerd(proc, pid))
+        .filter(is_alive)
+        // A forked child looks like dockerd until it executes another program.
+        .filter(|other| Some(&other.args) != first_args.as_ref())
+        // A rootless engine has its own network namespace.
+        .filter(|other| {
+            !is_in_other_pid_namespace(proc, other.pid) && share_network(proc, other.pid, first)
         })
         .collect()
 }
 
+fn share_network(proc: &Path, pid: u32, other_pid: u32) -> bool {
+    let namespace_of =
+        |pid: u32| std::fs::read_link(proc.join(pid.to_string()).join("ns/net")).ok();
+    let namespace = namespace_of(pid);
+    namespace.is_some() && namespace == namespace_of(other_pid)
+}
+
 /// The containerd that the dockerd with this pid started, otherwise all that run in this pid namespace.
-fn containerds(proc: &Path, dockerd: Option<u32>) -> Vec<Process> {
-    let Ok(entries) = std::fs::read_dir(proc) else {
-        return Vec::new();
-    };
-    let pids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<u32>().ok());
-    let mut found: Vec<(Option<u32>, Process)> = pids
-        .filter(|pid| !elsewhere(proc, *pid))
-        .filter_map(|pid| {
-            let comm = std::fs::read_to_string(proc.join(pid.to_string()).join("comm")).ok()?;
-            // The name until 18.06, truncated by the kernel.
-            if !matches!(comm.trim_end(), "containerd" | "docker-containe") {
-                return None;
-            }
-            let (process, stat) = described(proc, pid)?;
-            let parent = stat.rsplit_once(") ")?.1.split(' ').nth(1)?.parse().ok();
-            (!matches!(process.state, 'Z' | 'X')).then_some((parent, process))
-        })
+fn find_containerds(proc: &Path, dockerd: Option<u32>) -> Vec<Process> {
+    let mut found: Vec<_> = list_pids(proc)
+        .filter(|pid| !is_in_other_pid_namespace(proc, *pid))
+        .filter_map(|pid| read_containerd(proc, pid))
         .collect();
     if dockerd.is_some() && found.iter().any(|(parent, _)| *parent == dockerd) {
         found.retain(|(parent, _)| *parent == dockerd);
@@ -222,9 +217,21 @@ fn containerds(proc: &Path, dockerd: Option<u32>) -> Vec<Process> {
     found.into_iter().map(|(_, process)| process).collect()
 }
 
-/// Whether a process is in another pid namespace than this one. Without the right to compare the namespaces, a process
-/// that has a pid in a nested namespace is in that one (`NSpid` of its status, which every user may read).
-fn elsewhere(proc: &Path, pid: u32) -> bool {
+/// Returns the parent's pid and the process, if the process is a living containerd.
+fn read_containerd(proc: &Path, pid: u32) -> Option<(Option<u32>, Process)> {
+    let comm = std::fs::read_to_string(proc.join(pid.to_string()).join("comm")).ok()?;
+    // Until 18.06 the name was docker-containerd, which the kernel truncates.
+    if !matches!(comm.trim_end(), "containerd" | "docker-containe") {
+        return None;
+    }
+
+    let (process, stat) = read_process(proc, pid)?;
+    let parent = stat.rsplit_once(") ")?.1.split(' ').nth(1)?.parse().ok();
+    is_alive(&process).then_some((parent, process))
+}
+
+/// Comparing namespaces needs privileges. Without them, this uses `NSpid`, which lists several pids in a nested namespace.
+fn is_in_other_pid_namespace(proc: &Path, pid: u32) -> bool {
     let namespace = |of: PathBuf| std::fs::read_link(proc.join(of).join("ns/pid")).ok();
     match namespace(pid.to_string().into()) {
         Some(theirs) => Some(theirs) != namespace("self".into()),
@@ -239,18 +246,18 @@ fn elsewhere(proc: &Path, pid: u32) -> bool {
 }
 
 /// The process with this pid, if it is a dockerd.
-fn process(proc: &Path, pid: u32) -> Option<Process> {
+fn read_dockerd(proc: &Path, pid: u32) -> Option<Process> {
     let directory = proc.join(pid.to_string());
     let comm = std::fs::read_to_string(directory.join("comm")).ok()?;
     if !comm.starts_with("docker") {
         return None;
     }
-    let (process, _) = described(proc, pid)?;
+    let (process, _) = read_process(proc, pid)?;
     is_dockerd(comm.trim_end(), &process.args).then_some(process)
 }
 
 /// A process with the text of its stat file.
-fn described(proc: &Path, pid: u32) -> Option<(Process, String)> {
+fn read_process(proc: &Path, pid: u32) -> Option<(Process, String)> {
     let directory = proc.join(pid.to_string());
     let cmdline = std::fs::read(directory.join("cmdline")).unwrap_or_default();
     let mut args: Vec<_> = cmdline
@@ -259,21 +266,23 @@ fn described(proc: &Path, pid: u32) -> Option<(Process, String)> {
         .collect();
     // Each argument ends with a zero byte, so that splitting leaves an empty one at the end.
     args.pop();
+
     let stat = std::fs::read(directory.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat).into_owned();
     let limits = std::fs::read_to_string(directory.join("limits")).unwrap_or_default();
-    let started = started(proc, &stat);
+    let started = start_time(proc, &stat);
     let open_files = std::fs::read_dir(directory.join("fd"))
         .ok()
         .map(|entries| entries.count() as u64);
-    let mounts = |folder: &Path| std::fs::read_link(folder.join("ns/mnt")).ok();
+    let mount_namespace = |folder: &Path| std::fs::read_link(folder.join("ns/mnt")).ok();
+
     let process = Process {
-        has_own_mounts: mounts(&directory)
-            .zip(mounts(&proc.join("1")))
+        has_own_mounts: mount_namespace(&directory)
+            .zip(mount_namespace(&proc.join("1")))
             .is_some_and(|(own, of_host)| own != of_host),
         pid,
         args,
-        state: state(&stat)?,
+        state: parse_state(&stat)?,
         started,
         max_open_files: open_file_limit(&limits),
         min_api_variable: min_api_variable(
@@ -318,23 +327,24 @@ fn is_dockerd(comm: &str, args: &[String]) -> bool {
 }
 
 /// The state in `/proc/PID/stat`: it follows the name, which is in parentheses and may contain some.
-fn state(stat: &str) -> Option<char> {
+fn parse_state(stat: &str) -> Option<char> {
     stat.rsplit_once(')')?.1.trim_start().chars().next()
 }
 
 /// When a process started: `starttime`, field 22 of its stat, counts clock ticks since boot.
-fn started(proc: &Path, stat: &str) -> Option<Timestamp> {
+fn start_time(proc: &Path, stat: &str) -> Option<Timestamp> {
     let ticks: i64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
     let per_second = nix::unistd::sysconf(nix::unistd::SysconfVar::CLK_TCK).ok()??;
+    let seconds_since_boot = ticks.checked_div(per_second)?;
     Timestamp::from_second(
-        booted(proc)?
+        boot_time(proc)?
             .as_second()
-            .checked_add(ticks.checked_div(per_second)?)?,
+            .checked_add(seconds_since_boot)?,
     )
     .ok()
 }
 
-fn booted(proc: &Path) -> Option<Timestamp> {
+fn boot_time(proc: &Path) -> Option<Timestamp> {
     let stat = std::fs::read_to_string(proc.join("stat")).ok()?;
     let seconds = stat.lines().find_map(|line| line.strip_prefix("btime "))?;
     Timestamp::from_second(seconds.trim().parse().ok()?).ok()
@@ -389,7 +399,7 @@ mod tests {
     #[test]
     fn finds_the_engine_of_this_host() {
         let proc = proc();
-        let found = dockerd(proc.path(), Path::new("/nonexistent")).unwrap();
+        let found = find_dockerd(proc.path(), Path::new("/nonexistent")).unwrap();
         assert_eq!((found.pid, found.state), (900, 'T'));
         assert_eq!(found.args, ["dockerd", "--debug"]);
     }
@@ -416,7 +426,9 @@ mod tests {
             .unwrap();
         }
         assert_eq!(
-            dockerd(proc.path(), Path::new("/nonexistent")).unwrap().pid,
+            find_dockerd(proc.path(), Path::new("/nonexistent"))
+                .unwrap()
+                .pid,
             400
         );
     }
@@ -426,11 +438,11 @@ mod tests {
         let proc = proc();
         let pid_file = proc.path().join("docker.pid");
         std::fs::write(&pid_file, "1000").unwrap();
-        let found = dockerd(proc.path(), &pid_file).unwrap();
+        let found = find_dockerd(proc.path(), &pid_file).unwrap();
         assert_eq!(found.args, ["dockerd", ""]);
         for other in ["70\n", "90\n", "5\n", "-\n"] {
             std::fs::write(&pid_file, other).unwrap();
-            assert_eq!(dockerd(proc.path(), &pid_file).unwrap().pid, 900);
+            assert_eq!(find_dockerd(proc.path(), &pid_file).unwrap().pid, 900);
         }
     }
 
@@ -463,7 +475,7 @@ mod tests {
         );
         std::fs::write(proc.path().join("910/stat"), "910 (containerd) T 900 1 1 0").unwrap();
         let pids = |dockerd| {
-            let mut pids: Vec<_> = containerds(proc.path(), dockerd)
+            let mut pids: Vec<_> = find_containerds(proc.path(), dockerd)
                 .iter()
                 .map(|one| one.pid)
                 .collect();
@@ -537,23 +549,23 @@ mod tests {
 
     #[test]
     fn reads_a_state_after_any_name() {
-        assert_eq!(state("7 (dockerd) S 1 7 7"), Some('S'));
-        assert_eq!(state("7 (a) R (b) D 1 7 7"), Some('D'));
-        assert_eq!(state("7"), None);
+        assert_eq!(parse_state("7 (dockerd) S 1 7 7"), Some('S'));
+        assert_eq!(parse_state("7 (a) R (b) D 1 7 7"), Some('D'));
+        assert_eq!(parse_state("7"), None);
         let own = std::fs::read_to_string("/proc/self/stat").unwrap();
-        assert!(matches!(state(&own), Some('R' | 'S')));
+        assert!(matches!(parse_state(&own), Some('R' | 'S')));
     }
 
     #[test]
     fn describes_a_socket() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("docker.sock");
-        assert_eq!(socket(&path), None);
+        assert_eq!(describe_socket(&path), None);
         let _listener = UnixListener::bind(&path).unwrap();
         std::fs::set_permissions(&path, PermissionsExt::from_mode(0o660)).unwrap();
-        let seen = socket(&path).unwrap();
+        let seen = describe_socket(&path).unwrap();
         assert_eq!((seen.mode, seen.writable), (0o660, true));
         std::fs::write(directory.path().join("file"), "").unwrap();
-        assert_eq!(socket(&directory.path().join("file")), None);
+        assert_eq!(describe_socket(&directory.path().join("file")), None);
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use swarm_facts::Timestamp;
 use swarm_facts::engine::{EngineService, ServiceManager, UnitMistake, UnitMistakeKind};
 
-/// Units of the engine in the order in which they are looked for, and of the socket that they need.
+/// The possible names of the engine's unit, in the order in which they are tried.
 const UNITS: [&str; 3] = [
     "docker.service",
     "snap.docker.dockerd.service",
@@ -21,43 +21,50 @@ const UNIT_DIRECTORIES: [&str; 4] = [
     "lib/systemd/system",
 ];
 
-/// The service that starts the engine: the one of its control group, otherwise the one that is installed.
-pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
-    let of = |manager, name: &str| EngineService {
+/// Detects the service manager, and the service that starts the engine.
+pub(super) fn detect_service(root: &Path, dockerd: Option<u32>) -> EngineService {
+    if root.join("run/systemd/system").is_dir() {
+        systemd_service(root, dockerd)
+    } else if root.join("run/openrc").is_dir() {
+        named_service(ServiceManager::Openrc, "docker")
+    } else if root.join("etc/init.d/docker").is_file() {
+        named_service(ServiceManager::InitScript, "docker")
+    } else {
+        named_service(ServiceManager::Unknown, "")
+    }
+}
+
+fn named_service(manager: ServiceManager, name: &str) -> EngineService {
+    EngineService {
         manager,
         name: name.to_owned(),
         ..EngineService::default()
-    };
-    if root.join("run/systemd/system").is_dir() {
-        let unit = unit(root, dockerd);
-        if let Some(app) = unit
-            .strip_prefix("snap.")
-            .and_then(|unit| unit.strip_suffix(".service"))
-        {
-            return of(ServiceManager::Snap, app);
-        }
-        let masked = [unit.as_str(), "docker.socket", "containerd.service"]
-            .into_iter()
-            .filter(|unit| is_masked(root, unit))
-            .map(str::to_owned);
-        return EngineService {
-            masked: masked.collect(),
-            drop_ins: drop_ins(root, &unit),
-            disabled: unit_file(root, &unit).is_some() && !is_enabled(root, &unit),
-            ..of(ServiceManager::Systemd, &unit)
-        };
     }
-    if root.join("run/openrc").is_dir() {
-        return of(ServiceManager::Openrc, "docker");
+}
+
+fn systemd_service(root: &Path, dockerd: Option<u32>) -> EngineService {
+    let unit = find_unit(root, dockerd);
+    if let Some(app) = unit
+        .strip_prefix("snap.")
+        .and_then(|unit| unit.strip_suffix(".service"))
+    {
+        return named_service(ServiceManager::Snap, app);
     }
-    if root.join("etc/init.d/docker").is_file() {
-        return of(ServiceManager::InitScript, "docker");
+
+    let masked = [unit.as_str(), "docker.socket", "containerd.service"]
+        .into_iter()
+        .filter(|unit| is_masked(root, unit))
+        .map(str::to_owned);
+    EngineService {
+        masked: masked.collect(),
+        drop_ins: list_drop_ins(root, &unit),
+        disabled: unit_file(root, &unit).is_some() && !is_enabled(root, &unit),
+        ..named_service(ServiceManager::Systemd, &unit)
     }
-    of(ServiceManager::Unknown, "")
 }
 
 /// The unit that runs this dockerd, or else the one that is installed.
-pub(super) fn unit(root: &Path, dockerd: Option<u32>) -> String {
+pub(super) fn find_unit(root: &Path, dockerd: Option<u32>) -> String {
     if let Some(unit) = dockerd.and_then(|pid| control_group_unit(root, pid)) {
         return unit;
     }
@@ -79,11 +86,9 @@ fn control_group_unit(root: &Path, pid: u32) -> Option<String> {
 }
 
 pub(super) fn unit_file(root: &Path, unit: &str) -> Option<PathBuf> {
-    let paths = UNIT_DIRECTORIES
+    UNIT_DIRECTORIES
         .iter()
-        .map(|directory| root.join(directory).join(unit));
-    paths
-        .into_iter()
+        .map(|directory| root.join(directory).join(unit))
         .find(|path| path.symlink_metadata().is_ok())
 }
 
@@ -100,36 +105,38 @@ fn is_enabled(root: &Path, unit: &str) -> bool {
     let directories = UNIT_DIRECTORIES
         .iter()
         .chain(&["run/systemd/generator", "run/systemd/generator.late"]);
-    let entries = directories.filter_map(|directory| std::fs::read_dir(root.join(directory)).ok());
-    entries
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path())
-        .any(|path| {
-            path.extension()
-                .is_some_and(|kind| kind == "wants" || kind == "requires" || kind == "upholds")
-                && path.join(unit).symlink_metadata().is_ok()
-        })
+    directories
+        .flat_map(|directory| list_directory(&root.join(directory)))
+        .filter(|path| is_dependency_folder(path))
+        .any(|folder| folder.join(unit).symlink_metadata().is_ok())
+}
+
+fn is_dependency_folder(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|kind| kind == "wants" || kind == "requires" || kind == "upholds")
+}
+
+/// A directory that cannot be read counts as empty.
+fn list_directory(directory: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = directory.read_dir() else {
+        return Vec::new();
+    };
+    entries.flatten().map(|entry| entry.path()).collect()
 }
 
 /// The drop-in files of a unit, by their paths on the host.
-fn drop_ins(root: &Path, unit: &str) -> Vec<String> {
-    let directories = UNIT_DIRECTORIES
-        .iter()
-        .map(|directory| format!("/{directory}/{unit}.d"));
-    let mut found: Vec<String> = directories
-        .filter_map(|directory| {
-            let entries = std::fs::read_dir(root.join(directory.trim_start_matches('/'))).ok()?;
-            let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-            let confs = names.filter(|name| name.ends_with(".conf"));
-            Some(
-                confs
-                    .map(|name| format!("{directory}/{name}"))
-                    .collect::<Vec<_>>(),
-            )
-        })
-        .flatten()
-        .collect();
+fn list_drop_ins(root: &Path, unit: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for directory in UNIT_DIRECTORIES {
+        let folder = format!("{directory}/{unit}.d");
+        for path in list_directory(&root.join(&folder)) {
+            if let Some(name) = path.file_name().and_then(|name| name.to_str())
+                && name.ends_with(".conf")
+            {
+                found.push(format!("/{folder}/{name}"));
+            }
+        }
+    }
     found.sort();
     found
 }
@@ -149,24 +156,34 @@ fn unit_files(root: &Path, service: &EngineService) -> Vec<PathBuf> {
                 .or_insert_with(|| root.join(path));
         }
     }
+
     unit_file(root, &service.name)
         .into_iter()
         .chain(by_name.into_values())
         .collect()
 }
 
-/// The settings of the `[Service]` section: line, key and the start of the value.
+/// Lists the settings of the `[Service]` section as line number, key and value. Only the first line of a value is kept.
 fn service_settings(text: &str) -> Vec<(u32, &str, &str)> {
-    let (mut settings, mut section, mut is_continued) = (Vec::new(), "", false);
+    let mut settings = Vec::new();
+    let mut section = "";
+    let mut is_continued = false;
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
-        if line.starts_with(['#', ';'])
-            || std::mem::replace(&mut is_continued, line.ends_with('\\'))
-        {
+        let is_comment = line.starts_with(['#', ';']);
+        if is_comment {
             continue;
         }
+        let is_continuation = is_continued;
+        is_continued = line.ends_with('\\');
+        if is_continuation {
+            continue;
+        }
+
         if line.starts_with('[') {
             section = line;
-        } else if let ("[Service]", Some((key, value))) = (section, line.split_once('=')) {
+        } else if section == "[Service]"
+            && let Some((key, value)) = line.split_once('=')
+        {
             settings.push((number, key.trim(), value.trim()));
         }
     }
@@ -174,8 +191,10 @@ fn service_settings(text: &str) -> Vec<(u32, &str, &str)> {
 }
 
 /// The line that leaves the unit with no command or with several, which systemd allows only for `Type=oneshot`.
-pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitMistake> {
-    let (mut mistake, mut has_command, mut is_oneshot) = (None, false, false);
+pub(super) fn find_unit_mistake(root: &Path, service: &EngineService) -> Option<UnitMistake> {
+    let mut mistake = None;
+    let mut has_command = false;
+    let mut is_oneshot = false;
     for path in unit_files(root, service) {
         let content = match files::read(&path) {
             Ok(file) => file?.content,
@@ -183,8 +202,9 @@ pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitM
             Err(_) if !path.is_file() => continue,
             Err(_) => return None,
         };
+
         for (line, key, value) in service_settings(&String::from_utf8_lossy(&content)) {
-            let here = |kind| {
+            let mistake_here = |kind| {
                 Some(UnitMistake {
                     kind,
                     file: path.display().to_string(),
@@ -194,10 +214,16 @@ pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitM
             match (key, value) {
                 ("Type", _) => is_oneshot = value == "oneshot",
                 ("ExecStart", "") => {
-                    (has_command, mistake) = (false, here(UnitMistakeKind::NoCommand))
+                    has_command = false;
+                    mistake = mistake_here(UnitMistakeKind::NoCommand);
                 }
-                ("ExecStart", _) if has_command => mistake = here(UnitMistakeKind::SecondCommand),
-                ("ExecStart", _) => (has_command, mistake) = (true, None),
+                ("ExecStart", _) if has_command => {
+                    mistake = mistake_here(UnitMistakeKind::SecondCommand)
+                }
+                ("ExecStart", _) => {
+                    has_command = true;
+                    mistake = None;
+                }
                 _ => {}
             }
         }
@@ -227,16 +253,11 @@ pub(super) fn is_set_to_listen_on(root: &Path, scheme: &str, place: &str) -> boo
     let names_place = |line: &str| {
         !line.trim_start().starts_with('#') && line.contains(scheme) && line.contains(place)
     };
-    let mut paths = settings_paths(root, &service(root, None));
+    let mut paths = settings_paths(root, &detect_service(root, None));
     paths.extend(unit_file(root, "docker.socket"));
-    let drop_ins = root.join("etc/systemd/system/docker.socket.d").read_dir();
-    paths.extend(
-        drop_ins
-            .into_iter()
-            .flatten()
-            .flatten()
-            .map(|entry| entry.path()),
-    );
+    paths.extend(list_directory(
+        &root.join("etc/systemd/system/docker.socket.d"),
+    ));
 
     let mut settings = paths.iter().filter_map(|path| files::read(path).ok()?);
     settings.any(|file| {
@@ -248,12 +269,15 @@ pub(super) fn is_set_to_listen_on(root: &Path, scheme: &str, place: &str) -> boo
 
 /// The last change of a file that configures the engine. A removed file shows in the time of its directory.
 pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<Timestamp> {
-    let paths = settings_paths(root, service).into_iter();
-    let changed = |path: PathBuf| {
-        let metadata = path.metadata().ok()?;
-        Timestamp::new(metadata.ctime(), metadata.ctime_nsec().try_into().ok()?).ok()
-    };
-    paths.filter_map(changed).max()
+    settings_paths(root, service)
+        .iter()
+        .filter_map(|path| change_time(path))
+        .max()
+}
+
+fn change_time(path: &Path) -> Option<Timestamp> {
+    let metadata = path.metadata().ok()?;
+    Timestamp::new(metadata.ctime(), metadata.ctime_nsec().try_into().ok()?).ok()
 }
 
 /// When the unit of the engine, or one of its drop-ins, was last written.
@@ -274,7 +298,7 @@ mod tests {
     fn finds_the_service_of_the_engine() {
         let root = tempfile::tempdir().unwrap();
         let path = |path: &str| root.path().join(path);
-        let found = |pid| service(root.path(), pid);
+        let found = |pid| detect_service(root.path(), pid);
         assert_eq!(found(None).manager, ServiceManager::Unknown);
         std::fs::create_dir_all(path("etc/init.d")).unwrap();
         std::fs::write(path("etc/init.d/docker"), "").unwrap();
@@ -324,7 +348,7 @@ mod tests {
             let path = root.path().join(file);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text).unwrap();
-            unit_mistake(root.path(), &service(root.path(), None))
+            find_unit_mistake(root.path(), &detect_service(root.path(), None))
                 .map(|mistake| (mistake.kind, mistake.line))
         };
         let second = "[Service]\n# ExecStart=\nExecStart = dockerd -D\n";

@@ -1,6 +1,6 @@
 //! Files of the node: the engine configuration, the swarm state, and some files in /etc.
 
-use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
+use super::{Artifact, ArtifactLocation, Session, io_gap, spawn_detached};
 use jiff::tz::TimeZone;
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
@@ -13,90 +13,89 @@ use swarm_facts::engine::{EngineService, ServiceManager};
 use swarm_facts::host::OsRelease;
 use swarm_facts::{GapReason, Timestamp, artifact};
 
-/// The maximum size of a file.
 const SIZE_LIMIT: u64 = 1 << 20;
 
-/// A file that was read.
 #[derive(Debug)]
-pub(super) struct Read {
-    /// The content.
+pub(super) struct FileContent {
     pub(super) content: Vec<u8>,
     /// The time of the last change, of content or metadata.
     pub(super) written: Option<Timestamp>,
 }
 
 /// The configuration file of the engine.
-pub(super) async fn daemon_json(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_daemon_json(session: &Session) -> Vec<Artifact> {
     let path = match &session.options.daemon_json {
         Some(path) => path.clone(),
-        None => match flag(session, &["--config-file"]).await {
+        None => match find_flag(session, &["--config-file"]).await {
             Some(path) => path,
-            None => default_daemon_json(&service(session).await),
+            None => default_daemon_json(&engine_service(session).await),
         },
     };
-    vec![keep::<artifact::DaemonJson>(session, &path).await]
+    vec![collect_file::<artifact::DaemonJson>(session, &path).await]
 }
 
-/// The snap's `current` is a link to the folder of its revision, and a fix writes through no link.
+/// The snap's `current` is a link to the folder of its revision. A fix never writes through a link, so resolve it here.
 fn default_daemon_json(service: &EngineService) -> PathBuf {
     let path = PathBuf::from(service.default_daemon_json());
-    let folder = path
-        .parent()
-        .filter(|_| service.manager == ServiceManager::Snap);
-    match folder.and_then(|folder| folder.canonicalize().ok()) {
-        Some(revision) => revision.join("daemon.json"),
-        None => path,
+    if service.manager == ServiceManager::Snap
+        && let Some(folder) = path.parent()
+        && let Ok(revision) = folder.canonicalize()
+    {
+        return revision.join("daemon.json");
     }
+    path
 }
 
-/// What the engine remembers of how it came into the swarm.
-pub(super) async fn docker_state(session: &Session) -> Vec<Artifact> {
+/// The engine's record of how it joined the swarm.
+pub(super) async fn collect_docker_state(session: &Session) -> Vec<Artifact> {
     let path = data_root(session).await.join("swarm/docker-state.json");
-    vec![keep::<artifact::DockerState>(session, &path).await]
+    vec![collect_file::<artifact::DockerState>(session, &path).await]
 }
 
 /// The managers that the engine remembers.
-pub(super) async fn remote_managers(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_remote_managers(session: &Session) -> Vec<Artifact> {
     let path = data_root(session).await.join("swarm/state.json");
-    vec![keep::<artifact::RemoteManagers>(session, &path).await]
+    vec![collect_file::<artifact::RemoteManagers>(session, &path).await]
 }
 
-/// A certificate in the file of the engine that has the name of the artifact; never a key.
-pub(super) async fn certificate<A: artifact::Artifact>(session: &Session) -> Vec<Artifact> {
+/// Collects the swarm certificate with the same file name as the artifact. Keys are removed.
+pub(super) async fn collect_certificate<A: artifact::Artifact>(session: &Session) -> Vec<Artifact> {
     let name = Path::new(A::PATH).file_name().unwrap_or_default();
     let path = data_root(session)
         .await
         .join("swarm/certificates")
         .join(name);
-    let mut artifact = keep::<A>(session, &path).await;
+    let mut artifact = collect_file::<A>(session, &path).await;
     artifact.content = artifact.content.map(without_keys);
     vec![artifact]
 }
 
 /// The hosts file of the node.
-pub(super) async fn hosts(session: &Session) -> Vec<Artifact> {
-    vec![keep::<artifact::HostsFile>(session, Path::new("/etc/hosts")).await]
+pub(super) async fn collect_hosts(session: &Session) -> Vec<Artifact> {
+    vec![collect_file::<artifact::HostsFile>(session, Path::new("/etc/hosts")).await]
 }
 
 /// The resolver configuration of the node.
-pub(super) async fn resolv_conf(session: &Session) -> Vec<Artifact> {
-    vec![keep::<artifact::ResolvConf>(session, Path::new("/etc/resolv.conf")).await]
+pub(super) async fn collect_resolv_conf(session: &Session) -> Vec<Artifact> {
+    vec![collect_file::<artifact::ResolvConf>(session, Path::new("/etc/resolv.conf")).await]
 }
 
 /// The operating system, the kernel and the name of the node.
-pub(super) async fn os_release(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_os_release(session: &Session) -> Vec<Artifact> {
     let mut place = ArtifactLocation::of::<artifact::OsRelease>("/etc/os-release");
-    let mut file = keep::<artifact::OsRelease>(session, Path::new("/etc/os-release")).await;
+    let mut file = collect_file::<artifact::OsRelease>(session, Path::new("/etc/os-release")).await;
     if file.entry.status == ArtifactStatus::Absent {
-        file = keep::<artifact::OsRelease>(session, Path::new("/usr/lib/os-release")).await;
+        file = collect_file::<artifact::OsRelease>(session, Path::new("/usr/lib/os-release")).await;
     }
-    // The kernel is that of the node even where the file is not.
-    let hidden = hidden(session, Path::new("/etc/os-release")).is_some();
+
+    // A container without the node's file still shares its kernel, so that part is worth collecting.
+    let hidden = unmounted_gap(session, Path::new("/etc/os-release")).is_some();
     if let ArtifactStatus::Failed { .. } = &file.entry.status
         && !hidden
     {
         return vec![file];
     }
+
     place.origin = file.entry.origin;
     let text = String::from_utf8_lossy(file.content.as_deref().unwrap_or_default()).into_owned();
     vec![place.collected_as_json(&operating_system(&text, &session.options.root))]
@@ -113,6 +112,7 @@ pub(super) fn hostname(root: &Path) -> String {
             .to_string_lossy()
             .into_owned();
     }
+
     let file = read_in(root, Path::new("/etc/hostname")).ok().flatten();
     let text = file
         .map(|read| String::from_utf8_lossy(&read.content).into_owned())
@@ -124,10 +124,9 @@ pub(super) fn hostname(root: &Path) -> String {
         .into()
 }
 
-/// By how many seconds local time is ahead of UTC on the system with this root directory, by its `/etc/localtime`; where a copy
-/// has none, on this machine.
+/// Returns the UTC offset in seconds from `/etc/localtime` below `root`, or from this machine's if a copy lacks the file.
 ///
-/// The database of zones is not searched for the name of the zone, as `TimeZone::system` does: that takes milliseconds.
+/// `TimeZone::system` would search the zone database for the zone's name, which takes milliseconds.
 pub(super) fn utc_offset(root: &Path, at: Timestamp) -> i32 {
     let zone = |root: &Path| {
         let file = read_in(root, Path::new("/etc/localtime")).ok()??;
@@ -140,55 +139,48 @@ pub(super) fn utc_offset(root: &Path, at: Timestamp) -> i32 {
 
 /// The data root of the engine, from its process and files. The engine is not queried, because it may hang.
 pub async fn data_root(session: &Session) -> PathBuf {
-    let root = setting(
+    let root = find_setting(
         session,
         &["--data-root", "--graph", "-g"],
         &["data-root", "graph"],
     )
     .await;
-    let service = service(session).await;
+    let service = engine_service(session).await;
     let root = root.unwrap_or_else(|| service.default_data_root().into());
-    if setting(session, &["--userns-remap"], &["userns-remap"])
+    if find_setting(session, &["--userns-remap"], &["userns-remap"])
         .await
         .is_none()
     {
         return root;
     }
+
     let seen = session.path(&root);
-    let remapped = super::spawn_detached(move || Ok(remapped(&seen))).await;
+    let remapped = super::spawn_detached(move || Ok(find_remapped_folder(&seen))).await;
     root.join(remapped.ok().flatten().unwrap_or_default())
 }
 
-/// The folder `UID.GID` in which an engine with `userns-remap` keeps everything; the newest, where there are several.
-fn remapped(root: &Path) -> Option<String> {
-    let is_ids = |name: &str| {
-        name.split_once('.').is_some_and(|ids| {
-            <[_; 2]>::from(ids)
-                .iter()
-                .all(|id| id.parse::<u32>().is_ok())
-        })
-    };
-    let dated = |entry: std::fs::DirEntry| {
-        let name = entry
-            .file_name()
-            .into_string()
-            .ok()
-            .filter(|name| is_ids(name))?;
-        Some((entry.metadata().ok()?.modified().ok()?, name))
-    };
-    Some(
-        std::fs::read_dir(root)
-            .ok()?
-            .flatten()
-            .filter_map(dated)
-            .max()?
-            .1,
-    )
+/// With `userns-remap`, the engine keeps its data in a folder named `UID.GID`. This finds the newest one.
+fn find_remapped_folder(root: &Path) -> Option<String> {
+    let mut newest = None;
+    for entry in std::fs::read_dir(root).ok()?.flatten() {
+        if let Ok(name) = entry.file_name().into_string()
+            && is_uid_and_gid(&name)
+            && let Ok(modified) = entry.metadata().and_then(|metadata| metadata.modified())
+        {
+            newest = newest.max(Some((modified, name)));
+        }
+    }
+    newest.map(|(_, name)| name)
+}
+
+fn is_uid_and_gid(name: &str) -> bool {
+    name.split_once('.')
+        .is_some_and(|(uid, gid)| uid.parse::<u32>().is_ok() && gid.parse::<u32>().is_ok())
 }
 
 /// The folder in which the engine keeps its network namespaces, as this process can open it.
 pub(super) async fn namespace_folder(session: &Session) -> PathBuf {
-    let exec_root = setting(session, &["--exec-root"], &["exec-root"]).await;
+    let exec_root = find_setting(session, &["--exec-root"], &["exec-root"]).await;
     let engine = session.fact::<artifact::EngineProcess>().await.peek();
     let process = engine.and_then(|engine| engine.running());
     swarm_facts::engine::namespace_folder(process, exec_root.as_deref().and_then(Path::to_str))
@@ -210,16 +202,16 @@ pub(super) async fn may_have_namespaces(session: &Session) -> bool {
 }
 
 /// The service that starts the engine. It decides the paths of an engine that does not run.
-async fn service(session: &Session) -> EngineService {
+async fn engine_service(session: &Session) -> EngineService {
     let engine = session.fact::<artifact::EngineProcess>().await.peek();
     engine
         .and_then(|engine| engine.service.clone())
         .unwrap_or_default()
 }
 
-/// A setting of the engine: as its arguments name it, otherwise daemon.json.
-async fn setting(session: &Session, flags: &[&str], keys: &[&str]) -> Option<PathBuf> {
-    if let Some(path) = flag(session, flags).await {
+/// Looks a setting up in dockerd's flags, and then in daemon.json.
+async fn find_setting(session: &Session, flags: &[&str], keys: &[&str]) -> Option<PathBuf> {
+    if let Some(path) = find_flag(session, flags).await {
         return Some(path);
     }
     let file = session.fact::<artifact::DaemonJson>().await;
@@ -229,49 +221,51 @@ async fn setting(session: &Session, flags: &[&str], keys: &[&str]) -> Option<Pat
 }
 
 /// The value of the first of these flags in the arguments of the running engine.
-async fn flag(session: &Session, names: &[&str]) -> Option<PathBuf> {
+async fn find_flag(session: &Session, names: &[&str]) -> Option<PathBuf> {
     let engine = session.fact::<artifact::EngineProcess>().await;
     let args = &engine.get().ok()?.process.as_ref()?.args;
     names
         .iter()
-        .find_map(|name| value(args, name))
+        .find_map(|name| flag_value(args, name))
         .map(PathBuf::from)
 }
 
 /// The value of a flag as dockerd reads it: the last one wins.
-fn value<'a>(args: &'a [String], name: &str) -> Option<&'a str> {
-    let mut values = args
-        .iter()
-        .enumerate()
-        .skip(1)
-        .rev()
-        .filter_map(|(at, arg)| match arg.strip_prefix(name)? {
-            "" => args.get(at + 1).map(String::as_str),
-            rest => match rest.strip_prefix('=') {
-                Some(value) => Some(value),
-                // A short flag needs no separator.
-                None => (!name.starts_with("--")).then_some(rest),
-            },
-        });
-    values.next().filter(|value| !value.is_empty())
+fn flag_value<'a>(args: &'a [String], name: &str) -> Option<&'a str> {
+    let is_short_flag = !name.starts_with("--");
+    let mut last = None;
+    for (position, arg) in args.iter().enumerate().skip(1) {
+        let value = match arg.strip_prefix(name) {
+            Some("") => args.get(position + 1).map(String::as_str),
+            Some(rest) if rest.starts_with('=') => Some(&rest[1..]),
+            // A short flag needs no separator.
+            Some(rest) if is_short_flag => Some(rest),
+            _ => None,
+        };
+        last = value.or(last);
+    }
+    last.filter(|value| !value.is_empty())
 }
 
-/// Why a file of the node cannot be read here: in a container only what is mounted from the node is a file of the node.
-pub(super) fn hidden(session: &Session, path: &Path) -> Option<GapReason> {
-    if !session.foreign().files() {
+/// Returns a gap if the doctor runs in a container into which the node's file is not mounted.
+pub(super) fn unmounted_gap(session: &Session, path: &Path) -> Option<GapReason> {
+    if !session.foreign().hides_node_files() {
         return None;
     }
+
     let mounts = read(Path::new("/proc/self/mountinfo")).ok().flatten()?;
     let mounts = String::from_utf8_lossy(&mounts.content).into_owned();
-    let mounted =
-        Mount::find(&mounts, path).is_some_and(|mount| mount.point != "/" && !mount.of_container());
-    let what = || {
-        format!(
-            "{} of the node is not mounted into this container",
-            path.display()
-        )
-    };
-    (!mounted).then(|| GapReason::Unreachable { what: what() })
+    let mounted = Mount::find(&mounts, path)
+        .is_some_and(|mount| mount.point != "/" && !mount.is_generated_by_docker());
+    if mounted {
+        return None;
+    }
+
+    let what = format!(
+        "{} of the node is not mounted into this container",
+        path.display()
+    );
+    Some(GapReason::Unreachable { what })
 }
 
 /// A line of `/proc/PID/mountinfo`.
@@ -288,15 +282,15 @@ pub(super) struct Mount<'a> {
 }
 
 impl<'a> Mount<'a> {
-    /// The mount that a path is on: of those with the longest mount point the last.
+    /// Finds the mount that contains a path. The longest mount point wins, and then the last one.
     pub(super) fn find(mountinfo: &'a str, path: &Path) -> Option<Self> {
-        let mounts = mountinfo.lines().filter_map(Self::parsed);
+        let mounts = mountinfo.lines().filter_map(Self::parse);
         mounts
             .filter(|mount| path.starts_with(mount.point))
             .max_by_key(|mount| mount.point.len())
     }
 
-    fn parsed(line: &'a str) -> Option<Self> {
+    fn parse(line: &'a str) -> Option<Self> {
         let (mount, file_system) = line.split_once(" - ")?;
         let mut mount = mount.split(' ').skip(3);
         let mut file_system = file_system.split(' ');
@@ -309,21 +303,23 @@ impl<'a> Mount<'a> {
     }
 
     /// Whether Docker made it for the container, as it does for hosts, hostname and resolv.conf.
-    fn of_container(self) -> bool {
+    fn is_generated_by_docker(self) -> bool {
         self.root.contains("/containers/")
     }
 }
 
 /// One file of the host as an artifact.
-async fn keep<A: artifact::Artifact>(session: &Session, path: &Path) -> Artifact {
+async fn collect_file<A: artifact::Artifact>(session: &Session, path: &Path) -> Artifact {
     let place = ArtifactLocation::of::<A>(path.display().to_string());
-    if let Some(why) = session.remote() {
+    if let Some(why) = session.api_only_gap() {
         return place.unavailable(why);
     }
-    if let Some(why) = hidden(session, path) {
+    if let Some(why) = unmounted_gap(session, path) {
         return place.unavailable(why);
     }
-    let (root, path) = (session.options.root.clone(), path.to_owned());
+
+    let root = session.options.root.clone();
+    let path = path.to_owned();
     match spawn_detached(move || read_in(&root, &path)).await {
         Ok(Some(read)) => {
             let mut artifact = place.collected(read.content);
@@ -336,53 +332,52 @@ async fn keep<A: artifact::Artifact>(session: &Session, path: &Path) -> Artifact
 }
 
 /// Reads a file under the root directory; `None` if it does not exist.
-fn read_in(root: &Path, path: &Path) -> Result<Option<Read>, GapReason> {
+pub(super) fn read_in(root: &Path, path: &Path) -> Result<Option<FileContent>, GapReason> {
     if root == Path::new("/") {
         return read(path);
     }
+
     let doing = format!("read {}", path.display());
     // Absolute symbolic links must stay under the root; otherwise they lead to files of this host.
-    let directory = match File::open(root) {
-        Ok(directory) => directory,
-        Err(error) => return Err(why(&error, &format!("open {}", root.display()))),
-    };
-    match crate::in_root::open(&directory, path, flags()) {
-        Ok(file) => content(file.into(), &doing).map(Some),
-        Err(error) => opened(error, &doing),
+    let directory =
+        File::open(root).map_err(|error| io_gap(&error, &format!("open {}", root.display())))?;
+    match crate::in_root::open(&directory, path, open_flags()) {
+        Ok(file) => read_open_file(file.into(), &doing).map(Some),
+        Err(error) => classify_open_error(error, &doing),
     }
 }
 
 /// Reads a file; `None` if it does not exist.
-pub(super) fn read(path: &Path) -> Result<Option<Read>, GapReason> {
+pub(super) fn read(path: &Path) -> Result<Option<FileContent>, GapReason> {
     let doing = format!("read {}", path.display());
-    match open(path, flags(), Mode::empty()) {
-        Ok(file) => content(file.into(), &doing).map(Some),
-        Err(error) => opened(error, &doing),
+    match open(path, open_flags(), Mode::empty()) {
+        Ok(file) => read_open_file(file.into(), &doing).map(Some),
+        Err(error) => classify_open_error(error, &doing),
     }
 }
 
 /// With O_NONBLOCK, a FIFO without a writer and a device that is not ready are opened at once.
-fn flags() -> OFlag {
+fn open_flags() -> OFlag {
     OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY | OFlag::O_CLOEXEC
 }
 
-fn opened(error: nix::Error, doing: &str) -> Result<Option<Read>, GapReason> {
+fn classify_open_error(error: nix::Error, doing: &str) -> Result<Option<FileContent>, GapReason> {
     match error {
         nix::Error::ENOENT | nix::Error::ENOTDIR => Ok(None),
         nix::Error::ENXIO => Err(GapReason::Malformed {
             line: 0,
             what: "it is a socket, not a file".into(),
         }),
-        error => Err(why(&error.into(), doing)),
+        error => Err(io_gap(&error.into(), doing)),
     }
 }
 
-fn content(file: File, doing: &str) -> Result<Read, GapReason> {
+fn read_open_file(file: File, doing: &str) -> Result<FileContent, GapReason> {
     let irregular = |what: &str| GapReason::Malformed {
         line: 0,
         what: what.to_owned(),
     };
-    let metadata = file.metadata().map_err(|error| why(&error, doing))?;
+    let metadata = file.metadata().map_err(|error| io_gap(&error, doing))?;
     let kind = metadata.file_type();
     if kind.is_dir() {
         return Err(irregular("it is a directory, not a file"));
@@ -394,16 +389,18 @@ fn content(file: File, doing: &str) -> Result<Read, GapReason> {
     if !kind.is_file() && metadata.rdev() != libc::makedev(1, 3) {
         return Err(irregular("it is a device, not a file"));
     }
+
     let mut content = Vec::new();
     // The reported size is not used: files in /proc report none, and others may grow.
     file.take(SIZE_LIMIT + 1)
         .read_to_end(&mut content)
-        .map_err(|error| why(&error, doing))?;
+        .map_err(|error| io_gap(&error, doing))?;
     if content.len() as u64 > SIZE_LIMIT {
         return Err(GapReason::Undecidable {
             what: "the file is larger than the 1 MiB that swarm-doctor reads".into(),
         });
     }
+
     let modified = metadata
         .modified()
         .ok()
@@ -414,7 +411,7 @@ fn content(file: File, doing: &str) -> Result<Read, GapReason> {
     )
     .ok();
     let written = modified.max(changed);
-    Ok(Read { content, written })
+    Ok(FileContent { content, written })
 }
 
 /// Removes everything but certificates from a PEM file that contains a key.
@@ -423,50 +420,66 @@ fn without_keys(pem: Vec<u8>) -> Vec<u8> {
     if !text.contains("PRIVATE KEY") {
         return pem;
     }
+
     let mut inside = false;
     let mut kept = String::new();
     for line in text.lines() {
-        inside |= line.starts_with("-----BEGIN CERTIFICATE-----");
+        if line.starts_with("-----BEGIN CERTIFICATE-----") {
+            inside = true;
+        }
         if inside {
             kept.push_str(line);
             kept.push('\n');
         }
-        inside &= !line.starts_with("-----END");
+        if line.starts_with("-----END") {
+            inside = false;
+        }
     }
     kept.into_bytes()
 }
 
 fn operating_system(text: &str, root: &Path) -> OsRelease {
-    let of = |key: &str| {
-        let mut lines = text
-            .lines()
-            .rev()
-            .filter_map(|line| line.trim().strip_prefix(key)?.strip_prefix('='));
-        lines.next().map(unquoted).unwrap_or_default()
-    };
-    let here = root == Path::new("/");
-    let kernel = here.then(nix::sys::utsname::uname).and_then(Result::ok);
-    OsRelease {
+    let mut os = OsRelease {
         hostname: hostname(root),
-        pretty_name: of("PRETTY_NAME"),
-        id: of("ID"),
-        id_like: of("ID_LIKE")
+        pretty_name: os_release_value(text, "PRETTY_NAME"),
+        id: os_release_value(text, "ID"),
+        id_like: os_release_value(text, "ID_LIKE")
             .split_whitespace()
             .map(str::to_owned)
             .collect(),
-        kernel: kernel
-            .map(|uname| uname.release().to_string_lossy().into_owned())
-            .unwrap_or_default(),
+        kernel: String::new(),
         in_container: in_container(),
-        container: here.then(container).flatten(),
-        kernel_replaced: here.then(|| kernel_replaced(Path::new("/"))).flatten(),
-        machine_digest: here.then(machine_digest).flatten(),
+        container: None,
+        kernel_replaced: None,
+        machine_digest: None,
+    };
+
+    let is_running_system = root == Path::new("/");
+    if is_running_system {
+        if let Ok(uname) = nix::sys::utsname::uname() {
+            os.kernel = uname.release().to_string_lossy().into_owned();
+        }
+        os.container = container_manager();
+        os.kernel_replaced = kernel_replaced(root);
+        os.machine_digest = machine_digest();
     }
+    os
+}
+
+fn os_release_value(text: &str, key: &str) -> String {
+    let value = text
+        .lines()
+        .rev()
+        .find_map(|line| line.trim().strip_prefix(key)?.strip_prefix('='));
+    value.map(unquote).unwrap_or_default()
 }
 
 fn machine_digest() -> Option<String> {
     let file = read(Path::new("/etc/machine-id")).ok()??;
-    let id = Some(file.content.trim_ascii()).filter(|id| id.len() == 32)?;
+    let id = file.content.trim_ascii();
+    if id.len() != 32 {
+        return None;
+    }
     Some(
         swarm_os::sha256::of([b"swarm-doctor ", id].concat())
             .chars()
@@ -476,22 +489,25 @@ fn machine_digest() -> Option<String> {
 }
 
 /// Unquotes a value of os-release as a shell does.
-fn unquoted(value: &str) -> String {
+fn unquote(value: &str) -> String {
     let quote = value.chars().next().filter(|c| ['"', '\''].contains(c));
     let inner = quote
         .and_then(|quote| value.strip_prefix(quote)?.strip_suffix(quote))
         .unwrap_or(value);
-    match quote {
-        Some('\'') => inner.to_owned(),
-        _ => {
-            let mut chars = inner.chars();
-            std::iter::from_fn(|| match chars.next()? {
-                '\\' => chars.next(),
-                other => Some(other),
-            })
-            .collect()
+    if quote == Some('\'') {
+        return inner.to_owned();
+    }
+
+    let mut unescaped = String::new();
+    let mut chars = inner.chars();
+    while let Some(char) = chars.next() {
+        if char == '\\' {
+            unescaped.extend(chars.next());
+        } else {
+            unescaped.push(char);
         }
     }
+    unescaped
 }
 
 /// Whether this process is outside the initial pid namespace, which has a fixed inode number.
@@ -502,41 +518,39 @@ fn in_container() -> bool {
 }
 
 /// The container manager that started the system, such as `lxc`, as systemd and process 1 record it.
-fn container() -> Option<String> {
-    let recorded = std::fs::read_to_string("/run/systemd/container").ok();
-    let environment = || {
-        let environment = std::fs::read("/proc/1/environ").ok()?;
-        let variable = environment
-            .split(|byte| *byte == 0)
-            .find_map(|entry| entry.strip_prefix(b"container="))?;
-        Some(String::from_utf8_lossy(variable).into_owned())
-    };
-    let openvz = || {
-        let inside = Path::new("/proc/vz").exists() && !Path::new("/proc/bc").exists();
-        inside.then(|| "openvz".to_owned())
-    };
-    let name = recorded
-        .map(|text| text.trim().to_owned())
-        .filter(|name| !name.is_empty());
-    name.or_else(environment)
-        .or_else(openvz)
-        .filter(|name| !name.is_empty())
+fn container_manager() -> Option<String> {
+    let recorded = std::fs::read_to_string("/run/systemd/container").unwrap_or_default();
+    if !recorded.trim().is_empty() {
+        return Some(recorded.trim().to_owned());
+    }
+
+    let environment = std::fs::read("/proc/1/environ").unwrap_or_default();
+    let mut variables = environment.split(|byte| *byte == 0);
+    if let Some(name) = variables.find_map(|variable| variable.strip_prefix(b"container=")) {
+        return (!name.is_empty()).then(|| String::from_utf8_lossy(name).into_owned());
+    }
+
+    let is_openvz_guest = Path::new("/proc/vz").exists() && !Path::new("/proc/bc").exists();
+    is_openvz_guest.then(|| "openvz".to_owned())
 }
 
-/// Whether the modules of the running kernel were removed, as an update of the kernel package does; none where that says
-/// nothing: the kernel loads no modules, or the system has none at all, as in a container.
+/// Whether a package update has removed the modules of the running kernel. Returns `None` if the kernel loads no modules, or if
+/// the system has none at all, as in a container.
 fn kernel_replaced(root: &Path) -> Option<bool> {
     if !root.join("proc/modules").exists() {
         return None;
     }
+
     let release = std::fs::read_to_string(root.join("proc/sys/kernel/osrelease")).ok()?;
     let modules = root.join("lib/modules");
-    let mut others = std::fs::read_dir(&modules)
-        .ok()?
+    let kernels = std::fs::read_dir(&modules).ok()?;
+    if modules.join(release.trim()).exists() {
+        return Some(false);
+    }
+    let has_other_kernel = kernels
         .flatten()
-        .filter(|entry| entry.path().join("modules.dep").exists());
-    let own = modules.join(release.trim()).exists();
-    (own || others.next().is_some()).then_some(!own)
+        .any(|entry| entry.path().join("modules.dep").exists());
+    has_other_kernel.then_some(true)
 }
 
 #[cfg(test)]
@@ -559,10 +573,10 @@ mod tests {
             "--data-root=/c",
             "--config-files=/d",
         ]);
-        assert_eq!(value(&args, "--data-root"), Some("/c"));
-        assert_eq!(value(&args, "-g"), Some("/a"));
-        assert_eq!(value(&args, "--config-file"), None);
-        assert_eq!(value(&args[..3], "--data-root"), None);
+        assert_eq!(flag_value(&args, "--data-root"), Some("/c"));
+        assert_eq!(flag_value(&args, "-g"), Some("/a"));
+        assert_eq!(flag_value(&args, "--config-file"), None);
+        assert_eq!(flag_value(&args[..3], "--data-root"), None);
     }
 
     #[test]
@@ -664,7 +678,10 @@ mod tests {
             (of("/etc/os-release").point, of("/etc/os-release").kind),
             ("/", "overlay")
         );
-        assert!(of("/etc/hosts").of_container() && !of("/var/lib/docker/x").of_container());
+        assert!(
+            of("/etc/hosts").is_generated_by_docker()
+                && !of("/var/lib/docker/x").is_generated_by_docker()
+        );
         assert!(!of("/var/lib/docker/x").read_only && of("/var/lib/docker/swarm/x").read_only);
         assert_eq!(of("/var/lib/dockerd").point, "/");
         assert_eq!(Mount::find("no mount", Path::new("/")), None);
@@ -698,7 +715,7 @@ mod tests {
         );
         assert_eq!(os.id_like, ["rhel", "centos", "fedora"]);
         assert!(!os.kernel.is_empty() && !os.hostname.is_empty());
-        assert_eq!(unquoted("\"a\\$b\""), "a$b");
+        assert_eq!(unquote("\"a\\$b\""), "a$b");
         assert_eq!(operating_system("", Path::new("/nonexistent")).kernel, "");
     }
 }

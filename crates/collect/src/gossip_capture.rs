@@ -7,9 +7,9 @@ mod count;
 mod filter;
 mod packet;
 
-use super::{Artifact, Session, why};
+use super::{Artifact, Session, io_gap};
 use crate::bpf;
-use count::{Listened, count};
+use count::{PeerTraffic, summarize};
 use socket2::Type;
 use std::collections::BTreeMap;
 use std::io;
@@ -18,47 +18,49 @@ use std::time::{Duration, Instant};
 use swarm_facts::gossip_capture::{GossipCapture, PeerCapture};
 use swarm_facts::{GapReason, artifact};
 
-/// A member asks another once a second, each in its turn and in an order that is shuffled every round. So each of N
-/// others is heard within 2N seconds, and the last question needs time for its answer.
+/// A member pings one peer a second, in an order that is shuffled every round. So each of N peers is heard within 2N seconds.
 const PER_PEER: Duration = Duration::from_secs(2);
-/// Added to that.
+/// Leaves time for the answer to the last ping.
 const CAPTURE_MARGIN: Duration = Duration::from_secs(1);
 
-pub(super) async fn gossip_capture(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_gossip_capture(session: &Session) -> Vec<Artifact> {
     let peers = session.peer_addresses().await;
-    let most = session.options.listen;
+    let max_time = session.options.listen;
     let origin = "a packet socket for 7946/udp and ESP";
     session
-        .read_here::<artifact::GossipCapture>(origin, move || listen(&peers, most))
+        .collect_from_network::<artifact::GossipCapture>(origin, move || listen(&peers, max_time))
         .await
 }
 
-/// Listens until a ping and an ack of each peer was captured, or long enough that silence is conclusive, at most `most`.
-fn listen(peers: &[IpAddr], most: Duration) -> Result<GossipCapture, GapReason> {
-    let telling = PER_PEER * u32::try_from(peers.len()).unwrap_or(u32::MAX) + CAPTURE_MARGIN;
-    let heard =
-        hear(peers, telling.min(most)).map_err(|error| why(&error, "open a packet socket"))?;
-    let all = heard
+/// Captures until each peer has sent and received an ack, until silence is conclusive, or until `max_time` is over.
+fn listen(peers: &[IpAddr], max_time: Duration) -> Result<GossipCapture, GapReason> {
+    let conclusive_time =
+        PER_PEER * u32::try_from(peers.len()).unwrap_or(u32::MAX) + CAPTURE_MARGIN;
+    let heard = capture(peers, conclusive_time.min(max_time))
+        .map_err(|error| io_gap(&error, "open a packet socket"))?;
+
+    let has_all_results = heard
         .peers
         .iter()
-        .all(|peer| peer.refused || peer.answers > 0 && peer.answered > 0);
+        .all(|peer| peer.refused || (peer.answers > 0 && peer.answered > 0));
     Ok(GossipCapture {
-        conclusive: all || telling <= most,
+        conclusive: has_all_results || conclusive_time <= max_time,
         ..heard
     })
 }
 
-fn hear(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
-    let socket = bpf::watch(Type::DGRAM, &filter::PROGRAM)?;
-    // The type is that of the standard library's for all sockets with datagrams.
+fn capture(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
+    let socket = bpf::open_packet_socket(Type::DGRAM, &filter::PROGRAM)?;
+    // `UdpSocket` can receive from any datagram socket.
     let socket = UdpSocket::from(socket);
     let began = Instant::now();
-    let mut heard: BTreeMap<IpAddr, Listened> = peers
+    let mut heard: BTreeMap<IpAddr, PeerTraffic> = peers
         .iter()
-        .map(|addr| (*addr, Listened::default()))
+        .map(|addr| (*addr, PeerTraffic::default()))
         .collect();
+
     let mut packet = vec![0; usize::from(filter::SNAP)];
-    while heard.values().any(|peer| !peer.proven()) {
+    while heard.values().any(|peer| !peer.is_conclusive()) {
         let left = window.saturating_sub(began.elapsed());
         if left.is_zero() {
             break;
@@ -70,8 +72,9 @@ fn hear(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
             Err(error) if matches!(error.raw_os_error(), Some(libc::EAGAIN)) => break,
             Err(error) => return Err(error),
         };
-        // What came in before the filter was there is separated here.
-        let Some(packet) = packet.get(..size).and_then(packet::read) else {
+
+        // Unrelated packets may have arrived before the filter was attached.
+        let Some(packet) = packet.get(..size).and_then(packet::classify) else {
             continue;
         };
         match (
@@ -81,19 +84,20 @@ fn hear(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
             (true, false) => heard
                 .entry(packet.from)
                 .or_default()
-                .received(packet.content, began.elapsed()),
+                .note_received(packet.content, began.elapsed()),
             (false, true) => heard
                 .entry(packet.to)
                 .or_default()
-                .sent(packet.content, began.elapsed()),
-            // Between two others, as on a router, or strangers.
+                .note_sent(packet.content, began.elapsed()),
+            // The packet is forwarded between two peers, or involves no peer.
             _ => {}
         }
     }
+
     let listened = began.elapsed();
     let peers: Vec<PeerCapture> = heard
         .iter()
-        .map(|(addr, peer)| count(*addr, peer, listened))
+        .map(|(addr, peer)| summarize(*addr, peer, listened))
         .collect();
     Ok(GossipCapture {
         listened_ms: super::millis(listened),

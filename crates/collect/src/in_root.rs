@@ -1,4 +1,4 @@
-//! Opens a path as a program would whose root is a given directory: no link and no `..` leads out of it.
+//! Opens a path as if a given directory were the root, so that neither a link nor `..` leads out of it.
 //!
 //! `openat2` can do this, but kernels before 5.6 lack it, and systemd's `RestrictSUIDSGID=` forbids it. Here the kernel gets one
 //! name at a time and never follows a link, so a program that swaps a file for a link meanwhile only causes an error.
@@ -24,20 +24,29 @@ pub(crate) fn real_path(root: impl AsFd, path: &Path) -> nix::Result<PathBuf> {
     walk(root.as_fd(), path, OFlag::O_PATH).map(|(_, real)| real)
 }
 
+/// Opens the file one path component at a time, and also returns its real path.
 fn walk(root: BorrowedFd<'_>, path: &Path, flags: OFlag) -> nix::Result<(OwnedFd, PathBuf)> {
-    let always = OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
-    let mut waiting: Vec<OsString> = path.iter().rev().map(OsString::from).collect();
+    let no_follow = OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+    let mut remaining: Vec<OsString> = path.iter().rev().map(OsString::from).collect();
     let mut entered: Vec<OwnedFd> = Vec::new();
     let mut real = PathBuf::from("/");
     let mut links = 0;
+
     loop {
         let directory = entered.last().map_or(root, AsFd::as_fd);
-        let Some(name) = waiting.pop() else {
-            return Ok((openat(directory, ".", flags | always, Mode::empty())?, real));
+        let Some(name) = remaining.pop() else {
+            return Ok((
+                openat(directory, ".", flags | no_follow, Mode::empty())?,
+                real,
+            ));
         };
+
         match name.as_encoded_bytes() {
             b"." => {}
-            b"/" => (entered, real) = (Vec::new(), "/".into()),
+            b"/" => {
+                entered.clear();
+                real = "/".into();
+            }
             b".." => {
                 entered.pop();
                 real.pop();
@@ -46,21 +55,28 @@ fn walk(root: BorrowedFd<'_>, path: &Path, flags: OFlag) -> nix::Result<(OwnedFd
                 Ok(_) if links == MAX_LINKS => return Err(Errno::ELOOP),
                 Ok(target) => {
                     links += 1;
-                    waiting.extend(Path::new(&target).iter().rev().map(OsString::from));
+                    remaining.extend(Path::new(&target).iter().rev().map(OsString::from));
                 }
-                // EINVAL says that the name exists and is no link.
-                Err(errno) if errno != Errno::EINVAL => return Err(errno),
-                Err(_) if waiting.is_empty() => {
-                    let file = openat(directory, name.as_os_str(), flags | always, Mode::empty())?;
+                // EINVAL means that the name exists and is not a link.
+                Err(Errno::EINVAL) if remaining.is_empty() => {
+                    let file = openat(
+                        directory,
+                        name.as_os_str(),
+                        flags | no_follow,
+                        Mode::empty(),
+                    )?;
                     return Ok((file, real.join(name)));
                 }
-                Err(_) if entered.len() == MAX_DEPTH => return Err(Errno::ENAMETOOLONG),
-                Err(_) => {
-                    let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | always;
+                Err(Errno::EINVAL) if entered.len() == MAX_DEPTH => {
+                    return Err(Errno::ENAMETOOLONG);
+                }
+                Err(Errno::EINVAL) => {
+                    let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | no_follow;
                     let next = openat(directory, name.as_os_str(), flags, Mode::empty())?;
                     entered.push(next);
                     real.push(name);
                 }
+                Err(errno) => return Err(errno),
             },
         }
     }

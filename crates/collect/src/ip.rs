@@ -1,33 +1,52 @@
 //! Parses packets from raw sockets and packet sockets, starting at the IP header.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
-/// The source, the destination, the protocol and the payload.
-pub(super) fn read(packet: &[u8]) -> Option<(IpAddr, IpAddr, u8, &[u8])> {
-    match packet.first()? >> 4 {
+pub(super) struct IpPacket<'a> {
+    pub(super) from: IpAddr,
+    pub(super) to: IpAddr,
+    pub(super) protocol: u8,
+    pub(super) payload: &'a [u8],
+}
+
+pub(super) fn parse(packet: &[u8]) -> Option<IpPacket<'_>> {
+    let version = packet.first()? >> 4;
+    match version {
         4 => {
-            let addr = |at: usize| <[u8; 4]>::try_from(packet.get(at..at + 4)?).ok();
-            let header = usize::from(packet.first()? & 0x0f) * 4;
-            let (from, to) = (Ipv4Addr::from(addr(12)?), Ipv4Addr::from(addr(16)?));
-            Some((
-                from.into(),
-                to.into(),
-                *packet.get(9)?,
-                packet.get(header..)?,
-            ))
+            let header_length = usize::from(packet.first()? & 0x0f) * 4;
+            Some(IpPacket {
+                from: bytes_at::<4>(packet, 12)?.into(),
+                to: bytes_at::<4>(packet, 16)?.into(),
+                protocol: *packet.get(9)?,
+                payload: packet.get(header_length..)?,
+            })
         }
-        6 => {
-            let addr = |at: usize| <[u8; 16]>::try_from(packet.get(at..at + 16)?).ok();
-            let (from, to) = (Ipv6Addr::from(addr(8)?), Ipv6Addr::from(addr(24)?));
-            Some((from.into(), to.into(), *packet.get(6)?, packet.get(40..)?))
-        }
+        6 => Some(IpPacket {
+            from: bytes_at::<16>(packet, 8)?.into(),
+            to: bytes_at::<16>(packet, 24)?.into(),
+            protocol: *packet.get(6)?,
+            payload: packet.get(40..)?,
+        }),
         _ => None,
     }
 }
 
-/// Two bytes as a number.
-pub(super) fn word(bytes: &[u8], at: usize) -> Option<u16> {
-    Some(u16::from_be_bytes(
-        <[u8; 2]>::try_from(bytes.get(at..at + 2)?).ok()?,
-    ))
+/// Reads a number in network byte order.
+pub(super) fn u16_at(bytes: &[u8], offset: usize) -> Option<u16> {
+    bytes_at(bytes, offset).map(u16::from_be_bytes)
+}
+
+fn bytes_at<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
+    bytes.get(offset..)?.first_chunk().copied()
+}
+
+/// The checksum of ICMP, for a packet with an even length.
+pub(super) fn internet_checksum(packet: &[u8]) -> u16 {
+    let words = packet
+        .chunks(2)
+        .filter_map(|pair| u16_at(pair, 0))
+        .map(u32::from);
+    let sum: u32 = words.sum();
+    let folded = (sum & 0xffff) + (sum >> 16);
+    !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or_default()
 }

@@ -37,26 +37,30 @@ const IPVS_DEST_ATTR_ADDR_FAMILY: u16 = 11;
 /// `AF_INET` as an attribute has it. The engine balances only IPv4.
 const IPV4: [u8; 2] = 2_u16.to_ne_bytes();
 
-/// The real servers of the virtual servers by firewall mark, which is how the engine balances. `None` without IPVS.
-pub(super) fn backends() -> io::Result<Option<Vec<Backend>>> {
-    read(|request| dump(NETLINK_GENERIC, request))
+/// Lists the real servers behind each firewall mark, which is how the engine selects a service. Returns `None` without IPVS.
+pub(super) fn list_backends() -> io::Result<Option<Vec<Backend>>> {
+    read_backends(|request| dump(NETLINK_GENERIC, request))
 }
 
-fn read(ask: impl Fn(Message) -> io::Result<Vec<Message>>) -> io::Result<Option<Vec<Backend>>> {
-    let Some(family) = family(IPVS_GENL_NAME, &ask)? else {
+fn read_backends(
+    ask: impl Fn(Message) -> io::Result<Vec<Message>>,
+) -> io::Result<Option<Vec<Backend>>> {
+    let Some(family) = find_family_id(IPVS_GENL_NAME, &ask)? else {
         return Ok(None);
     };
+
     let servers = ask(Message {
         family,
         command: IPVS_CMD_GET_SERVICE,
         attributes: Vec::new(),
     })?;
-    let marks: Vec<u32> = servers.iter().filter_map(mark).collect();
+    let marks: Vec<u32> = servers.iter().filter_map(decode_mark).collect();
     if marks.len() > MAX_SERVERS {
         return Err(io::Error::other(format!(
             "an IPVS table has more than {MAX_SERVERS} virtual servers"
         )));
     }
+
     let mut backends = Vec::new();
     for mark in marks {
         let server = [
@@ -73,16 +77,17 @@ fn read(ask: impl Fn(Message) -> io::Result<Vec<Message>>) -> io::Result<Option<
         backends.extend(
             real_servers
                 .iter()
-                .filter_map(|message| backend(mark, message)),
+                .filter_map(|message| decode_backend(mark, message)),
         );
     }
+
     backends.sort();
     backends.dedup();
     Ok(Some(backends))
 }
 
-/// The number of a family, from the list of all. A request by name would make the kernel load the module.
-fn family(
+/// Looks a family up in the full list, because a request by name would make the kernel load the module.
+fn find_family_id(
     name: &str,
     ask: impl Fn(Message) -> io::Result<Vec<Message>>,
 ) -> io::Result<Option<u16>> {
@@ -96,28 +101,29 @@ fn family(
         .map(|message| Attributes(&message.attributes));
     let named = families.find(|family| family.text(CTRL_ATTR_FAMILY_NAME).as_deref() == Some(name));
     Ok(named
-        .and_then(|family| leading(family, CTRL_ATTR_FAMILY_ID))
+        .and_then(|family| leading_bytes(family, CTRL_ATTR_FAMILY_ID))
         .map(u16::from_ne_bytes))
 }
 
-/// The firewall mark of a virtual server for IPv4. One with an address and a port has none.
-fn mark(message: &Message) -> Option<u32> {
+/// Returns the firewall mark of an IPv4 virtual server. A server that is defined by address and port has none.
+fn decode_mark(message: &Message) -> Option<u32> {
     let server = Attributes(&message.attributes).nested(IPVS_CMD_ATTR_SERVICE)?;
-    if leading(server, IPVS_SVC_ATTR_AF)? != IPV4 {
+    if leading_bytes(server, IPVS_SVC_ATTR_AF)? != IPV4 {
         return None;
     }
-    leading(server, IPVS_SVC_ATTR_FWMARK).map(u32::from_ne_bytes)
+    leading_bytes(server, IPVS_SVC_ATTR_FWMARK).map(u32::from_ne_bytes)
 }
 
-fn backend(mark: u32, message: &Message) -> Option<Backend> {
+fn decode_backend(mark: u32, message: &Message) -> Option<Backend> {
     let server = Attributes(&message.attributes).nested(IPVS_CMD_ATTR_DEST)?;
     // Before Linux 3.18 a real server has the family of its virtual server.
-    if leading(server, IPVS_DEST_ATTR_ADDR_FAMILY).unwrap_or(IPV4) != IPV4 {
+    if leading_bytes(server, IPVS_DEST_ATTR_ADDR_FAMILY).unwrap_or(IPV4) != IPV4 {
         return None;
     }
+
     // The attribute has room for an IPv6 address.
-    let addr = Ipv4Addr::from(leading::<4>(server, IPVS_DEST_ATTR_ADDR)?);
-    let weight = u32::from_ne_bytes(leading(server, IPVS_DEST_ATTR_WEIGHT)?);
+    let addr = Ipv4Addr::from(leading_bytes::<4>(server, IPVS_DEST_ATTR_ADDR)?);
+    let weight = u32::from_ne_bytes(leading_bytes(server, IPVS_DEST_ATTR_WEIGHT)?);
     Some(Backend {
         mark,
         addr: addr.into(),
@@ -126,7 +132,7 @@ fn backend(mark: u32, message: &Message) -> Option<Backend> {
 }
 
 /// The first bytes of an attribute. Unlike those of nftables, the numbers here are in host byte order.
-fn leading<const N: usize>(attributes: Attributes<'_>, number: u16) -> Option<[u8; N]> {
+fn leading_bytes<const N: usize>(attributes: Attributes<'_>, number: u16) -> Option<[u8; N]> {
     attributes.get(number)?.first_chunk().copied()
 }
 
@@ -243,7 +249,7 @@ mod tests {
             addr: addr.parse().unwrap(),
             weight,
         };
-        let backends = read(|request| Ok(kernel(&request))).unwrap();
+        let backends = read_backends(|request| Ok(kernel(&request))).unwrap();
         assert_eq!(
             backends,
             Some(vec![backend("10.0.1.5", 0), backend("10.0.1.6", 1)])
@@ -259,7 +265,7 @@ mod tests {
             );
             Ok(vec![listed_family(b"nlctrl\0", 0x10)])
         };
-        assert_eq!(read(without).unwrap(), None);
+        assert_eq!(read_backends(without).unwrap(), None);
     }
 
     #[test]
@@ -269,7 +275,7 @@ mod tests {
             _ => Ok(kernel(&request)),
         };
         assert_eq!(
-            read(denied).unwrap_err().kind(),
+            read_backends(denied).unwrap_err().kind(),
             io::ErrorKind::PermissionDenied
         );
         let crowded = |request: Message| match request.command {
@@ -279,7 +285,7 @@ mod tests {
             _ => Ok(kernel(&request)),
         };
         assert!(
-            read(crowded)
+            read_backends(crowded)
                 .unwrap_err()
                 .to_string()
                 .contains("more than 4096")
@@ -289,8 +295,11 @@ mod tests {
     #[test]
     fn this_kernel_lists_its_families() {
         let ask = |request: Message| dump(NETLINK_GENERIC, request);
-        assert_eq!(family("nlctrl", ask).unwrap(), Some(GENL_ID_CTRL));
+        assert_eq!(find_family_id("nlctrl", ask).unwrap(), Some(GENL_ID_CTRL));
         let has_ipvs = std::fs::exists("/proc/net/ip_vs").unwrap();
-        assert_eq!(family(IPVS_GENL_NAME, ask).unwrap().is_some(), has_ipvs);
+        assert_eq!(
+            find_family_id(IPVS_GENL_NAME, ask).unwrap().is_some(),
+            has_ipvs
+        );
     }
 }

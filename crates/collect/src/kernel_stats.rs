@@ -5,24 +5,28 @@ use swarm_facts::artifact;
 use swarm_facts::host::{ConntrackStats, KernelStats, NeighbourTable};
 use swarm_os::proc_table;
 
-pub(super) async fn kernel_stats(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_kernel_stats(session: &Session) -> Vec<Artifact> {
     let origin = "/proc/net/stat/arp_cache, /proc/net/stat/nf_conntrack, /proc/net/netstat";
     session
-        .read_here::<artifact::KernelStats>(origin, || Ok(read()))
+        .collect_from_network::<artifact::KernelStats>(origin, || Ok(read_stats()))
         .await
 }
 
-fn read() -> KernelStats {
+fn read_stats() -> KernelStats {
     let text = |path: &str| proc_table::text(path).unwrap_or_default();
     KernelStats {
-        neighbours: neighbour_table(&text("/proc/net/stat/arp_cache")),
-        conntrack: conntrack(&text("/proc/net/stat/nf_conntrack")),
-        reverse_path_drops: counter(&text("/proc/net/netstat"), "TcpExt:", "IPReversePathFilter"),
+        neighbours: parse_neighbour_table(&text("/proc/net/stat/arp_cache")),
+        conntrack: parse_conntrack(&text("/proc/net/stat/nf_conntrack")),
+        reverse_path_drops: parse_counter(
+            &text("/proc/net/netstat"),
+            "TcpExt:",
+            "IPReversePathFilter",
+        ),
     }
 }
 
-/// The neighbour table. The file exists only in the initial network namespace; the table is one for all of them.
-fn neighbour_table(text: &str) -> Option<NeighbourTable> {
+/// The file exists only in the initial network namespace, but all namespaces share the table.
+fn parse_neighbour_table(text: &str) -> Option<NeighbourTable> {
     let rows = Rows::parse(text)?;
     Some(NeighbourTable {
         entries: rows.first("entries")?,
@@ -31,7 +35,7 @@ fn neighbour_table(text: &str) -> Option<NeighbourTable> {
 }
 
 /// Connection tracking of a network namespace.
-pub(super) fn conntrack(text: &str) -> Option<ConntrackStats> {
+pub(super) fn parse_conntrack(text: &str) -> Option<ConntrackStats> {
     let rows = Rows::parse(text)?;
     Some(ConntrackStats {
         insert_failed: rows.sum("insert_failed")?,
@@ -53,7 +57,10 @@ impl<'a> Rows<'a> {
         let lines: Vec<Vec<u64>> = lines
             .filter_map(|line| line.split_whitespace().map(number).collect())
             .collect();
-        Some(Self { header, lines }).filter(|rows| !rows.lines.is_empty())
+        if lines.is_empty() {
+            return None;
+        }
+        Some(Self { header, lines })
     }
 
     fn column(&self, name: &str) -> Option<usize> {
@@ -72,13 +79,13 @@ impl<'a> Rows<'a> {
 }
 
 /// A counter of `/proc/net/netstat`, which has a line of names and a line of numbers for each group.
-fn counter(text: &str, group: &str, name: &str) -> Option<u64> {
+fn parse_counter(text: &str, group: &str, name: &str) -> Option<u64> {
     let mut lines = text.lines().filter(|line| line.starts_with(group));
-    let at = lines
+    let position = lines
         .next()?
         .split_whitespace()
         .position(|column| column == name)?;
-    lines.next()?.split_whitespace().nth(at)?.parse().ok()
+    lines.next()?.split_whitespace().nth(position)?.parse().ok()
 }
 
 #[cfg(test)]
@@ -90,7 +97,7 @@ mod tests {
         let arp = "entries  allocs   destroys hash_grows table_fulls\n00000010 00000001 00000000 00000000 00000002\n\
                    00000010 00000001 00000000 00000000 0000000a\n";
         assert_eq!(
-            neighbour_table(arp),
+            parse_neighbour_table(arp),
             Some(NeighbourTable {
                 entries: 16,
                 table_fulls: 12
@@ -99,21 +106,24 @@ mod tests {
         let conntrack_table = "entries  clashres found insert insert_failed drop early_drop\n00000005 0 0 0 00000001 00000003 0\n\
                          00000005 0 0 0 00000001 00000000 0\n";
         assert_eq!(
-            conntrack(conntrack_table),
+            parse_conntrack(conntrack_table),
             Some(ConntrackStats {
                 insert_failed: 2,
                 drop: 3
             })
         );
-        assert_eq!(neighbour_table("entries allocs\n"), None);
-        assert_eq!(conntrack("no such columns\n1 2 3\n"), None);
+        assert_eq!(parse_neighbour_table("entries allocs\n"), None);
+        assert_eq!(parse_conntrack("no such columns\n1 2 3\n"), None);
     }
 
     #[test]
     fn a_counter_stands_below_its_name() {
         let text = "TcpExt: SyncookiesSent IPReversePathFilter TW\nTcpExt: 1 42 3\nIpExt: InNoRoutes\nIpExt: 7\n";
-        assert_eq!(counter(text, "TcpExt:", "IPReversePathFilter"), Some(42));
-        assert_eq!(counter(text, "IpExt:", "InNoRoutes"), Some(7));
-        assert_eq!(counter("", "TcpExt:", "IPReversePathFilter"), None);
+        assert_eq!(
+            parse_counter(text, "TcpExt:", "IPReversePathFilter"),
+            Some(42)
+        );
+        assert_eq!(parse_counter(text, "IpExt:", "InNoRoutes"), Some(7));
+        assert_eq!(parse_counter("", "TcpExt:", "IPReversePathFilter"), None);
     }
 }

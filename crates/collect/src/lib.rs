@@ -1,8 +1,17 @@
-//! Collecting: everything the doctor asks the world, at once, each with a deadline.
+//! Collects the facts that the checks examine, from the Docker API, the node and the network.
 //!
-//! Each kind of artifact is collected at most once a run. A collector that needs another fact awaits it through
-//! [`Session::fact`], so there is no order to keep and nothing waits for what it does not need.
-//! A failure is an artifact too: a gap with its reason.
+//! Begin with [`Session`]. It is opened with [`Options`], runs the collectors concurrently, each with a deadline, and returns
+//! their [`Artifact`]s as a bundle. A failure is an artifact too: a gap with its reason. [`Endpoint`] finds the engine as the
+//! docker CLI does, and [`Engine`] is the API client.
+//!
+//! Each artifact is collected at most once in a run. A collector that needs another fact awaits [`Session::fact`], so collectors
+//! have no fixed order. `collect` below maps each artifact to its collector. The collectors are grouped by what they read:
+//!
+//! - `engine`: dockerd's API, process, service, files and log.
+//! - `host`: the operating system, disks and installed programs.
+//! - `kernel`: interfaces, sockets, firewall rules, modules and counters.
+//! - `network`: probes and packet captures, between nodes and inside overlays.
+//! - `workloads`: containers and services, with their logs, settings and connections.
 
 mod apps;
 mod artifact;
@@ -81,84 +90,86 @@ pub use vantage::SocketOwner;
 #[doc(hidden)]
 pub use self::ArtifactLocation as Place;
 
-/// Collects one artifact, and what belongs to it. A fact without a collector does not compile.
+/// Runs the collector of an artifact, which may return related artifacts too.
 fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
     match id {
-        Id::Ping => Box::pin(engine_api::ping(session)),
-        Id::Info => Box::pin(engine_api::info(session)),
-        Id::Version => Box::pin(engine_api::version(session)),
-        Id::Swarm => Box::pin(engine_api::swarm(session)),
-        Id::Nodes => Box::pin(engine_api::nodes(session)),
-        Id::Services => Box::pin(engine_api::services(session)),
-        Id::Tasks => Box::pin(engine_api::tasks(session)),
-        Id::Events => Box::pin(engine_api::events(session)),
-        Id::Networks => Box::pin(engine_api::networks(session)),
-        Id::Containers => Box::pin(engine_api::containers(session)),
-        Id::DaemonJson => Box::pin(files::daemon_json(session)),
-        Id::EngineProcess => Box::pin(engine_process::engine_process(session)),
-        Id::Upgrades => Box::pin(upgrades::upgrades(session)),
-        Id::DockerState => Box::pin(files::docker_state(session)),
-        Id::RemoteManagers => Box::pin(files::remote_managers(session)),
-        Id::RaftLog => Box::pin(raft::log_end(session)),
-        Id::NodeCertificate => Box::pin(files::certificate::<NodeCertificate>(session)),
-        Id::RootCertificate => Box::pin(files::certificate::<RootCertificate>(session)),
-        Id::HostsFile => Box::pin(files::hosts(session)),
-        Id::ResolvConf => Box::pin(files::resolv_conf(session)),
-        Id::OsRelease => Box::pin(files::os_release(session)),
-        Id::Interfaces => Box::pin(netlink::interfaces(session)),
-        Id::Routes => Box::pin(netlink::routes(session)),
-        Id::PolicyRules => Box::pin(netlink::policy_rules(session)),
-        Id::Listeners => Box::pin(sockets::listeners(session)),
-        Id::ManagerConnections => Box::pin(manager_connections::manager_connections(session)),
-        Id::Firewall => Box::pin(firewall::firewall(session)),
-        Id::Firewalld => Box::pin(firewall::firewalld(session)),
-        Id::GossipClients => Box::pin(firewall::gossip_clients(session)),
-        Id::Sysctls => Box::pin(procfs::sysctls(session)),
-        Id::KernelStats => Box::pin(kernel_stats::kernel_stats(session)),
-        Id::Sandboxes => Box::pin(sandboxes::sandboxes(session)),
-        Id::Modules => Box::pin(modules::modules(session)),
-        Id::Clock => Box::pin(clock::clock(session)),
-        Id::Disk => Box::pin(disk::disk(session)),
-        Id::OtherDisks => Box::pin(disk::other_disks(session)),
-        Id::Memory => Box::pin(procfs::memory(session)),
-        Id::EngineLog => Box::pin(engine_log::engine_log(session)),
-        Id::Probes => Box::pin(probe::probes(session)),
-        Id::GossipReopened => Box::pin(probe::gossip_reopened(session)),
-        Id::Neighbours => Box::pin(neighbour::neighbours(session)),
-        Id::TaskNetns => Box::pin(netns::task_namespaces(session)),
-        Id::Clients => Box::pin(connections::clients(session)),
-        Id::Request => Box::pin(connections::request::request(session)),
-        Id::SiteRequests => Box::pin(connections::request::site_requests(session)),
-        Id::PortProbes => Box::pin(connections::published::port_probes(session)),
-        Id::Inventory => Box::pin(connections::inventory::inventory(session)),
-        Id::Stopped => Box::pin(connections::stopped::stopped(session)),
-        Id::NameServers => Box::pin(name_servers::name_servers(session)),
-        Id::Usage => Box::pin(usage::usage(session)),
-        // They follow from what the clients show, and come with those.
+        Id::Ping => Box::pin(engine_api::collect_ping(session)),
+        Id::Info => Box::pin(engine_api::collect_info(session)),
+        Id::Version => Box::pin(engine_api::collect_version(session)),
+        Id::Swarm => Box::pin(engine_api::collect_swarm(session)),
+        Id::Nodes => Box::pin(engine_api::collect_nodes(session)),
+        Id::Services => Box::pin(engine_api::collect_services(session)),
+        Id::Tasks => Box::pin(engine_api::collect_tasks(session)),
+        Id::Events => Box::pin(engine_api::collect_events(session)),
+        Id::Networks => Box::pin(engine_api::collect_networks(session)),
+        Id::Containers => Box::pin(engine_api::collect_containers(session)),
+        Id::DaemonJson => Box::pin(files::collect_daemon_json(session)),
+        Id::EngineProcess => Box::pin(engine_process::collect_engine_process(session)),
+        Id::Upgrades => Box::pin(upgrades::collect_upgrades(session)),
+        Id::DockerState => Box::pin(files::collect_docker_state(session)),
+        Id::RemoteManagers => Box::pin(files::collect_remote_managers(session)),
+        Id::RaftLog => Box::pin(raft::collect_log_end(session)),
+        Id::NodeCertificate => Box::pin(files::collect_certificate::<NodeCertificate>(session)),
+        Id::RootCertificate => Box::pin(files::collect_certificate::<RootCertificate>(session)),
+        Id::HostsFile => Box::pin(files::collect_hosts(session)),
+        Id::ResolvConf => Box::pin(files::collect_resolv_conf(session)),
+        Id::OsRelease => Box::pin(files::collect_os_release(session)),
+        Id::Interfaces => Box::pin(netlink::collect_interfaces(session)),
+        Id::Routes => Box::pin(netlink::collect_routes(session)),
+        Id::PolicyRules => Box::pin(netlink::collect_policy_rules(session)),
+        Id::Listeners => Box::pin(sockets::collect_listeners(session)),
+        Id::ManagerConnections => {
+            Box::pin(manager_connections::collect_manager_connections(session))
+        }
+        Id::Firewall => Box::pin(firewall::collect_firewall(session)),
+        Id::Firewalld => Box::pin(firewall::collect_firewalld(session)),
+        Id::GossipClients => Box::pin(firewall::collect_gossip_clients(session)),
+        Id::Sysctls => Box::pin(procfs::collect_sysctls(session)),
+        Id::KernelStats => Box::pin(kernel_stats::collect_kernel_stats(session)),
+        Id::Sandboxes => Box::pin(sandboxes::collect_sandboxes(session)),
+        Id::Modules => Box::pin(modules::collect_modules(session)),
+        Id::Clock => Box::pin(clock::collect_clock(session)),
+        Id::Disk => Box::pin(disk::collect_disk(session)),
+        Id::OtherDisks => Box::pin(disk::collect_other_disks(session)),
+        Id::Memory => Box::pin(procfs::collect_memory(session)),
+        Id::EngineLog => Box::pin(engine_log::collect_engine_log(session)),
+        Id::Probes => Box::pin(probe::collect_probes(session)),
+        Id::GossipReopened => Box::pin(probe::collect_gossip_reopened(session)),
+        Id::Neighbours => Box::pin(neighbour::collect_neighbours(session)),
+        Id::TaskNetns => Box::pin(netns::collect_task_namespaces(session)),
+        Id::Clients => Box::pin(connections::collect_clients(session)),
+        Id::Request => Box::pin(connections::request::collect_request(session)),
+        Id::SiteRequests => Box::pin(connections::request::collect_site_requests(session)),
+        Id::PortProbes => Box::pin(connections::published::collect_port_probes(session)),
+        Id::Inventory => Box::pin(connections::inventory::collect_inventory(session)),
+        Id::Stopped => Box::pin(connections::stopped::collect_stopped(session)),
+        Id::NameServers => Box::pin(name_servers::collect_name_servers(session)),
+        Id::Usage => Box::pin(usage::collect_usage(session)),
+        // These depend on the clients, so the collector of the clients returns them.
         Id::Losses | Id::Volumes => Box::pin(async { Vec::new() }),
-        Id::Details => Box::pin(details::details(session)),
-        Id::Join => Box::pin(join::join(session)),
-        Id::Apps => Box::pin(apps::apps(session)),
-        Id::Overlays => Box::pin(overlay::overlays(session)),
-        Id::EngineNamespaces => Box::pin(overlay::engine_namespaces(session)),
-        Id::GossipCapture => Box::pin(gossip_capture::gossip_capture(session)),
-        Id::Clocks => Box::pin(clocks::clocks(session)),
-        Id::Stack => Box::pin(stack::stack(session)),
-        // The session establishes it before anything is collected.
+        Id::Details => Box::pin(details::collect_details(session)),
+        Id::Join => Box::pin(join::collect_join(session)),
+        Id::Apps => Box::pin(apps::collect_apps(session)),
+        Id::Overlays => Box::pin(overlay::collect_overlays(session)),
+        Id::EngineNamespaces => Box::pin(overlay::collect_engine_namespaces(session)),
+        Id::GossipCapture => Box::pin(gossip_capture::collect_gossip_capture(session)),
+        Id::Clocks => Box::pin(clocks::collect_peer_clocks(session)),
+        Id::Stack => Box::pin(stack::collect_stack(session)),
+        // The session records the vantage before anything is collected.
         Id::RecordedVantage => Box::pin(async { Vec::new() }),
         // The fixer reads its own journal.
         Id::OpenReceipts => Box::pin(async { Vec::new() }),
-        Id::Programs => Box::pin(programs::programs(session)),
+        Id::Programs => Box::pin(programs::collect_programs(session)),
     }
 }
 
 /// The dockerd that runs on this machine now.
 pub fn dockerd() -> Option<swarm_facts::engine::Process> {
-    engine_process::running()
+    engine_process::running_dockerd()
 }
 
-/// A gap in words for an error of the operating system.
-fn why(error: &std::io::Error, doing: &str) -> GapReason {
+/// Turns an I/O error into a gap. `doing` names the failed action, such as "read /etc/hosts".
+fn io_gap(error: &std::io::Error, doing: &str) -> GapReason {
     match error.kind() {
         std::io::ErrorKind::PermissionDenied => GapReason::Denied {
             what: doing.to_owned(),

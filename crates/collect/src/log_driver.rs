@@ -1,4 +1,4 @@
-//! Whether the engine can read the output of a container back. Asking one that cannot would leave an error in its log.
+//! Decides whether the engine can read a container's log. A request for an unreadable log would leave an error in the engine's own.
 
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -15,22 +15,23 @@ pub(crate) struct LogConfig {
 
 impl LogConfig {
     pub(crate) fn ensure_readable(&self) -> Result<(), GapReason> {
-        ensure_copy(
+        ensure_local_copy(
             &self.r#type,
             self.config.as_ref().is_some_and(disables_log_cache),
         )
     }
 }
 
-/// A service that names no driver has that of each node, which only that node knows.
+/// A service without a log driver uses each node's default. That is unknown here, so it counts as readable.
 pub(crate) fn ensure_readable(service: &Service) -> Result<(), GapReason> {
-    service.log_driver.as_deref().map_or(Ok(()), |driver| {
-        ensure_copy(driver, service.log_cache_disabled)
-    })
+    match &service.log_driver {
+        Some(driver) => ensure_local_copy(driver, service.log_cache_disabled),
+        None => Ok(()),
+    }
 }
 
-/// For a driver that only sends, the engine keeps a copy (moby `daemon/container/container.go`, `StartLogger`).
-fn ensure_copy(driver: &str, is_cache_disabled: bool) -> Result<(), GapReason> {
+/// For a driver that sends logs elsewhere, the engine keeps a local cache (moby `daemon/container/container.go`, `StartLogger`).
+fn ensure_local_copy(driver: &str, is_cache_disabled: bool) -> Result<(), GapReason> {
     let what = match driver {
         "json-file" | "local" | "journald" => return Ok(()),
         "none" => "the log driver is none".to_owned(),

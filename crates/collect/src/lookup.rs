@@ -4,7 +4,7 @@ use crate::concurrency::spawn_detached;
 use std::net::IpAddr;
 use swarm_facts::GapReason;
 
-/// A lookup cannot be cancelled, so it gets a thread that nobody waits for at the end.
+/// A lookup cannot be cancelled, so it runs on a detached thread.
 pub(crate) async fn addresses_of(name: &str) -> Result<Vec<IpAddr>, String> {
     let name = name.to_owned();
     let lookup =

@@ -1,6 +1,6 @@
-//! Who is connected to the manager port of this machine.
+//! Finds the hosts that are connected to this node's manager port.
 
-use super::{Artifact, Session, netlink, why};
+use super::{Artifact, Session, io_gap, netlink};
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{
@@ -14,28 +14,29 @@ use swarm_facts::artifact;
 use swarm_facts::swarm::{MANAGER_PORT, SwarmState};
 
 /// The addresses that hold a connection to the manager port.
-pub(super) async fn manager_connections(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_manager_connections(session: &Session) -> Vec<Artifact> {
     let state = session.fact::<artifact::DockerState>().await;
     let state = state.get().ok().and_then(|state| state.value.as_ref());
     let port = state.map_or(MANAGER_PORT, SwarmState::manager_port);
+
     let origin = "netlink: sock_diag, connections to the manager port";
-    let read = move || connected_to(port).map_err(|error| why(&error, "list connections"));
+    let read = move || connected_to(port).map_err(|error| io_gap(&error, "list connections"));
     session
-        .read_here::<artifact::ManagerConnections>(origin, read)
+        .collect_from_network::<artifact::ManagerConnections>(origin, read)
         .await
 }
 
-/// The far ends of the connections to a port.
+/// Lists the remote addresses of the connections to a local port.
 ///
-/// For connections the kernel walks over a table of the whole machine, which takes milliseconds. A connection has the address family
-/// of its listener, and listeners are found at once: most nodes are no managers and have none.
+/// Listing connections takes milliseconds, because the kernel walks a table of the whole machine. Listing listeners is fast,
+/// and most nodes are workers without one, so only a family that has a listener is searched.
 fn connected_to(port: u16) -> io::Result<BTreeSet<IpAddr>> {
     let mut callers = BTreeSet::new();
     for family in [libc::AF_INET, libc::AF_INET6] {
-        if sockets(family, StateFlags::LISTEN, port)?.is_empty() {
+        if list_tcp_sockets(family, StateFlags::LISTEN, port)?.is_empty() {
             continue;
         }
-        let connections = sockets(family, StateFlags::ESTABLISHED, port)?;
+        let connections = list_tcp_sockets(family, StateFlags::ESTABLISHED, port)?;
         let live = connections
             .into_iter()
             .filter(|socket| !is_quiet(&socket.nlas));
@@ -46,13 +47,13 @@ fn connected_to(port: u16) -> io::Result<BTreeSet<IpAddr>> {
 }
 
 /// The TCP sockets of a family with this state and port.
-fn sockets(family: i32, states: StateFlags, port: u16) -> io::Result<Vec<InetResponse>> {
+fn list_tcp_sockets(family: i32, states: StateFlags, port: u16) -> io::Result<Vec<InetResponse>> {
     let any = if family == libc::AF_INET {
         SocketId::new_v4()
     } else {
         SocketId::new_v6()
     };
-    let question = SockDiagMessage::InetRequest(InetRequest {
+    let request = SockDiagMessage::InetRequest(InetRequest {
         family: family as u8,
         protocol: libc::IPPROTO_TCP as u8,
         extensions: ExtensionFlags::INFO,
@@ -62,24 +63,24 @@ fn sockets(family: i32, states: StateFlags, port: u16) -> io::Result<Vec<InetRes
             ..any
         },
     });
-    let of_port = |message| match message {
-        SockDiagMessage::InetResponse(socket) if socket.header.socket_id.source_port == port => {
-            Some(*socket)
+
+    let mut sockets = Vec::new();
+    for message in netlink::dump(NETLINK_SOCK_DIAG, request)? {
+        if let SockDiagMessage::InetResponse(socket) = message
+            && socket.header.socket_id.source_port == port
+        {
+            sockets.push(*socket);
         }
-        _ => None,
-    };
-    Ok(netlink::dump(NETLINK_SOCK_DIAG, question)?
-        .into_iter()
-        .filter_map(of_port)
-        .collect())
+    }
+    Ok(sockets)
 }
 
-/// Whether nothing came over a connection for so long that who had it may be gone: a node sends a sign of life every
-/// few seconds, and one that lost its power leaves its connection standing.
+/// A node that loses power leaves its connection open. A living node sends a heartbeat every few seconds, so a quiet one may be gone.
 fn is_quiet(attributes: &[Nla]) -> bool {
     const QUIET_MS: u32 = 60_000;
-    /// Where `tcpi_last_data_recv` stands in the kernel's `struct tcp_info`.
+    /// The position of `tcpi_last_data_recv` in the kernel's `struct tcp_info`.
     const LAST_DATA: std::ops::Range<usize> = 52..56;
+
     attributes.iter().any(|attribute| {
         let Nla::TcpInfo(info) = attribute else {
             return false;

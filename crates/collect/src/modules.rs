@@ -1,7 +1,7 @@
 //! The state of kernel modules, with its evidence.
 
 use super::namespaces::Scope;
-use super::{Artifact, Session, why};
+use super::{Artifact, Session, io_gap};
 use flate2::read::GzDecoder;
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +14,7 @@ use swarm_facts::host::{Module, ModuleState, Modules};
 struct Known {
     name: &'static str,
     option: &'static str,
-    sign: Option<&'static str>,
+    marker_file: Option<&'static str>,
 }
 
 const KNOWN: [Known; 16] = [
@@ -44,16 +44,24 @@ const KNOWN: [Known; 16] = [
     known("xt_ipvs", "CONFIG_NETFILTER_XT_MATCH_IPVS", None),
 ];
 
-const fn known(name: &'static str, option: &'static str, sign: Option<&'static str>) -> Known {
-    Known { name, option, sign }
+const fn known(
+    name: &'static str,
+    option: &'static str,
+    marker_file: Option<&'static str>,
+) -> Known {
+    Known {
+        name,
+        option,
+        marker_file,
+    }
 }
 
-pub(super) async fn modules(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_modules(session: &Session) -> Vec<Artifact> {
     let origin = "/proc/modules, /sys/module, /lib/modules";
     session
-        .read_in::<artifact::Modules>(Scope::Kernel, origin, || {
+        .collect_in::<artifact::Modules>(Scope::Kernel, origin, || {
             let release = fs::read_to_string("/proc/sys/kernel/osrelease")
-                .map_err(|error| why(&error, "read /proc/sys/kernel/osrelease"))?;
+                .map_err(|error| io_gap(&error, "read /proc/sys/kernel/osrelease"))?;
             Ok(Kernel::new(Path::new("/"), release.trim()).modules())
         })
         .await
@@ -89,55 +97,47 @@ impl<'a> Kernel<'a> {
     /// Cheap sources come first; files of hundreds of KiB are read only for modules that those do not decide.
     fn modules(&self) -> Modules {
         let mut modules = Modules::default();
-        let mut open: Vec<&Known> = Vec::new();
-        for known in &KNOWN {
-            match self.running(known) {
-                Some(module) => drop(modules.0.insert(known.name.into(), module)),
-                None => open.push(known),
-            }
-        }
-        let mut decide = |source: &dyn Fn(&Known) -> Option<Module>| {
-            open.retain(|known| match source(known) {
-                Some(module) => {
-                    modules.0.insert(known.name.into(), module);
-                    false
-                }
-                None => true,
-            });
-            !open.is_empty()
-        };
-        let built_in = self.directory("modules.builtin");
-        let built_in_names = names(&built_in);
-        let mut left = decide(&|known| {
-            built_in_names
-                .contains(known.name)
-                .then(|| self.module(ModuleState::BuiltIn, &built_in, known.name))
-        });
+        add_missing(&mut modules, |known| self.find_active(known));
+        self.add_listed(
+            &mut modules,
+            &self.module_path("modules.builtin"),
+            ModuleState::BuiltIn,
+        );
+
         // Without `/proc/modules` no module can be loaded, even if module files exist.
-        let dependencies = self.directory("modules.dep");
-        if left && self.loaded.is_some() {
-            let loadable = names(&dependencies);
-            left = decide(&|known| {
-                loadable
-                    .contains(known.name)
-                    .then(|| self.module(ModuleState::Loadable, &dependencies, known.name))
-            });
+        let dependencies = self.module_path("modules.dep");
+        if !is_complete(&modules) && self.loaded.is_some() {
+            self.add_listed(&mut modules, &dependencies, ModuleState::Loadable);
         }
-        if left && let Some((path, configuration)) = self.configuration() {
+
+        if !is_complete(&modules)
+            && let Some((path, configuration)) = self.read_configuration()
+        {
             let options: Vec<_> = configuration
                 .lines()
                 .filter_map(|line| line.split_once('='))
                 .collect();
-            left = decide(&|known| self.configured(known, &path, &options));
+            add_missing(&mut modules, |known| {
+                self.find_in_configuration(known, &path, &options)
+            });
         }
-        if left {
-            decide(&|_| Some(self.not_installed(&dependencies)));
-        }
+
+        add_missing(&mut modules, |_| Some(self.not_installed(&dependencies)));
         modules
     }
 
+    /// Gives `state` to the undecided modules that the file `list` names.
+    fn add_listed(&self, modules: &mut Modules, list: &Path, state: ModuleState) {
+        let listed = read_module_list(list);
+        add_missing(modules, |known| {
+            listed
+                .contains(known.name)
+                .then(|| self.module(state, list, known.name))
+        });
+    }
+
     /// A module that is active.
-    fn running(&self, known: &Known) -> Option<Module> {
+    fn find_active(&self, known: &Known) -> Option<Module> {
         let loaded = self.loaded.as_deref().unwrap_or_default();
         if let Some(line) = loaded
             .lines()
@@ -149,18 +149,24 @@ impl<'a> Kernel<'a> {
                 source,
             });
         }
+
         let directory = format!("sys/module/{}", known.name);
-        let sign = std::iter::once(directory.as_str())
-            .chain(known.sign)
-            .find(|sign| self.root.join(sign).exists())?;
+        let marker_file = std::iter::once(directory.as_str())
+            .chain(known.marker_file)
+            .find(|marker_file| self.root.join(marker_file).exists())?;
         Some(Module {
             state: ModuleState::BuiltIn,
-            source: format!("/{sign} exists, and the module is not in /proc/modules"),
+            source: format!("/{marker_file} exists, and the module is not in /proc/modules"),
         })
     }
 
     /// The state according to the kernel configuration, if that decides.
-    fn configured(&self, known: &Known, path: &Path, options: &[(&str, &str)]) -> Option<Module> {
+    fn find_in_configuration(
+        &self,
+        known: &Known,
+        path: &Path,
+        options: &[(&str, &str)],
+    ) -> Option<Module> {
         let value = options
             .iter()
             .find(|(option, _)| *option == known.option)
@@ -175,25 +181,27 @@ impl<'a> Kernel<'a> {
 
     /// A module that is not loaded, in no list, and not excluded by the configuration.
     fn not_installed(&self, dependencies: &Path) -> Module {
-        let all = self.root.join("lib/modules");
-        let others = fs::read_dir(&all).is_ok_and(|mut entries| entries.next().is_some());
+        let modules_root = self.root.join("lib/modules");
+        let has_any_kernel =
+            fs::read_dir(&modules_root).is_ok_and(|mut entries| entries.next().is_some());
         if dependencies.exists() {
             return self.module(ModuleState::Missing, dependencies, "not in the list");
         }
+
         // The file system of a container has no modules, which says nothing about the host.
-        if others && !self.directory("").exists() {
+        if has_any_kernel && !self.module_path("").exists() {
             let what = "no module directory for the running kernel; the kernel was updated and the host not rebooted";
-            return self.module(ModuleState::Missing, &self.directory(""), what);
+            return self.module(ModuleState::Missing, &self.module_path(""), what);
         }
         self.module(
             ModuleState::Unknown,
-            &self.directory(""),
+            &self.module_path(""),
             "not found, and no other source decides",
         )
     }
 
     /// The kernel configuration, with its path.
-    fn configuration(&self) -> Option<(PathBuf, String)> {
+    fn read_configuration(&self) -> Option<(PathBuf, String)> {
         let mut text = String::new();
         let packed = self.root.join("proc/config.gz");
         if let Ok(file) = fs::File::open(&packed)
@@ -201,9 +209,10 @@ impl<'a> Kernel<'a> {
         {
             return Some((packed, text));
         }
+
         let plain = [
             self.root.join(format!("boot/config-{}", self.release)),
-            self.directory("config"),
+            self.module_path("config"),
         ];
         plain
             .into_iter()
@@ -211,7 +220,7 @@ impl<'a> Kernel<'a> {
     }
 
     /// A file in the module directory of the running kernel.
-    fn directory(&self, file: &str) -> PathBuf {
+    fn module_path(&self, file: &str) -> PathBuf {
         self.root.join("lib/modules").join(self.release).join(file)
     }
 
@@ -228,20 +237,45 @@ impl<'a> Kernel<'a> {
     }
 }
 
+/// Asks `source` about each module that has no state yet.
+fn add_missing(modules: &mut Modules, source: impl Fn(&Known) -> Option<Module>) {
+    for known in &KNOWN {
+        if !modules.0.contains_key(known.name)
+            && let Some(module) = source(known)
+        {
+            modules.0.insert(known.name.into(), module);
+        }
+    }
+}
+
+fn is_complete(modules: &Modules) -> bool {
+    modules.0.len() == KNOWN.len()
+}
+
 /// The known modules in a list of files, such as `kernel/net/ip_vs.ko.xz: needed.ko`.
-fn names(list: &Path) -> BTreeSet<&'static str> {
+fn read_module_list(list: &Path) -> BTreeSet<&'static str> {
     let text = fs::read(list).unwrap_or_default();
-    let name = |line: &[u8]| -> Option<&'static str> {
-        let path = line.split(|byte| *byte == b':').next()?;
-        let file = path.rsplit(|byte| *byte == b'/').next()?;
-        let stem = file.split(|byte| *byte == b'.').next()?;
-        let same = |a: &u8, b: &u8| a == b || (*a == b'-' && *b == b'_');
-        let is = |name: &str| {
-            name.len() == stem.len() && stem.iter().zip(name.as_bytes()).all(|(a, b)| same(a, b))
-        };
-        KNOWN.iter().map(|known| known.name).find(|known| is(known))
-    };
-    text.split(|byte| *byte == b'\n').filter_map(name).collect()
+    text.split(|byte| *byte == b'\n')
+        .filter_map(known_module_in)
+        .collect()
+}
+
+fn known_module_in(line: &[u8]) -> Option<&'static str> {
+    let path = line.split(|byte| *byte == b':').next()?;
+    let file = path.rsplit(|byte| *byte == b'/').next()?;
+    let stem = file.split(|byte| *byte == b'.').next()?;
+    KNOWN
+        .iter()
+        .map(|known| known.name)
+        .find(|name| is_file_of_module(stem, name))
+}
+
+/// A file name may have dashes where the module's name has underscores.
+fn is_file_of_module(stem: &[u8], name: &str) -> bool {
+    let normalized = stem
+        .iter()
+        .map(|&byte| if byte == b'-' { b'_' } else { byte });
+    stem.len() == name.len() && normalized.eq(name.bytes())
 }
 
 #[cfg(test)]

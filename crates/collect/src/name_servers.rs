@@ -1,4 +1,4 @@
-//! What the DNS servers of a node answer, for `show NODE`.
+//! Probes the node's DNS servers, for `show NODE`.
 
 use crate::netns::probe_server;
 use crate::{Artifact, ArtifactLocation, Session, join_all, millis};
@@ -9,16 +9,17 @@ use swarm_facts::container::ServerAnswer;
 
 const MAX_SERVERS: usize = 6;
 
-pub(super) async fn name_servers(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_name_servers(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::NameServers>("a question to each DNS server");
     let Some(focus) = &session.options.focus else {
         return Vec::new();
     };
     let is_asked =
         focus.trim_start_matches("node/") == crate::files::hostname(&session.options.root);
-    if !is_asked || session.elsewhere().is_some() {
+    if !is_asked || session.off_node_gap().is_some() {
         return Vec::new();
     }
+
     let mut servers: Vec<IpAddr> = Vec::new();
     if let Some(file) = session.fact::<artifact::ResolvConf>().await.peek() {
         servers.extend(
@@ -32,16 +33,19 @@ pub(super) async fn name_servers(session: &Session) -> Vec<Artifact> {
             servers.push(server);
         }
     }
-    let ask = async |addr| {
-        let began = Instant::now();
-        let result = probe_server(addr)
-            .await
-            .map(|code| format!("{code:?}").to_ascii_uppercase());
-        ServerAnswer {
-            addr,
-            result,
-            took_ms: millis(began.elapsed()),
-        }
-    };
-    vec![place.collected_as_json(&join_all(servers.into_iter().take(MAX_SERVERS).map(ask)).await)]
+
+    let probes = servers.into_iter().take(MAX_SERVERS).map(measure_server);
+    vec![place.collected_as_json(&join_all(probes).await)]
+}
+
+async fn measure_server(addr: IpAddr) -> ServerAnswer {
+    let began = Instant::now();
+    let result = probe_server(addr)
+        .await
+        .map(|code| format!("{code:?}").to_ascii_uppercase());
+    ServerAnswer {
+        addr,
+        result,
+        took_ms: millis(began.elapsed()),
+    }
 }

@@ -5,7 +5,7 @@ use super::{Endpoint, engine_process, netlink};
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::unix::nlas::{Nla, UnixDiagName};
-use netlink_packet_sock_diag::unix::{ShowFlags, StateFlags, UnixRequest};
+use netlink_packet_sock_diag::unix::{ShowFlags, StateFlags, UnixRequest, UnixResponse};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, UnixAddr, connect, getsockopt, socket,
@@ -18,7 +18,7 @@ use std::path::Path;
 use swarm_facts::GapReason;
 use swarm_os::container;
 
-/// What a collector reads, by the namespace that it belongs to.
+/// The namespace that a collector reads from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     /// The kernel as a whole: modules, memory, the clock.
@@ -31,18 +31,18 @@ pub(super) enum Scope {
 
 /// The namespaces of the engine that this process is not in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Foreign {
+pub(super) struct ForeignNamespaces {
     network: bool,
     processes: bool,
     /// This is a container without an engine, and none answers at its socket.
     alone: bool,
 }
 
-/// How a container sees its host.
+/// The command that lets the doctor see the host from a container.
 const COMMAND: &str = "docker run --rm --privileged --pid host IMAGE run";
 
-impl Foreign {
-    /// Compares with the engine behind the endpoint. What cannot be compared counts as shared.
+impl ForeignNamespaces {
+    /// Compares this process with the engine behind the endpoint. A namespace that cannot be compared counts as shared.
     pub(super) fn new(endpoint: &Endpoint) -> Self {
         let Some(socket) = endpoint.local_socket() else {
             return Self::default();
@@ -65,25 +65,28 @@ impl Foreign {
             return Self::default();
         };
         Self {
-            network: !listens_here(path).unwrap_or(true),
+            network: matches!(listens_here(path), Ok(false)),
             processes: pid == 0,
             alone: false,
         }
     }
 
-    /// Why no engine answers that this process could examine, where it is in a container without one.
-    pub(super) fn no_engine(self) -> Option<GapReason> {
-        let what = || {
-            format!("this container cannot reach an engine; to examine its host, run: {COMMAND}")
-        };
-        self.alone.then(|| GapReason::Unreachable { what: what() })
+    /// Returns a gap if this process runs in a container that cannot reach any engine.
+    pub(super) fn no_engine_gap(self) -> Option<GapReason> {
+        if !self.alone {
+            return None;
+        }
+        let what =
+            format!("this container cannot reach an engine; to examine its host, run: {COMMAND}");
+        Some(GapReason::Unreachable { what })
     }
 
-    /// Why what is read here does not belong to the node of the engine.
-    pub(super) fn why(self, scope: Scope) -> Option<GapReason> {
+    /// Returns a gap if this process would see its own container in `scope`, and not the engine's node.
+    pub(super) fn gap_for(self, scope: Scope) -> Option<GapReason> {
         if self.alone {
-            return self.no_engine();
+            return self.no_engine_gap();
         }
+
         let namespace = match scope {
             Scope::Network if self.network => "network",
             Scope::Processes if self.processes => "pid",
@@ -96,18 +99,19 @@ impl Foreign {
         Some(GapReason::Unreachable { what })
     }
 
-    /// Whether the files of the node are not below `/` here: the engine is in another pid namespace.
-    pub(super) fn files(self) -> bool {
+    /// Whether `/` is not the node's root, which is assumed if the engine is in another pid namespace.
+    pub(super) fn hides_node_files(self) -> bool {
         self.processes
     }
 }
 
-/// The pid of the process that listens on a socket, as seen from here: 0 where it is outside this pid namespace. None where
-/// nothing answers at once, and where a connection would start the engine.
+/// Returns the pid of the process that listens on a socket, or 0 if it is outside this pid namespace. Returns `None` if nothing
+/// accepts at once, or if a connection would start the engine.
 pub(super) fn listener_pid(path: &Path) -> Option<u32> {
     if engine_process::awaits_activation(Path::new("/"), path) {
         return None;
     }
+
     let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
     let socket = socket(AddressFamily::Unix, SockType::Stream, flags, None).ok()?;
     connect(socket.as_raw_fd(), &UnixAddr::new(path).ok()?).ok()?;
@@ -118,47 +122,51 @@ pub(super) fn listener_pid(path: &Path) -> Option<u32> {
         .ok()
 }
 
-/// Whether the socket was made in this network namespace: the kernel lists the unix sockets of each namespace.
+/// Whether the socket was created in this network namespace. The kernel lists only the unix sockets of the caller's namespace.
 fn listens_here(path: &Path) -> io::Result<bool> {
     let file = path.metadata()?;
-    let device = encoded(libc::major(file.dev()), libc::minor(file.dev()));
-    let question = SockDiagMessage::UnixRequest(UnixRequest {
+    let request = SockDiagMessage::UnixRequest(UnixRequest {
         state_flags: StateFlags::LISTEN,
         inode: 0,
         show_flags: ShowFlags::NAME | ShowFlags::VFS,
         cookie: [0xff; 8],
     });
-    let listed = netlink::dump(NETLINK_SOCK_DIAG, question)?;
-    let is_it = |message: SockDiagMessage| {
-        let SockDiagMessage::UnixResponse(response) = message else {
-            return false;
-        };
-        let name = response.nlas.iter().find_map(|nla| match nla {
-            Nla::Name(UnixDiagName::Pathname(name)) => {
-                Path::new(name).file_name().map(ToOwned::to_owned)
-            }
-            _ => None,
-        });
-        response.nlas.iter().any(|nla| match nla {
-            // Some file systems report another device to stat(2) than the kernel uses.
-            nla @ Nla::Vfs(_) => {
-                let (inode, on) = numbers(nla);
-                u64::from(inode) == file.ino() & u64::from(u32::MAX)
-                    && (on == device || name.as_deref() == path.file_name())
-            }
-            _ => false,
+    let listed = netlink::dump(NETLINK_SOCK_DIAG, request)?;
+    Ok(listed.iter().any(|message| match message {
+        SockDiagMessage::UnixResponse(response) => is_bound_to(response, path, &file),
+        _ => false,
+    }))
+}
+
+fn is_bound_to(response: &UnixResponse, path: &Path, file: &std::fs::Metadata) -> bool {
+    let file_device = encode_device(libc::major(file.dev()), libc::minor(file.dev()));
+    let file_inode = file.ino() & u64::from(u32::MAX);
+    let name = response.nlas.iter().find_map(|nla| match nla {
+        Nla::Name(UnixDiagName::Pathname(name)) => {
+            Path::new(name).file_name().map(ToOwned::to_owned)
+        }
+        _ => None,
+    });
+    // Some file systems report a different device to stat(2) than the kernel uses, so the name may stand in for it.
+    let has_same_name = name.as_deref() == path.file_name();
+
+    response
+        .nlas
+        .iter()
+        .filter(|nla| matches!(nla, Nla::Vfs(_)))
+        .map(inode_and_device)
+        .any(|(inode, device)| {
+            u64::from(inode) == file_inode && (device == file_device || has_same_name)
         })
-    };
-    Ok(listed.into_iter().any(is_it))
 }
 
 /// The inode and the device of a `UNIX_DIAG_VFS` attribute.
-fn numbers(attribute: &Nla) -> (u32, u32) {
+fn inode_and_device(attribute: &Nla) -> (u32, u32) {
     let mut value = vec![0; attribute.value_len()];
     attribute.emit_value(&mut value);
-    let number = |at: usize| {
+    let number = |offset: usize| {
         let bytes = value
-            .get(at..at + 4)
+            .get(offset..offset + 4)
             .and_then(|bytes| bytes.try_into().ok());
         bytes.map(u32::from_ne_bytes).unwrap_or_default()
     };
@@ -166,7 +174,7 @@ fn numbers(attribute: &Nla) -> (u32, u32) {
 }
 
 /// A device number as `new_encode_dev` of the kernel encodes it.
-fn encoded(major: u32, minor: u32) -> u32 {
+fn encode_device(major: u32, minor: u32) -> u32 {
     (minor & 0xff) | (major << 8) | ((minor & !0xff) << 12)
 }
 
@@ -179,11 +187,17 @@ mod tests {
     fn a_socket_of_this_process_is_in_its_namespaces() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("docker.sock");
-        assert_eq!(Foreign::of_socket(&path), Foreign::default());
+        assert_eq!(
+            ForeignNamespaces::of_socket(&path),
+            ForeignNamespaces::default()
+        );
         let _listener = UnixListener::bind(&path).unwrap();
         assert_eq!(listener_pid(&path), Some(std::process::id()));
         assert!(listens_here(&path).unwrap());
-        assert_eq!(Foreign::of_socket(&path), Foreign::default());
+        assert_eq!(
+            ForeignNamespaces::of_socket(&path),
+            ForeignNamespaces::default()
+        );
     }
 
     #[test]

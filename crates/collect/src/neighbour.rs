@@ -16,12 +16,12 @@ use swarm_facts::host::{Neighbour, NeighbourState as State};
 const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);
 
 /// The other nodes and the routers in the neighbour table.
-pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
-    // The kernel resolves a neighbour when a packet is sent to it.
+pub(super) async fn collect_neighbours(session: &Session) -> Vec<Artifact> {
+    // The kernel resolves a neighbour only when a packet is sent to it, so wait for the probes.
     session.fact::<artifact::Probes>().await;
     let mut wanted = session.peer_addresses().await;
     if wanted.is_empty() {
-        // The manager of a join that failed.
+        // After a failed join there are no peers, but the log names the manager.
         let log = session.fact::<artifact::EngineLog>().await;
         let lines = log.get().into_iter().flat_map(|log| log.lines.iter().rev());
         wanted.extend(
@@ -32,41 +32,29 @@ pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
     }
     let routes = session.fact::<artifact::Routes>().await;
     wanted.extend(routes.items().iter().filter_map(|route| route.gateway));
-    let read = move || table(&wanted).map_err(|error| netlink::gap(&error));
+
+    let read = move || read_entries(&wanted).map_err(|error| netlink::to_gap(&error));
     session
-        .read_here::<artifact::Neighbours>("netlink: RTM_GETNEIGH", read)
+        .collect_from_network::<artifact::Neighbours>("netlink: RTM_GETNEIGH", read)
         .await
 }
 
-pub(crate) fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
+pub(crate) fn read_entries(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
     let names = netlink::link_names()?;
-    let named = |entry: Row| {
-        let interface = names.get(&entry.interface)?.clone();
-        let state = match entry.state {
-            NeighbourState::Permanent => State::Permanent,
-            NeighbourState::Failed | NeighbourState::Incomplete => State::Failed,
-            NeighbourState::Reachable
-                if entry
-                    .confirmed
-                    .is_some_and(|ago| ago < MAX_CONFIRMATION_AGE) =>
-            {
-                State::Reachable
-            }
-            _ => State::Stale,
-        };
-        Some(Neighbour {
-            addr: entry.addr,
-            interface,
-            mac: entry.mac,
-            state,
-        })
-    };
-    let mut found: Vec<_> = rows()?
-        .into_iter()
-        .filter(|row| wanted.contains(&row.addr))
-        .filter_map(named)
-        .collect();
-    found.sort_by(|one, other| (one.addr, &one.interface).cmp(&(other.addr, &other.interface)));
+    let mut found = Vec::new();
+    for row in read_rows()? {
+        if wanted.contains(&row.addr)
+            && let Some(interface) = names.get(&row.interface)
+        {
+            found.push(Neighbour {
+                addr: row.addr,
+                interface: interface.clone(),
+                state: row.summarize_state(),
+                mac: row.mac,
+            });
+        }
+    }
+    found.sort_by(|a, b| (a.addr, &a.interface).cmp(&(b.addr, &b.interface)));
     Ok(found)
 }
 
@@ -79,12 +67,12 @@ pub struct Sight {
     pub confirmed: Duration,
 }
 
-/// The status of this address; none if it is behind a router, or was not resolved recently.
+/// Looks an address up in the neighbour table. Returns `None` if it is behind a router, or was not resolved recently.
 ///
 /// # Errors
 /// If the kernel does not answer.
 pub fn neighbour(addr: IpAddr) -> io::Result<Option<Sight>> {
-    let row = rows()?.into_iter().find(|row| row.addr == addr);
+    let row = read_rows()?.into_iter().find(|row| row.addr == addr);
     Ok(row.and_then(|row| {
         let failed = matches!(
             row.state,
@@ -100,7 +88,7 @@ pub fn neighbour(addr: IpAddr) -> io::Result<Option<Sight>> {
 /// An entry of the table.
 struct Row {
     addr: IpAddr,
-    /// The index.
+    /// The index of the interface.
     interface: u32,
     mac: String,
     state: NeighbourState,
@@ -108,38 +96,52 @@ struct Row {
     confirmed: Option<Duration>,
 }
 
-fn rows() -> io::Result<Vec<Row>> {
+impl Row {
+    fn summarize_state(&self) -> State {
+        let is_fresh = self.confirmed.is_some_and(|age| age < MAX_CONFIRMATION_AGE);
+        match self.state {
+            NeighbourState::Permanent => State::Permanent,
+            NeighbourState::Failed | NeighbourState::Incomplete => State::Failed,
+            NeighbourState::Reachable if is_fresh => State::Reachable,
+            _ => State::Stale,
+        }
+    }
+}
+
+fn read_rows() -> io::Result<Vec<Row>> {
+    let request = RouteNetlinkMessage::GetNeighbour(NeighbourMessage::default());
+    let messages = netlink::dump(NETLINK_ROUTE, request)?;
+    Ok(messages.into_iter().filter_map(parse_row).collect())
+}
+
+fn parse_row(message: RouteNetlinkMessage) -> Option<Row> {
     /// `USER_HZ`, the unit of the kernel here.
     const TICK: Duration = Duration::from_millis(10);
-    let question = RouteNetlinkMessage::GetNeighbour(NeighbourMessage::default());
-    let row = |message| {
-        let RouteNetlinkMessage::NewNeighbour(entry) = message else {
-            return None;
-        };
-        let (mut addr, mut mac, mut confirmed) = (None, String::new(), None);
-        for attribute in &entry.attributes {
-            match attribute {
-                NeighbourAttribute::Destination(NeighbourAddress::Inet(found)) => {
-                    addr = Some((*found).into())
-                }
-                NeighbourAttribute::Destination(NeighbourAddress::Inet6(found)) => {
-                    addr = Some((*found).into())
-                }
-                NeighbourAttribute::LinkLayerAddress(bytes) => mac = netlink::spelled(bytes),
-                NeighbourAttribute::CacheInfo(times) => confirmed = Some(TICK * times.confirmed),
-                _ => {}
-            }
-        }
-        Some(Row {
-            addr: addr?,
-            interface: entry.header.ifindex,
-            mac,
-            state: entry.header.state,
-            confirmed,
-        })
+    let RouteNetlinkMessage::NewNeighbour(entry) = message else {
+        return None;
     };
-    Ok(netlink::dump(NETLINK_ROUTE, question)?
-        .into_iter()
-        .filter_map(row)
-        .collect())
+
+    let mut addr = None;
+    let mut mac = String::new();
+    let mut confirmed = None;
+    for attribute in &entry.attributes {
+        match attribute {
+            NeighbourAttribute::Destination(NeighbourAddress::Inet(found)) => {
+                addr = Some((*found).into())
+            }
+            NeighbourAttribute::Destination(NeighbourAddress::Inet6(found)) => {
+                addr = Some((*found).into())
+            }
+            NeighbourAttribute::LinkLayerAddress(bytes) => mac = netlink::format_mac(bytes),
+            NeighbourAttribute::CacheInfo(times) => confirmed = Some(TICK * times.confirmed),
+            _ => {}
+        }
+    }
+    Some(Row {
+        addr: addr?,
+        interface: entry.header.ifindex,
+        mac,
+        state: entry.header.state,
+        confirmed,
+    })
 }

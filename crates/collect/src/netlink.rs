@@ -3,7 +3,7 @@
 //! A netlink socket belongs to the network namespace of the thread that opens it, so a thread that has entered a namespace
 //! uses the same functions.
 
-use super::{Artifact, Session, why};
+use super::{Artifact, Session, io_gap};
 use netlink_packet_core::{
     DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader,
     NetlinkMessage, NetlinkPayload, NetlinkSerializable, NlasIterator,
@@ -28,51 +28,54 @@ use swarm_facts::{GapReason, artifact};
 
 /// The buffer size for one datagram of an answer. The kernel fills at most this much; it needs more
 /// only for a single link with hundreds of virtual functions.
-const DATAGRAM: usize = 1 << 15;
+const DATAGRAM_BYTES: usize = 1 << 15;
 /// The flag of an inconsistent dump.
 const INTERRUPTED: u16 = libc::NLM_F_DUMP_INTR as u16;
 /// The maximum number of attempts when a dump is inconsistent.
 const TRIES: u32 = 4;
 /// The timeout for an answer. The kernel is slow only while others hold the RTNL lock.
-const SILENCE: TimeVal = TimeVal::new(2, 0);
+const RECEIVE_TIMEOUT: TimeVal = TimeVal::new(2, 0);
 
-pub(super) async fn interfaces(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_interfaces(session: &Session) -> Vec<Artifact> {
     let read = || {
-        let mut links = managed(links().map_err(|error| gap(&error))?);
-        super::ethtool::describe(&mut links);
+        let mut links = with_network_files(list_interfaces().map_err(|error| to_gap(&error))?);
+        super::ethtool::add_drivers_and_features(&mut links);
         Ok(links)
     };
     session
-        .read_here::<artifact::Interfaces>("netlink: RTM_GETLINK, RTM_GETADDR, ethtool", read)
+        .collect_from_network::<artifact::Interfaces>(
+            "netlink: RTM_GETLINK, RTM_GETADDR, ethtool",
+            read,
+        )
         .await
 }
 
-pub(super) async fn routes(session: &Session) -> Vec<Artifact> {
-    let read = || main_table().map_err(|error| gap(&error));
+pub(super) async fn collect_routes(session: &Session) -> Vec<Artifact> {
+    let read = || list_main_routes().map_err(|error| to_gap(&error));
     session
-        .read_here::<artifact::Routes>("netlink: RTM_GETROUTE, table main", read)
+        .collect_from_network::<artifact::Routes>("netlink: RTM_GETROUTE, table main", read)
         .await
 }
 
-pub(super) async fn policy_rules(session: &Session) -> Vec<Artifact> {
-    let read = || plain_rules().map_err(|error| gap(&error));
+pub(super) async fn collect_policy_rules(session: &Session) -> Vec<Artifact> {
+    let read = || list_plain_rules().map_err(|error| to_gap(&error));
     session
-        .read_here::<artifact::PolicyRules>("netlink: RTM_GETRULE", read)
+        .collect_from_network::<artifact::PolicyRules>("netlink: RTM_GETRULE", read)
         .await
 }
 
-pub(super) fn gap(error: &io::Error) -> GapReason {
+pub(super) fn to_gap(error: &io::Error) -> GapReason {
     match error.kind() {
         io::ErrorKind::InvalidData => GapReason::Malformed {
             line: 0,
             what: error.to_string(),
         },
-        _ => why(error, "ask the kernel over netlink"),
+        _ => io_gap(error, "ask the kernel over netlink"),
     }
 }
 
 /// Formats a MAC address.
-pub(super) fn spelled(bytes: &[u8]) -> String {
+pub(super) fn format_mac(bytes: &[u8]) -> String {
     bytes
         .iter()
         .map(|byte| format!("{byte:02x}"))
@@ -81,18 +84,19 @@ pub(super) fn spelled(bytes: &[u8]) -> String {
 }
 
 /// The interfaces of the network namespace of this thread, by index.
-pub(super) fn links() -> io::Result<Vec<Interface>> {
+pub(super) fn list_interfaces() -> io::Result<Vec<Interface>> {
     let mut interfaces: BTreeMap<_, _> = link_messages()?
         .into_iter()
-        .map(|link| (link.header.index, interface(link)))
+        .map(|link| (link.header.index, parse_interface(link)))
         .collect();
+
     for message in dump(
         NETLINK_ROUTE,
         RouteNetlinkMessage::GetAddress(AddressMessage::default()),
     )? {
         if let RouteNetlinkMessage::NewAddress(message) = message
             && let Some(interface) = interfaces.get_mut(&message.header.index)
-            && let Some(addr) = own_address(&message.attributes)
+            && let Some(addr) = local_address(&message.attributes)
         {
             interface.addresses.push(Address {
                 addr,
@@ -103,26 +107,26 @@ pub(super) fn links() -> io::Result<Vec<Interface>> {
     Ok(interfaces.into_values().collect())
 }
 
-/// The names of these interfaces, by index.
+/// The names of the interfaces, by index.
 pub(super) fn link_names() -> io::Result<BTreeMap<u32, String>> {
     Ok(link_messages()?
         .into_iter()
-        .map(interface)
+        .map(parse_interface)
         .map(|link| (link.index, link.name))
         .collect())
 }
 
-/// These interfaces as the kernel lists them, with the attributes of [`Link`].
+/// The kernel's message for each interface, reduced to the attributes that [`Link`] keeps.
 pub(super) fn link_messages() -> io::Result<Vec<LinkMessage>> {
-    let mut question = LinkMessage::default();
-    question
+    let mut request = LinkMessage::default();
+    request
         .attributes
         .push(LinkAttribute::ExtMask(vec![LinkExtentMask::SkipStats]));
-    let links: Vec<Link> = dump_as(NETLINK_ROUTE, RouteNetlinkMessage::GetLink(question))?;
+    let links: Vec<Link> = dump_as(NETLINK_ROUTE, RouteNetlinkMessage::GetLink(request))?;
     Ok(links.into_iter().filter_map(|link| link.0).collect())
 }
 
-/// An interface with the attributes that facts have. The others are most of a message, and are not parsed.
+/// A link message with only the attributes that the facts need. The others make up most of a message, so they are not parsed.
 struct Link(Option<LinkMessage>);
 
 impl NetlinkDeserializable for Link {
@@ -143,6 +147,7 @@ impl NetlinkDeserializable for Link {
         ];
         /// The size of `struct ifinfomsg`.
         const FIXED: usize = 16;
+
         let (fixed, attributes) = payload.split_at(FIXED.min(payload.len()));
         let mut used = fixed.to_vec();
         for attribute in NlasIterator::new(attributes) {
@@ -153,16 +158,15 @@ impl NetlinkDeserializable for Link {
                 used.resize(used.len().next_multiple_of(4), 0);
             }
         }
-        Ok(Self(
-            match RouteNetlinkMessage::deserialize(header, &used)? {
-                RouteNetlinkMessage::NewLink(link) => Some(link),
-                _ => None,
-            },
-        ))
+
+        match RouteNetlinkMessage::deserialize(header, &used)? {
+            RouteNetlinkMessage::NewLink(link) => Ok(Self(Some(link))),
+            _ => Ok(Self(None)),
+        }
     }
 }
 
-fn interface(link: LinkMessage) -> Interface {
+fn parse_interface(link: LinkMessage) -> Interface {
     let mut interface = Interface {
         index: link.header.index,
         up: link.header.flags.contains(LinkFlags::Up),
@@ -177,7 +181,7 @@ fn interface(link: LinkMessage) -> Interface {
             LinkAttribute::Controller(index) => interface.master = Some(index),
             LinkAttribute::Link(index) => interface.peer = Some(index),
             LinkAttribute::Qdisc(name) => interface.qdisc = name,
-            LinkAttribute::Address(bytes) => interface.mac = spelled(&bytes),
+            LinkAttribute::Address(bytes) => interface.mac = format_mac(&bytes),
             LinkAttribute::LinkInfo(infos) => {
                 interface.blocked = interface.running && infos.iter().any(is_blocked_port);
                 interface.kind = infos
@@ -198,11 +202,14 @@ fn is_blocked_port(info: &LinkInfo) -> bool {
     let LinkInfo::PortData(InfoPortData::BridgePort(port)) = info else {
         return false;
     };
-    port.iter().any(|attribute| matches!(attribute, InfoBridgePort::State(state) if *state != BridgePortState::Forwarding))
+    port.iter().any(|attribute| match attribute {
+        InfoBridgePort::State(state) => *state != BridgePortState::Forwarding,
+        _ => false,
+    })
 }
 
-/// The interfaces with the file by which systemd-networkd manages each, from its run-time state.
-fn managed(mut interfaces: Vec<Interface>) -> Vec<Interface> {
+/// Adds the `.network` file of each interface that systemd-networkd manages.
+fn with_network_files(mut interfaces: Vec<Interface>) -> Vec<Interface> {
     for interface in &mut interfaces {
         let state =
             std::fs::read_to_string(format!("/run/systemd/netif/links/{}", interface.index));
@@ -216,7 +223,7 @@ fn managed(mut interfaces: Vec<Interface>) -> Vec<Interface> {
 }
 
 /// The local address. On a point-to-point link `Address` is the remote end and `Local` the local end.
-fn own_address(attributes: &[AddressAttribute]) -> Option<IpAddr> {
+fn local_address(attributes: &[AddressAttribute]) -> Option<IpAddr> {
     let local = attributes.iter().find_map(|attribute| match attribute {
         AddressAttribute::Local(addr) => Some(*addr),
         _ => None,
@@ -230,14 +237,14 @@ fn own_address(attributes: &[AddressAttribute]) -> Option<IpAddr> {
 }
 
 /// The routes of the main table in the network namespace of this thread.
-pub(super) fn main_table() -> io::Result<Vec<Route>> {
-    Ok(tables()?
+pub(super) fn list_main_routes() -> io::Result<Vec<Route>> {
+    Ok(read_route_tables()?
         .remove(&RouteHeader::RT_TABLE_MAIN.into())
         .unwrap_or_default())
 }
 
 /// The routes in the network namespace of this thread, by the number of their table.
-fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
+fn read_route_tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
     let names = link_names()?;
     let mut tables: BTreeMap<u32, Vec<Route>> = BTreeMap::new();
     for message in dump(
@@ -245,53 +252,52 @@ fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
         RouteNetlinkMessage::GetRoute(RouteMessage::default()),
     )? {
         if let RouteNetlinkMessage::NewRoute(message) = message
-            && let Some(kind) = kind(message.header.kind)
+            && let Some(kind) = route_kind(message.header.kind)
         {
-            let routes = hops(&message, &names)
+            let routes = parse_next_hops(&message, &names)
                 .into_iter()
                 .map(|hop| Route { kind, ..hop });
             tables.entry(table_of(&message)).or_default().extend(routes);
         }
     }
-    for (_, routes) in tables.iter_mut() {
-        routes.sort_by(|a: &Route, b: &Route| {
-            (a.network, a.prefix, a.gateway, &a.interface).cmp(&(
-                b.network,
-                b.prefix,
-                b.gateway,
-                &b.interface,
-            ))
-        });
+
+    for routes in tables.values_mut() {
+        routes.sort_by(|a, b| route_order(a).cmp(&route_order(b)));
     }
     Ok(tables)
 }
 
+fn route_order(route: &Route) -> impl Ord {
+    (route.network, route.prefix, route.gateway, &route.interface)
+}
+
 /// The number of the table that a route is in. Only numbers below 256 fit into the header.
 fn table_of(message: &RouteMessage) -> u32 {
-    let long = message
+    let from_attribute = message
         .attributes
         .iter()
         .find_map(|attribute| match attribute {
             RouteAttribute::Table(number) => Some(*number),
             _ => None,
         });
-    long.unwrap_or(message.header.table.into())
+    from_attribute.unwrap_or(message.header.table.into())
 }
 
-/// The policy rules that reject packets, or look up another table for them, by their addresses and ports alone, in their order.
-pub(super) fn plain_rules() -> io::Result<Vec<PolicyRule>> {
+/// Reads the policy rules that select packets only by address and port, and reject them or send them to another table.
+pub(super) fn list_plain_rules() -> io::Result<Vec<PolicyRule>> {
     let mut rules = Vec::new();
     for message in dump(
         NETLINK_ROUTE,
         RouteNetlinkMessage::GetRule(RuleMessage::default()),
     )? {
         if let RouteNetlinkMessage::NewRule(message) = message {
-            rules.extend(plain_rule(&message));
+            rules.extend(parse_plain_rule(&message));
         }
     }
-    // One list of the routes serves all rules, and most hosts have none that needs it.
+
+    // Read the routes once for all rules, and only if needed. Most hosts have no such rule.
     if rules.iter().any(|rule| rule.table.is_some()) {
-        let tables = tables()?;
+        let tables = read_route_tables()?;
         for table in rules.iter_mut().filter_map(|rule| rule.table.as_mut()) {
             table.routes = tables.get(&table.number).cloned().unwrap_or_default();
         }
@@ -300,8 +306,8 @@ pub(super) fn plain_rules() -> io::Result<Vec<PolicyRule>> {
     Ok(rules)
 }
 
-/// One with another selector, such as a firewall mark, may not apply to packets of the engine, and is none.
-fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
+/// Returns `None` for a rule with another selector, such as a firewall mark, because it may not apply to the engine's packets.
+fn parse_plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
     let RuleHeader {
         dst_len,
         src_len,
@@ -317,7 +323,8 @@ fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
         RuleAction::ToTable => RouteKind::Unicast,
         _ => return None,
     };
-    let mut looked_up = u32::from(message.header.table);
+
+    let mut table_number = u32::from(message.header.table);
     let mut rule = PolicyRule {
         priority: 0,
         kind,
@@ -330,7 +337,7 @@ fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
     for attribute in &message.attributes {
         match attribute {
             RuleAttribute::Priority(priority) => rule.priority = *priority,
-            RuleAttribute::Table(number) => looked_up = *number,
+            RuleAttribute::Table(number) => table_number = *number,
             RuleAttribute::Destination(addr) => {
                 rule.to = Some(Address {
                     addr: *addr,
@@ -359,16 +366,20 @@ fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
             _ => {}
         }
     }
+
     let is_plain = tos == 0 && !flags.contains(RuleFlags::Invert);
-    rule.table = (kind == RouteKind::Unicast).then(|| RouteTable {
-        number: looked_up,
-        routes: Vec::new(),
-    });
-    (is_plain && (rule.from.is_some() || rule.to.is_some() || rule.is_by_flow())).then_some(rule)
+    let has_selector = rule.from.is_some() || rule.to.is_some() || rule.is_by_flow();
+    if kind == RouteKind::Unicast {
+        rule.table = Some(RouteTable {
+            number: table_number,
+            routes: Vec::new(),
+        });
+    }
+    (is_plain && has_selector).then_some(rule)
 }
 
-/// The kind of a route; none for broadcast and similar routes.
-fn kind(kind: RouteType) -> Option<RouteKind> {
+/// The kind of a route; `None` for broadcast and similar routes.
+fn route_kind(kind: RouteType) -> Option<RouteKind> {
     match kind {
         RouteType::Unicast => Some(RouteKind::Unicast),
         RouteType::BlackHole => Some(RouteKind::Blackhole),
@@ -379,7 +390,7 @@ fn kind(kind: RouteType) -> Option<RouteKind> {
 }
 
 /// One route for each next hop of a message.
-fn hops(message: &RouteMessage, names: &BTreeMap<u32, String>) -> Vec<Route> {
+fn parse_next_hops(message: &RouteMessage, names: &BTreeMap<u32, String>) -> Vec<Route> {
     let network = match message.header.address_family {
         AddressFamily::Inet => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         AddressFamily::Inet6 => Ipv6Addr::UNSPECIFIED.into(),
@@ -395,38 +406,44 @@ fn hops(message: &RouteMessage, names: &BTreeMap<u32, String>) -> Vec<Route> {
         metric: None,
         kind: RouteKind::Unicast,
     };
+
     let mut paths = Vec::new();
     for attribute in &message.attributes {
         match attribute {
-            RouteAttribute::Destination(addr) => route.network = ip(addr).unwrap_or(route.network),
-            RouteAttribute::PrefSource(addr) => route.source = ip(addr),
+            RouteAttribute::Destination(addr) => {
+                route.network = to_ip_addr(addr).unwrap_or(route.network)
+            }
+            RouteAttribute::PrefSource(addr) => route.source = to_ip_addr(addr),
             RouteAttribute::Priority(metric) => route.metric = Some(*metric),
             RouteAttribute::Oif(index) => route.interface = names.get(index).cloned(),
             RouteAttribute::MultiPath(hops) => paths.clone_from(hops),
-            attribute => route.gateway = gateway(attribute).or(route.gateway),
+            attribute => route.gateway = parse_gateway(attribute).or(route.gateway),
         }
     }
+
     if paths.is_empty() {
         return vec![route];
     }
-    let hop = |path: &netlink_packet_route::route::RouteNextHop| Route {
-        gateway: path.attributes.iter().find_map(gateway),
-        interface: names.get(&path.interface_index).cloned(),
-        ..route.clone()
-    };
-    paths.iter().map(hop).collect()
+    paths
+        .iter()
+        .map(|path| Route {
+            gateway: path.attributes.iter().find_map(parse_gateway),
+            interface: names.get(&path.interface_index).cloned(),
+            ..route.clone()
+        })
+        .collect()
 }
 
-fn gateway(attribute: &RouteAttribute) -> Option<IpAddr> {
+fn parse_gateway(attribute: &RouteAttribute) -> Option<IpAddr> {
     match attribute {
-        RouteAttribute::Gateway(addr) => ip(addr),
+        RouteAttribute::Gateway(addr) => to_ip_addr(addr),
         RouteAttribute::Via(RouteVia::Inet(addr)) => Some((*addr).into()),
         RouteAttribute::Via(RouteVia::Inet6(addr)) => Some((*addr).into()),
         _ => None,
     }
 }
 
-fn ip(addr: &RouteAddress) -> Option<IpAddr> {
+fn to_ip_addr(addr: &RouteAddress) -> Option<IpAddr> {
     match addr {
         RouteAddress::Inet(addr) => Some((*addr).into()),
         RouteAddress::Inet6(addr) => Some((*addr).into()),
@@ -435,46 +452,47 @@ fn ip(addr: &RouteAddress) -> Option<IpAddr> {
 }
 
 /// All messages that the kernel returns for one request.
-pub(super) fn dump<T>(protocol: isize, question: T) -> io::Result<Vec<T>>
+pub(super) fn dump<T>(protocol: isize, request: T) -> io::Result<Vec<T>>
 where
     T: NetlinkSerializable + NetlinkDeserializable,
 {
-    dump_as(protocol, question)
+    dump_as(protocol, request)
 }
 
-/// The same, read as another type than that of the request.
+/// Like [`dump`], but parses the replies as a different type than the request.
 pub(super) fn dump_as<T: NetlinkDeserializable>(
     protocol: isize,
-    question: impl NetlinkSerializable,
+    request: impl NetlinkSerializable,
 ) -> io::Result<Vec<T>> {
-    exchange(protocol, question, NLM_F_DUMP)
+    exchange(protocol, request, NLM_F_DUMP)
 }
 
-/// The answer to a question about one route or interface.
-pub(super) fn ask(question: RouteNetlinkMessage) -> io::Result<Vec<RouteNetlinkMessage>> {
-    exchange(NETLINK_ROUTE, question, NLM_F_ACK)
+/// Asks about a single route or interface.
+pub(super) fn query(request: RouteNetlinkMessage) -> io::Result<Vec<RouteNetlinkMessage>> {
+    exchange(NETLINK_ROUTE, request, NLM_F_ACK)
 }
 
 fn exchange<T: NetlinkDeserializable>(
     protocol: isize,
-    question: impl NetlinkSerializable,
+    request: impl NetlinkSerializable,
     flags: u16,
 ) -> io::Result<Vec<T>> {
     let mut message = NetlinkMessage::new(
         NetlinkHeader::default(),
-        NetlinkPayload::InnerMessage(question),
+        NetlinkPayload::InnerMessage(request),
     );
     message.header.flags = NLM_F_REQUEST | flags;
     message.finalize();
-    let mut question = vec![0; message.buffer_len()];
-    message.serialize(&mut question);
-    let mut room = DATAGRAM;
+    let mut request = vec![0; message.buffer_len()];
+    message.serialize(&mut request);
+
+    let mut buffer_size = DATAGRAM_BYTES;
     for _ in 0..TRIES {
         let socket = Socket::new(protocol)?;
-        setsockopt(&socket, ReceiveTimeout, &SILENCE)?;
+        setsockopt(&socket, ReceiveTimeout, &RECEIVE_TIMEOUT)?;
         socket.connect(&SocketAddr::new(0, 0))?;
-        socket.send(&question, 0)?;
-        if let Some(answer) = answer(&socket, &mut room)? {
+        socket.send(&request, 0)?;
+        if let Some(answer) = receive_answer(&socket, &mut buffer_size)? {
             return Ok(answer);
         }
     }
@@ -483,35 +501,38 @@ fn exchange<T: NetlinkDeserializable>(
     )))
 }
 
-/// One complete answer; none if it is inconsistent or larger than the buffer.
-fn answer<T: NetlinkDeserializable>(
+/// Returns `None` if the request must be repeated, because the dump was inconsistent or `buffer_size` had to grow.
+fn receive_answer<T: NetlinkDeserializable>(
     socket: &Socket,
-    room: &mut usize,
+    buffer_size: &mut usize,
 ) -> io::Result<Option<Vec<T>>> {
     let malformed = |what: String| io::Error::new(io::ErrorKind::InvalidData, what);
     let mut answer = Vec::new();
-    let mut whole = true;
-    let mut datagram = Vec::with_capacity(*room);
+    let mut is_consistent = true;
+    let mut datagram = Vec::with_capacity(*buffer_size);
     loop {
         datagram.clear();
         let size = socket.recv(&mut datagram, libc::MSG_TRUNC)?;
         if size > datagram.len() {
-            *room = size.next_power_of_two();
+            *buffer_size = size.next_power_of_two();
             return Ok(None);
         }
+
         let mut rest = datagram.as_slice();
         while !rest.is_empty() {
             let message = NetlinkMessage::<T>::deserialize(rest)
                 .map_err(|error| malformed(error.to_string()))?;
-            whole &= message.header.flags & INTERRUPTED == 0;
+            if message.header.flags & INTERRUPTED != 0 {
+                is_consistent = false;
+            }
             match message.payload {
                 NetlinkPayload::InnerMessage(inner) => answer.push(inner),
-                NetlinkPayload::Done(_) => return Ok(whole.then_some(answer)),
+                NetlinkPayload::Done(_) => return Ok(is_consistent.then_some(answer)),
                 NetlinkPayload::Error(acknowledged) if acknowledged.code.is_none() => {
                     return Ok(Some(answer));
                 }
                 NetlinkPayload::Error(error) => return Err(error.to_io()),
-                NetlinkPayload::Overrun(_) => whole = false,
+                NetlinkPayload::Overrun(_) => is_consistent = false,
                 _ => {}
             }
             let length = (message.header.length as usize).next_multiple_of(4);
@@ -526,7 +547,7 @@ mod tests {
 
     #[test]
     fn the_loopback_interface_holds_its_address() {
-        let links = links().unwrap();
+        let links = list_interfaces().unwrap();
         let lo = links.iter().find(|link| link.name == "lo").unwrap();
         assert_eq!(
             (lo.index, lo.up, lo.kind.as_str(), lo.mac.as_str()),
@@ -549,14 +570,14 @@ mod tests {
             AddressAttribute::Address(peer),
             AddressAttribute::Local(this),
         ];
-        assert_eq!(own_address(&both), Some(this));
-        assert_eq!(own_address(&both[..1]), Some(peer));
+        assert_eq!(local_address(&both), Some(this));
+        assert_eq!(local_address(&both[..1]), Some(peer));
     }
 
     #[test]
     fn an_error_of_the_kernel_is_an_error() {
-        let question = RouteNetlinkMessage::GetNeighbourTable(Default::default());
-        assert!(dump(NETLINK_ROUTE, question).is_ok());
+        let request = RouteNetlinkMessage::GetNeighbourTable(Default::default());
+        assert!(dump(NETLINK_ROUTE, request).is_ok());
         let no_such_protocol = dump(31, RouteNetlinkMessage::GetLink(LinkMessage::default()));
         assert!(no_such_protocol.is_err());
     }

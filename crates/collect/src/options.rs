@@ -1,4 +1,4 @@
-//! What a run is asked to collect.
+//! The options of a collection run.
 
 use crate::{Endpoint, Program, StackFile, Target};
 use std::net::IpAddr;
@@ -10,9 +10,9 @@ use swarm_facts::connection::request::Url;
 /// What to collect, and from where.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Where the engine is spoken to.
+    /// The Docker API endpoint.
     pub endpoint: Endpoint,
-    /// The engine was named by an option. The default engine is the one of this host.
+    /// Whether an option chose the engine. By default it is this host's engine.
     pub engine_named: bool,
     /// Ask the engine's API, and read nothing of this host.
     pub api_only: bool,
@@ -46,7 +46,7 @@ pub struct Options {
     pub sites: bool,
     /// A node that serves the port of `request`, for a worker that knows of none.
     pub request_at: Option<IpAddr>,
-    /// Further URLs whose secret parts are taken out of what programs write.
+    /// Further URLs whose secret parts are masked in logs.
     pub masked_urls: Vec<Url>,
     /// Contact only published ports, the swarm, and the hosts in the settings of a service.
     pub swarm_only: bool,
@@ -54,9 +54,9 @@ pub struct Options {
     pub focus: Option<String>,
     /// The stack to deploy, for `preflight --stack`.
     pub stack: Option<StackFile>,
-    /// The programs that are checks.
+    /// The external programs that the user has installed as checks.
     pub programs: Vec<Program>,
-    /// The kinds to collect, with those they depend on; all others become a gap with the reason "not asked".
+    /// The fact groups to collect, along with those they depend on. All others become a gap with the reason "not asked".
     pub needs: Vec<FactGroup>,
 }
 

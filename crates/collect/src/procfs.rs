@@ -1,7 +1,7 @@
 //! Kernel settings and memory, from `/proc`.
 
 use super::namespaces::Scope;
-use super::{Artifact, Session, why};
+use super::{Artifact, Session, io_gap};
 use std::fs;
 use std::io::ErrorKind;
 use swarm_facts::host::{Memory, Sysctls};
@@ -35,52 +35,53 @@ const SYSCTLS: [&str; 24] = [
     "vm.max_map_count",
 ];
 
-pub(super) async fn sysctls(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_sysctls(session: &Session) -> Vec<Artifact> {
     session
-        .read_here::<artifact::Sysctls>("/proc/sys", settings)
+        .collect_from_network::<artifact::Sysctls>("/proc/sys", read_sysctls)
         .await
 }
 
-/// The forwarding, reverse path and ARP settings of each interface, except veth interfaces. A name with a dot has no unambiguous
-/// sysctl name.
-fn interface_settings() -> impl Iterator<Item = (String, String)> {
-    let devices = fs::read_dir("/proc/sys/net/ipv4/conf")
-        .into_iter()
-        .flatten()
-        .flatten();
-    let settings = devices.filter_map(move |device| {
-        let name = device.file_name().into_string().ok()?;
-        let named = !name.starts_with("veth") && !name.contains('.');
-        let settings = ["forwarding", "rp_filter", "arp_ignore"]
-            .into_iter()
-            .filter_map(|setting| {
-                let value = fs::read_to_string(device.path().join(setting)).ok()?;
-                Some((
+fn add_interface_settings(sysctls: &mut Sysctls) {
+    let Ok(devices) = fs::read_dir("/proc/sys/net/ipv4/conf") else {
+        return;
+    };
+    for device in devices.flatten() {
+        let Ok(name) = device.file_name().into_string() else {
+            continue;
+        };
+        // veth interfaces are left out, and a dot in the name would make the sysctl's key ambiguous.
+        if name.starts_with("veth") || name.contains('.') {
+            continue;
+        }
+
+        for setting in ["forwarding", "rp_filter", "arp_ignore"] {
+            if let Ok(value) = fs::read_to_string(device.path().join(setting)) {
+                sysctls.0.insert(
                     format!("net.ipv4.conf.{name}.{setting}"),
                     value.trim_end().to_owned(),
-                ))
-            });
-        named.then(|| settings.collect::<Vec<_>>())
-    });
-    settings.flatten()
+                );
+            }
+        }
+    }
 }
 
 /// The settings that exist; a setting of a missing kernel module has no file.
-fn settings() -> Result<Sysctls, GapReason> {
+fn read_sysctls() -> Result<Sysctls, GapReason> {
     let mut sysctls = Sysctls::default();
     for key in SYSCTLS {
         let path = format!("/proc/sys/{}", key.replace('.', "/"));
         match fs::read_to_string(&path) {
-            Ok(value) => drop(
+            Ok(value) => {
                 sysctls
                     .0
-                    .insert(key.to_owned(), value.trim_end().to_owned()),
-            ),
+                    .insert(key.to_owned(), value.trim_end().to_owned());
+            }
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(why(&error, &format!("read {path}"))),
+            Err(error) => return Err(io_gap(&error, &format!("read {path}"))),
         }
     }
-    sysctls.0.extend(interface_settings());
+    add_interface_settings(&mut sysctls);
+
     if sysctls.0.is_empty() {
         return Err(GapReason::Unreachable {
             what: "/proc/sys is empty".into(),
@@ -89,35 +90,36 @@ fn settings() -> Result<Sysctls, GapReason> {
     Ok(sysctls)
 }
 
-pub(super) async fn memory(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_memory(session: &Session) -> Vec<Artifact> {
     session
-        .read_in::<artifact::Memory>(Scope::Kernel, "/proc/meminfo", || {
+        .collect_in::<artifact::Memory>(Scope::Kernel, "/proc/meminfo", || {
             let text = fs::read_to_string("/proc/meminfo")
-                .map_err(|error| why(&error, "read /proc/meminfo"))?;
-            meminfo(&text)
+                .map_err(|error| io_gap(&error, "read /proc/meminfo"))?;
+            parse_meminfo(&text)
         })
         .await
 }
 
-fn meminfo(text: &str) -> Result<Memory, GapReason> {
-    let bytes = |key: &str| -> Result<u64, GapReason> {
-        let number = text.lines().find_map(|line| {
-            line.strip_prefix(key)?
-                .strip_prefix(':')?
-                .strip_suffix(" kB")
-        });
-        let kilobytes: Option<u64> = number.and_then(|number| number.trim().parse().ok());
-        kilobytes
-            .map(|number| number * 1024)
-            .ok_or_else(|| GapReason::Malformed {
-                line: 0,
-                what: format!("no {key}"),
-            })
-    };
+fn parse_meminfo(text: &str) -> Result<Memory, GapReason> {
     Ok(Memory {
-        total_bytes: bytes("MemTotal")?,
-        available_bytes: bytes("MemAvailable")?,
+        total_bytes: parse_bytes(text, "MemTotal")?,
+        available_bytes: parse_bytes(text, "MemAvailable")?,
     })
+}
+
+fn parse_bytes(text: &str, key: &str) -> Result<u64, GapReason> {
+    let number = text.lines().find_map(|line| {
+        line.strip_prefix(key)?
+            .strip_prefix(':')?
+            .strip_suffix(" kB")
+    });
+    let kilobytes: Option<u64> = number.and_then(|number| number.trim().parse().ok());
+    kilobytes
+        .map(|number| number * 1024)
+        .ok_or_else(|| GapReason::Malformed {
+            line: 0,
+            what: format!("no {key}"),
+        })
 }
 
 #[cfg(test)]
@@ -126,7 +128,7 @@ mod tests {
 
     #[test]
     fn settings_are_as_the_kernel_has_them() {
-        let sysctls = settings().unwrap();
+        let sysctls = read_sysctls().unwrap();
         let forward = fs::read_to_string("/proc/sys/net/ipv4/ip_forward").unwrap();
         assert_eq!(sysctls.value("net.ipv4.ip_forward"), Some(forward.trim()));
         assert_eq!(
@@ -145,15 +147,15 @@ mod tests {
     fn memory_is_counted_in_bytes() {
         let text = "MemTotal:       16384 kB\nMemFree:            1 kB\nMemAvailable:    8192 kB\n";
         assert_eq!(
-            meminfo(text),
+            parse_meminfo(text),
             Ok(Memory {
                 total_bytes: 16_777_216,
                 available_bytes: 8_388_608
             })
         );
-        assert!(meminfo("MemTotal: 1 kB\n").is_err());
+        assert!(parse_meminfo("MemTotal: 1 kB\n").is_err());
         assert!(
-            meminfo(&fs::read_to_string("/proc/meminfo").unwrap())
+            parse_meminfo(&fs::read_to_string("/proc/meminfo").unwrap())
                 .unwrap()
                 .total_bytes
                 > 0

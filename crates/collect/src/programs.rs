@@ -1,8 +1,8 @@
-//! Programs that the user installed as checks: each gets the facts it reads on standard input, and its answer is a fact.
+//! Runs the programs that the user has installed as checks. Each gets its facts on standard input, and its answer becomes a fact.
 //!
 //! No shell runs them. Each has a process group of its own, an empty environment, a timeout and limited output.
 
-use super::{Artifact, ArtifactLocation, Session, millis, spawn_detached, why};
+use super::{Artifact, ArtifactLocation, Session, io_gap, millis, spawn_detached};
 use crate::join_at_most;
 use nix::unistd::Uid;
 use serde::Serialize;
@@ -21,30 +21,31 @@ use swarm_os::process_group::ProcessGroup;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
-/// The version of what a program reads.
+/// The version of the input format.
 const VERSION: u32 = 1;
-/// The only variable that a program gets besides the language.
+/// A program gets only `PATH` and `LC_ALL` in its environment.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// How many run at the same time.
 const AT_ONCE: usize = 4;
 /// The most bytes that are read of the output of one program.
 const MAX_OUTPUT: usize = 64 << 10;
-/// How long the output is read after the end of a program; what it started may hold it open.
+/// How long the output is still read after a program has exited. A child process may hold the pipe open.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How long all programs may take together.
-pub(super) fn limit(programs: &[Program]) -> Duration {
+pub(super) fn total_timeout(programs: &[Program]) -> Duration {
     programs
         .iter()
         .map(|program| program.timeout + DRAIN_TIMEOUT)
         .sum()
 }
 
-pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_programs(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Programs>("programs in the folders of checks");
-    if let Some(why) = session.other_host() {
+    if let Some(why) = session.other_host_gap() {
         return vec![place.unavailable(why)];
     }
+
     let needs: BTreeSet<FactGroup> = session
         .options
         .programs
@@ -53,25 +54,29 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
         .collect();
     let needs: Vec<FactGroup> = needs.into_iter().collect();
     let snapshot = swarm_facts::Snapshot::from_bundle(&session.partial(&needs).await);
-    let run = |program: &Program| {
-        let (program, input) = (program.clone(), input(program, &snapshot));
-        async move {
-            let end = match input {
-                Ok(input) => run(&program, input).await,
-                Err(why) => Err(why),
-            };
-            ProgramRun {
-                check: program.check,
-                end: end.unwrap_or_else(|why| ProgramEnd::Failed { why }),
-            }
-        }
-    };
-    let runs: Vec<_> = session.options.programs.iter().map(run).collect();
+
+    let runs: Vec<_> = session
+        .options
+        .programs
+        .iter()
+        .map(|program| run_check(program, build_input(program, &snapshot)))
+        .collect();
     let runs: Vec<ProgramRun> = join_at_most(AT_ONCE, runs).await;
     vec![place.collected_as_json(&runs)]
 }
 
-/// What a program reads on standard input.
+async fn run_check(program: &Program, input: Result<Vec<u8>, GapReason>) -> ProgramRun {
+    let end = match input {
+        Ok(input) => run(program, input).await,
+        Err(why) => Err(why),
+    };
+    ProgramRun {
+        check: program.check.clone(),
+        end: end.unwrap_or_else(|why| ProgramEnd::Failed { why }),
+    }
+}
+
+/// The JSON document that a program gets on standard input.
 #[derive(Serialize)]
 struct Input<'a> {
     version: u32,
@@ -82,30 +87,32 @@ struct Input<'a> {
 }
 
 /// The input of a program, or the reason why one of its facts is missing.
-fn input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, GapReason> {
+fn build_input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, GapReason> {
     let host = snapshot
         .hosts
         .first()
         .ok_or_else(|| GapReason::Undecidable {
             what: "no host was examined".into(),
         })?;
-    let mut wanted = Wanted {
+
+    let mut picker = FactPicker {
         prefix: "",
         names: &program.facts,
         found: Map::new(),
         missing: None,
     };
-    snapshot.visit(&mut wanted);
-    wanted.prefix = HOST;
-    host.visit(&mut wanted);
-    if let Some(why) = wanted.missing {
+    snapshot.visit(&mut picker);
+    picker.prefix = HOST;
+    host.visit(&mut picker);
+    if let Some(why) = picker.missing {
         return Err(why);
     }
+
     let input = Input {
         version: VERSION,
         taken: snapshot.taken,
         node: &host.name,
-        facts: wanted.found,
+        facts: picker.found,
     };
     serde_json::to_vec(&input).map_err(|error| GapReason::Malformed {
         line: 0,
@@ -114,14 +121,14 @@ fn input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, GapReason> {
 }
 
 /// Picks facts by their names.
-struct Wanted<'a> {
+struct FactPicker<'a> {
     prefix: &'static str,
     names: &'a [String],
     found: Map<String, Value>,
     missing: Option<GapReason>,
 }
 
-impl FactVisitor for Wanted<'_> {
+impl FactVisitor for FactPicker<'_> {
     fn fact<T: Serialize>(&mut self, name: &'static str, fact: &Fact<T>) {
         let name = format!("{}{name}", self.prefix);
         if !self.names.contains(&name) {
@@ -132,22 +139,25 @@ impl FactVisitor for Wanted<'_> {
                 self.found
                     .insert(name, serde_json::to_value(&seen.value).unwrap_or_default());
             }
-            Fact::Unseen(gap) => drop(self.missing.get_or_insert_with(|| gap.why.clone())),
+            Fact::Unseen(gap) => {
+                self.missing.get_or_insert_with(|| gap.why.clone());
+            }
         }
     }
 }
 
 async fn run(program: &Program, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
     let declared = program.clone();
-    let mut command = spawn_detached(move || command(&declared)).await?;
+    let mut command = spawn_detached(move || build_command(&declared)).await?;
     command
         .env_clear()
         .env("PATH", PATH)
         .env("LC_ALL", "C")
         .current_dir("/");
+
     let mut running = ProcessGroup::start(command)
-        .map_err(|error| why(&error, &format!("start {}", name(program))))?;
-    let ended = tokio::time::timeout(program.timeout, answer(&mut running, input)).await;
+        .map_err(|error| io_gap(&error, &format!("start {}", executable_name(program))))?;
+    let ended = tokio::time::timeout(program.timeout, communicate(&mut running, input)).await;
     running.kill_rest();
     ended.map_err(|_| GapReason::TimedOut {
         after_ms: millis(program.timeout),
@@ -155,18 +165,24 @@ async fn run(program: &Program, input: Vec<u8>) -> Result<ProgramEnd, GapReason>
 }
 
 /// Writes the input and reads the output until the program ends.
-async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
+async fn communicate(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
     let Some((mut stdin, stdout, stderr)) = running.pipes() else {
         return Err(GapReason::Undecidable {
             what: "the program was started without pipes".into(),
         });
     };
-    // A program may end without reading. A task of its own writes, so that neither waits for the other.
+
+    // A program need not read its input, so a separate task writes it.
     tokio::spawn(async move { stdin.write_all(&input).await });
-    let (mut output, mut errors) = (Vec::new(), Vec::new());
+    let mut output = Vec::new();
+    let mut errors = Vec::new();
     let status = {
-        let mut read =
-            pin!(async { tokio::join!(read(stdout, &mut output), read(stderr, &mut errors)) });
+        let mut read = pin!(async {
+            tokio::join!(
+                read_limited(stdout, &mut output),
+                read_limited(stderr, &mut errors)
+            )
+        });
         tokio::select! {
             status = running.wait() => {
                 let _ = tokio::time::timeout(DRAIN_TIMEOUT, &mut read).await;
@@ -175,6 +191,7 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
             _ = &mut read => None,
         }
     };
+
     if output.len() > MAX_OUTPUT {
         let what = format!(
             "it wrote more than {} KiB to standard output",
@@ -182,11 +199,12 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
         );
         return Err(GapReason::Malformed { line: 0, what });
     }
+
     let status = match status {
         Some(status) => status,
         None => running.wait().await,
     };
-    let status = status.map_err(|error| why(&error, "wait for the program"))?;
+    let status = status.map_err(|error| io_gap(&error, "wait for the program"))?;
     let Some(status) = status.code() else {
         return Err(GapReason::Undecidable {
             what: format!("the program was ended by a signal ({status})"),
@@ -201,26 +219,31 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
 }
 
 /// Reads until the end, or a little more than is accepted.
-async fn read(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
+async fn read_limited(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
     while into.len() <= MAX_OUTPUT && matches!(pipe.read_buf(into).await, Ok(1..)) {}
 }
 
 /// The command of a program, if only root and the current user can change what it runs.
-fn command(program: &Program) -> Result<Command, GapReason> {
+fn build_command(program: &Program) -> Result<Command, GapReason> {
     let file = std::path::absolute(&program.file)
-        .map_err(|error| why(&error, "find the current folder"))?;
-    let path = file.parent().unwrap_or(Path::new("/")).join(name(program));
-    let own = Uid::effective();
-    ensure_protected(&file, own)?;
-    ensure_protected(&path, own)?;
+        .map_err(|error| io_gap(&error, "find the current folder"))?;
+    let path = file
+        .parent()
+        .unwrap_or(Path::new("/"))
+        .join(executable_name(program));
+    let current_user = Uid::effective();
+    ensure_protected(&file, current_user)?;
+    ensure_protected(&path, current_user)?;
+
     #[expect(
         clippy::disallowed_methods,
         reason = "the user installed this program as a check"
     )]
     let mut command = Command::new(&path);
     command.args(program.command.iter().skip(1));
+
     let user = program.user.as_deref();
-    if own.is_root() {
+    if current_user.is_root() {
         let name = user.unwrap_or("nobody");
         let found =
             swarm_os::name_service::user_by_name(name).ok_or_else(|| GapReason::Undecidable {
@@ -235,26 +258,26 @@ fn command(program: &Program) -> Result<Command, GapReason> {
     Ok(command)
 }
 
-/// Refuses an absolute path where another user than root and this one can change a part of it, or of a path that a symbolic
-/// link in it leads to.
-fn ensure_protected(path: &Path, own: Uid) -> Result<(), GapReason> {
+/// Fails if anyone but root and the current user can change a part of this absolute path, or of the target of a link in it.
+fn ensure_protected(path: &Path, current_user: Uid) -> Result<(), GapReason> {
     const OTHERS_MAY_WRITE: u32 = 0o022;
     const STICKY: u32 = 0o1000;
     // This also refuses a loop of links.
     path.metadata()
-        .map_err(|error| why(&error, &format!("find {}", path.display())))?;
+        .map_err(|error| io_gap(&error, &format!("find {}", path.display())))?;
+
     let mut folder = PathBuf::new();
     for component in path.components() {
         let part = folder.join(component);
-        let unreadable = |error| why(&error, &format!("read {}", part.display()));
+        let unreadable = |error| io_gap(&error, &format!("read {}", part.display()));
         let metadata = part.symlink_metadata().map_err(unreadable)?;
+
         // The mode of a link means nothing, and in a folder with the sticky bit others cannot replace files.
-        let mode_counts =
-            !(metadata.is_symlink() || metadata.is_dir() && metadata.mode() & STICKY != 0);
-        let owner = metadata.uid();
-        if (mode_counts && metadata.mode() & OTHERS_MAY_WRITE != 0)
-            || (owner != 0 && owner != own.as_raw())
-        {
+        let is_sticky_folder = metadata.is_dir() && metadata.mode() & STICKY != 0;
+        let mode_counts = !metadata.is_symlink() && !is_sticky_folder;
+        let is_writable_by_others = mode_counts && metadata.mode() & OTHERS_MAY_WRITE != 0;
+        let has_other_owner = metadata.uid() != 0 && metadata.uid() != current_user.as_raw();
+        if is_writable_by_others || has_other_owner {
             let what = format!(
                 "{} can be changed by other users than root, so {} is not run; install it in /etc/swarm-doctor/checks.d",
                 part.display(),
@@ -262,15 +285,19 @@ fn ensure_protected(path: &Path, own: Uid) -> Result<(), GapReason> {
             );
             return Err(GapReason::Denied { what });
         }
+
         if metadata.is_symlink() {
-            ensure_protected(&folder.join(part.read_link().map_err(unreadable)?), own)?;
+            ensure_protected(
+                &folder.join(part.read_link().map_err(unreadable)?),
+                current_user,
+            )?;
         }
         folder = part;
     }
     Ok(())
 }
 
-fn name(program: &Program) -> &str {
+fn executable_name(program: &Program) -> &str {
     program.command.first().map_or("", String::as_str)
 }
 
@@ -316,11 +343,11 @@ mod tests {
     #[test]
     fn gets_its_input_and_its_arguments_and_no_more() {
         let (_folder, program) = written("cat; echo \" $1 ${HOME-unset} $(id -u)\"; exit 2");
-        let own = Uid::effective();
-        let user = if own.is_root() {
+        let current_user = Uid::effective();
+        let user = if current_user.is_root() {
             nix::unistd::User::from_name("nobody").unwrap().unwrap().uid
         } else {
-            own
+            current_user
         };
         assert_eq!(
             answered(&program, b"{}"),

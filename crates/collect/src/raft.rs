@@ -1,7 +1,6 @@
-//! How far the raft log of a manager goes. Terms and numbers stand there in the clear; what the entries hold is
-//! encrypted, and not read.
+//! Finds the end of a manager's raft log. Terms and indexes are stored in the clear. The entries' data is encrypted, and is not read.
 
-use super::{Artifact, ArtifactLocation, Session, files, millis, spawn_detached, why};
+use super::{Artifact, ArtifactLocation, Session, files, io_gap, millis, spawn_detached};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read as _};
 use std::path::Path;
@@ -10,23 +9,25 @@ use swarm_facts::raft_frame::{ENTRY, Frame, SNAPSHOT_MARK};
 use swarm_facts::swarm::RaftLog;
 use swarm_facts::{GapReason, artifact};
 
-/// Where the log is, below the swarm's state.
-const PLACE: &str = "raft/wal-v3-encrypted";
-/// The most that the log may take to read: what else is kept beside it does not wait.
+/// The log's folder, relative to the swarm's state.
+const WAL_FOLDER: &str = "raft/wal-v3-encrypted";
+/// A slow log must not hold up the other artifacts of its fact group.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What is read of a record: the numbers stand in front.
-const HEAD: u64 = 64;
+/// Only this much of a record is read, because the term and the index come first.
+const HEAD_BYTES: u64 = 64;
 
-/// The end of the log of the machine that is looked at.
-pub(super) async fn log_end(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_log_end(session: &Session) -> Vec<Artifact> {
     let swarm = files::data_root(session).await.join("swarm");
-    let place = ArtifactLocation::of::<artifact::RaftLog>(swarm.join(PLACE).display().to_string());
-    if let Some(why) = session.remote() {
+    let place =
+        ArtifactLocation::of::<artifact::RaftLog>(swarm.join(WAL_FOLDER).display().to_string());
+    if let Some(why) = session.api_only_gap() {
         return vec![place.unavailable(why)];
     }
-    let (path, doing) = (session.path(&swarm), format!("read {}", place.origin));
-    let read = spawn_detached(move || raft_log(&path).map_err(|error| why(&error, &doing)));
+
+    let path = session.path(&swarm);
+    let doing = format!("read {}", place.origin);
+    let read = spawn_detached(move || raft_log(&path).map_err(|error| io_gap(&error, &doing)));
     vec![match tokio::time::timeout(READ_TIMEOUT, read).await {
         Ok(Ok(Some(log))) => place.collected_as_json(&log),
         Ok(Ok(None)) => place.absent(),
@@ -37,9 +38,9 @@ pub(super) async fn log_end(session: &Session) -> Vec<Artifact> {
     }]
 }
 
-/// The end of the raft log below a swarm's state; nothing where there is none, as on a worker.
+/// Finds the end of the raft log in a swarm's state folder. Returns `None` if there is no log, as on a worker.
 pub fn raft_log(swarm: &Path) -> io::Result<Option<RaftLog>> {
-    let listed = match fs::read_dir(swarm.join(PLACE)) {
+    let listed = match fs::read_dir(swarm.join(WAL_FOLDER)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         listed => listed?,
     };
@@ -47,66 +48,76 @@ pub fn raft_log(swarm: &Path) -> io::Result<Option<RaftLog>> {
         .map(|entry| Ok(entry?.path()))
         .collect::<io::Result<Vec<_>>>()?;
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
-    // Their names count up.
+    // The file names begin with a sequence number.
     paths.sort();
-    paths.iter().try_fold(None, |end, path| {
-        end_of(BufReader::new(File::open(path)?), end)
-    })
+
+    let mut end = None;
+    for path in paths {
+        let mut file = BufReader::new(File::open(path)?);
+        while let Some(record) = read_record_head(&mut file)? {
+            end = apply_record(&record, end);
+        }
+    }
+    Ok(end)
 }
 
-/// Where the log ends after one more of its files (etcd `wal/decoder.go`). A later entry takes the place of earlier ones
-/// with its number and above.
-fn end_of(mut file: BufReader<File>, mut end: Option<RaftLog>) -> io::Result<Option<RaftLog>> {
-    loop {
-        let mut frame = Frame::UNWRITTEN;
-        match file.read_exact(&mut frame.0) {
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(end),
-            read => read?,
+/// Reads the start of the next record and skips its rest (etcd `wal/decoder.go`). Returns `None` at the end of the written data.
+fn read_record_head(file: &mut BufReader<File>) -> io::Result<Option<Vec<u8>>> {
+    let mut frame = Frame::UNWRITTEN;
+    match file.read_exact(&mut frame.0) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+        read => read?,
+    }
+    if frame == Frame::UNWRITTEN {
+        return Ok(None);
+    }
+
+    let head_length = frame.length().min(HEAD_BYTES);
+    let mut head = Vec::new();
+    file.by_ref().take(head_length).read_to_end(&mut head)?;
+    if (head.len() as u64) < head_length {
+        return Ok(None);
+    }
+
+    let rest = frame.length() + frame.padding() - head_length;
+    file.seek_relative(i64::try_from(rest).map_err(io::Error::other)?)?;
+    Ok(Some(head))
+}
+
+/// Returns the log's end after one more record. An entry replaces all earlier ones with the same or a higher index.
+fn apply_record(record: &[u8], end: Option<RaftLog>) -> Option<RaftLog> {
+    let ([_, kind, ..], data) = parse_varint_fields(record);
+    let (fields, _) = parse_varint_fields(data);
+    match (kind, fields) {
+        (ENTRY, [_, _, term, index]) => Some(RaftLog { term, index }),
+        (SNAPSHOT_MARK, [_, index, term, _]) if end.is_none_or(|end| end.index < index) => {
+            Some(RaftLog { term, index })
         }
-        if frame == Frame::UNWRITTEN {
-            return Ok(end);
-        }
-        let length = frame.length();
-        let mut head = Vec::new();
-        (&mut file).take(length.min(HEAD)).read_to_end(&mut head)?;
-        if (head.len() as u64) < length.min(HEAD) {
-            return Ok(end);
-        }
-        let rest = (length + frame.padding()).saturating_sub(head.len() as u64);
-        file.seek_relative(i64::try_from(rest).map_err(io::Error::other)?)?;
-        let ([_, kind, ..], data) = numbers(&head);
-        match (kind, numbers(data).0) {
-            (ENTRY, [_, _, term, index]) => end = Some(RaftLog { term, index }),
-            (SNAPSHOT_MARK, [_, index, term, _]) if end.is_none_or(|end| end.index < index) => {
-                end = Some(RaftLog { term, index });
-            }
-            _ => {}
-        }
+        _ => end,
     }
 }
 
-/// The first numbers of a message of protocol buffers by their fields, and what the first field holds that is none.
-fn numbers(mut bytes: &[u8]) -> ([u64; 4], &[u8]) {
+/// Parses the leading varints of a protobuf message, indexed by field number. Also returns the content of the first other field.
+fn parse_varint_fields(mut bytes: &[u8]) -> ([u64; 4], &[u8]) {
     let mut numbers = [0; 4];
-    while let Some(key) = number(&mut bytes) {
-        let Some(value) = number(&mut bytes) else {
+    while let Some(key) = read_varint(&mut bytes) {
+        let Some(value) = read_varint(&mut bytes) else {
             break;
         };
-        match (
-            key & 7,
-            usize::try_from(key >> 3)
-                .ok()
-                .and_then(|field| numbers.get_mut(field)),
-        ) {
-            (0, Some(number)) => *number = value,
-            (0, None) => {}
-            _ => return (numbers, bytes),
+        let is_varint = key & 7 == 0;
+        if !is_varint {
+            return (numbers, bytes);
+        }
+        if let Ok(field) = usize::try_from(key >> 3)
+            && let Some(slot) = numbers.get_mut(field)
+        {
+            *slot = value;
         }
     }
     (numbers, &[])
 }
 
-fn number(bytes: &mut &[u8]) -> Option<u64> {
+fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {
         let (first, rest) = bytes.split_first()?;
@@ -121,7 +132,7 @@ fn number(bytes: &mut &[u8]) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{PLACE, raft_log};
+    use super::{WAL_FOLDER, raft_log};
     use std::fs;
     use swarm_facts::swarm::RaftLog;
 
@@ -147,7 +158,7 @@ mod tests {
     fn the_last_entry_counts_and_a_snapshot_beyond_it() {
         let swarm = tempfile::tempdir().unwrap();
         assert_eq!(raft_log(swarm.path()).unwrap(), None);
-        let place = swarm.path().join(PLACE);
+        let place = swarm.path().join(WAL_FOLDER);
         fs::create_dir_all(&place).unwrap();
         let file = |name: &str, records: &[Vec<u8>]| {
             fs::write(place.join(name), [records.concat(), vec![0; 64]].concat()).unwrap();

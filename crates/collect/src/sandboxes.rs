@@ -3,7 +3,7 @@
 use super::firewall::Reader;
 use super::netns::connect_all;
 use super::{
-    Artifact, ArtifactLocation, Session, files, ipvs, kernel_stats, netlink, spawn_detached, why,
+    Artifact, ArtifactLocation, Session, files, io_gap, ipvs, kernel_stats, netlink, spawn_detached,
 };
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
@@ -24,55 +24,68 @@ const MAX_NAMESPACES: usize = 64;
 const MASK: usize = 7;
 /// The time that the engine gets to write a change to an IPVS table.
 const CATCH_UP: Duration = Duration::from_millis(600);
-/// The maximum number of connections to published ports, in all and for one port.
-const CONNECTS: (usize, usize) = (128, 8);
+/// Limits the probes of published ports.
+const MAX_CONNECTS: usize = 128;
+const MAX_CONNECTS_PER_PORT: usize = 8;
 
-pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_sandboxes(session: &Session) -> Vec<Artifact> {
     let directory = files::namespace_folder(session).await;
     let origin = format!("settings in the namespaces of {}", directory.display());
     let place = ArtifactLocation::of::<artifact::Sandboxes>(origin);
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
-    let (networks, firewall) = (networks(session).await, Reader::of(session).await);
-    let may_have_any = files::may_have_namespaces(session).await;
-    // The thread ends in the last namespace that it entered.
-    let all = spawn_detached(move || {
-        let mut sandboxes = Vec::new();
-        let names = names(&directory)?;
-        let listed = names.len();
-        for (name, path) in names {
-            if enter(&path)? {
-                sandboxes.push((read(name, firewall, &networks)?, path));
-            }
-        }
-        if may_have_any && listed > 1 && sandboxes.is_empty() {
-            let what = format!(
-                "no namespace in {} can be entered from here",
-                directory.display()
-            );
-            return Err(GapReason::Unreachable { what });
-        }
 
-        compare_again(&mut sandboxes, &networks)?;
-        Ok(sandboxes
-            .into_iter()
-            .map(|(sandbox, _)| sandbox)
-            .collect::<Vec<_>>())
-    });
-    vec![match all.await {
-        Ok(sandboxes) => place.collected_as_json(&sandboxes),
-        Err(why) => place.unavailable(why),
-    }]
+    let networks = list_networks(session).await;
+    let firewall = Reader::of(session).await;
+    let may_have_any = files::may_have_namespaces(session).await;
+    let read =
+        spawn_detached(move || read_sandboxes(&directory, firewall, &networks, may_have_any));
+    match read.await {
+        Ok(sandboxes) => vec![place.collected_as_json(&sandboxes)],
+        Err(why) => vec![place.unavailable(why)],
+    }
+}
+
+/// The calling thread stays in the last namespace that it enters.
+fn read_sandboxes(
+    directory: &Path,
+    firewall: Reader,
+    networks: &[Network],
+    may_have_any: bool,
+) -> Result<Vec<Sandbox>, GapReason> {
+    let mut sandboxes = Vec::new();
+    let names = list_balancer_namespaces(directory)?;
+    let listed = names.len();
+    for (name, path) in names {
+        if try_enter(&path)? {
+            sandboxes.push((read_sandbox(name, firewall, networks)?, path));
+        }
+    }
+
+    if may_have_any && listed > 1 && sandboxes.is_empty() {
+        let what = format!(
+            "no namespace in {} can be entered from here",
+            directory.display()
+        );
+        return Err(GapReason::Unreachable { what });
+    }
+
+    compare_again(&mut sandboxes, networks)?;
+    Ok(sandboxes
+        .into_iter()
+        .map(|(sandbox, _)| sandbox)
+        .collect::<Vec<_>>())
 }
 
 /// The namespaces of load balancers, sorted. Without the directory there are none.
-fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, GapReason> {
+fn list_balancer_namespaces(directory: &Path) -> Result<Vec<(String, PathBuf)>, GapReason> {
     let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(why(&error, &format!("read {}", directory.display()))),
+        Err(error) => return Err(io_gap(&error, &format!("read {}", directory.display()))),
     };
+
     let named = entries
         .flatten()
         .filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry.path())));
@@ -85,7 +98,7 @@ fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, GapReason> {
 }
 
 /// The networks of the engine, if it lists them in time.
-async fn networks(session: &Session) -> Vec<Network> {
+async fn list_networks(session: &Session) -> Vec<Network> {
     if !session.options.needs.contains(&FactGroup::Networks) {
         return Vec::new();
     }
@@ -100,13 +113,13 @@ async fn networks(session: &Session) -> Vec<Network> {
     }
 }
 
-/// Whether this thread is in the namespace now. It may be gone, or be only the file of one that was removed.
-fn enter(path: &Path) -> Result<bool, GapReason> {
+/// Returns `false` if the namespace is gone, or if only its file is left.
+fn try_enter(path: &Path) -> Result<bool, GapReason> {
     let namespace = match File::open(path) {
         Ok(namespace) => namespace,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
         Err(error) => {
-            return Err(why(
+            return Err(io_gap(
                 &error,
                 &format!("open the network namespace {}", path.display()),
             ));
@@ -115,7 +128,7 @@ fn enter(path: &Path) -> Result<bool, GapReason> {
     match setns(namespace, CloneFlags::CLONE_NEWNET) {
         Ok(()) => Ok(true),
         Err(nix::Error::EINVAL) => Ok(false),
-        Err(errno) => Err(why(
+        Err(errno) => Err(io_gap(
             &errno.into(),
             &format!("enter the network namespace {}", path.display()),
         )),
@@ -140,89 +153,106 @@ fn compare_again(
         thread::sleep(CATCH_UP);
     }
     for (sandbox, path) in doubtful {
-        sandbox.changing |= !enter(path)? || table()? != sandbox.backends;
+        if !try_enter(path)? || read_ipvs_table()? != sandbox.backends {
+            sandbox.changing = true;
+        }
     }
     Ok(())
 }
 
 /// The settings of the namespace that this thread is in.
-fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox, GapReason> {
+fn read_sandbox(
+    name: String,
+    firewall: Reader,
+    networks: &[Network],
+) -> Result<Sandbox, GapReason> {
     let value = |key: &str| fs::read_to_string(format!("/proc/sys/net/{key}")).ok();
     let number = |key: &str| value(key)?.trim().parse::<u64>().ok();
     let stats = proc_table::text("/proc/thread-self/net/stat/nf_conntrack").unwrap_or_default();
-    let backends = table()?;
-    let ruleset = backends
+    let backends = read_ipvs_table()?;
+    let has_backends = backends
         .as_ref()
-        .filter(|all| !all.is_empty())
-        .and_then(|_| firewall.all());
+        .is_some_and(|backends| !backends.is_empty());
+    let ruleset = if has_backends { firewall.all() } else { None };
+
     let mut sandbox = Sandbox {
         name,
         ip_forward: value("ipv4/ip_forward").map(|value| value.trim() != "0"),
         conn_reuse_mode: number("ipv4/vs/conn_reuse_mode")
             .and_then(|mode| u32::try_from(mode).ok()),
         conntrack_count: number("netfilter/nf_conntrack_count"),
-        conntrack: kernel_stats::conntrack(&stats),
-        interfaces: netlink::links().map_err(|error| netlink::gap(&error))?,
-        has_default_route: proc_table::text("/proc/thread-self/net/route")
-            .ok()
-            .map(|table| {
-                table
-                    .lines()
-                    .any(|route| route.split_whitespace().nth(MASK) == Some("00000000"))
-            }),
+        conntrack: kernel_stats::parse_conntrack(&stats),
+        interfaces: netlink::list_interfaces().map_err(|error| netlink::to_gap(&error))?,
+        has_default_route: has_default_route(),
         rules: ruleset.map(|ruleset| Rules::of(&ruleset, number("ipv4/vs/conntrack") != Some(0))),
-        // The engine adds a virtual server after its address and its rules, and removes it before them.
-        changing: table()? != backends,
+        // The engine adds a virtual server after its address and rules, and removes it before them.
+        // So if the table is unchanged, the rest belongs to it.
+        changing: read_ipvs_table()? != backends,
         backends,
         connects: Vec::new(),
     };
+
     if let Some(ingress) = networks
         .iter()
         .find(|network| network.ingress && sandbox.serves(network))
     {
-        sandbox.connects = connect_all(published(&sandbox, ingress))
-            .map_err(|error| why(&error, "probe the published ports"))?;
+        sandbox.connects = connect_all(mesh_targets(&sandbox, ingress))
+            .map_err(|error| io_gap(&error, "probe the published ports"))?;
     }
     Ok(sandbox)
 }
 
-/// Where the routing mesh delivers TCP: to the published port of a task, which a rule in the task turns into its target port.
-fn published(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
-    let is_tcp = |port| {
-        sandbox
-            .rules
-            .as_ref()
-            .is_none_or(|it| it.marked_ports.contains(&(port, Protocol::Tcp)))
-    };
-    // The records name no protocol, so they do not tell which of two services with the same number has it for TCP.
-    let is_shared = |port: &MeshPort| {
-        ingress
-            .ports
-            .iter()
-            .any(|other| other.published == port.published && other.service != port.service)
-    };
+fn has_default_route() -> Option<bool> {
+    let table = proc_table::text("/proc/thread-self/net/route").ok()?;
+    Some(
+        table
+            .lines()
+            .any(|route| route.split_whitespace().nth(MASK) == Some("00000000")),
+    )
+}
+
+/// Lists the addresses to which the routing mesh delivers TCP. It uses the published port, which a rule in the task translates.
+fn mesh_targets(sandbox: &Sandbox, ingress: &Network) -> Vec<SocketAddr> {
     let mut ports: Vec<_> = ingress
         .ports
         .iter()
-        .filter(|port| is_tcp(port.published) && !is_shared(port))
+        .filter(|port| is_tcp_port_of_service(port, sandbox, ingress))
         .collect();
     ports.dedup_by_key(|port| port.published);
-    let targets = ports.into_iter().flat_map(|port| {
+
+    let mut targets = Vec::new();
+    for port in ports {
         let tasks = ingress
             .servers
             .iter()
             .filter(|server| server.service == port.service)
             .flat_map(|server| &server.tasks);
-        tasks
-            .take(CONNECTS.1)
-            .map(|addr| SocketAddr::new(*addr, port.published))
+        for addr in tasks.take(MAX_CONNECTS_PER_PORT) {
+            targets.push(SocketAddr::new(*addr, port.published));
+        }
+    }
+    targets.truncate(MAX_CONNECTS);
+    targets
+}
+
+fn is_tcp_port_of_service(port: &MeshPort, sandbox: &Sandbox, ingress: &Network) -> bool {
+    let is_tcp = sandbox.rules.as_ref().is_none_or(|rules| {
+        rules
+            .marked_ports
+            .contains(&(port.published, Protocol::Tcp))
     });
-    targets.take(CONNECTS.0).collect()
+    // The records name no protocol, so if two services share a number, it is unknown which one has it for TCP.
+    is_tcp
+        && ingress
+            .ports
+            .iter()
+            .filter(|other| other.published == port.published)
+            .all(|other| other.service == port.service)
 }
 
 /// The IPVS table of the namespace that this thread is in; `None` without IPVS.
-fn table() -> Result<Option<Vec<Backend>>, GapReason> {
-    ipvs::backends().map_err(|error| why(&error, "read the IPVS table"))
+fn read_ipvs_table() -> Result<Option<Vec<Backend>>, GapReason> {
+    ipvs::list_backends().map_err(|error| io_gap(&error, "read the IPVS table"))
 }
 
 #[cfg(test)]
@@ -266,7 +296,7 @@ mod tests {
             ..Sandbox::default()
         };
         assert_eq!(
-            published(&sandbox, &ingress),
+            mesh_targets(&sandbox, &ingress),
             [SocketAddr::from(([10, 0, 0, 5], 53))]
         );
     }
@@ -277,21 +307,23 @@ mod tests {
         for name in ["lb_b", "lb_a", "ingress_sbox", "1-abc", "default"] {
             fs::write(directory.path().join(name), "").unwrap();
         }
-        let names: Vec<_> = names(directory.path())
+        let names: Vec<_> = list_balancer_namespaces(directory.path())
             .unwrap()
             .into_iter()
             .map(|(name, _)| name)
             .collect();
         assert_eq!(names, ["ingress_sbox", "lb_a", "lb_b"]);
         assert!(
-            super::names(&directory.path().join("none"))
+            list_balancer_namespaces(&directory.path().join("none"))
                 .unwrap()
                 .is_empty()
         );
         // A file that is no namespace is what a removed one leaves.
         let plain = directory.path().join("lb_a");
         assert_eq!(
-            std::thread::spawn(move || enter(&plain)).join().unwrap(),
+            std::thread::spawn(move || try_enter(&plain))
+                .join()
+                .unwrap(),
             Ok(false)
         );
     }

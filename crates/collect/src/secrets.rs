@@ -1,4 +1,4 @@
-//! The secret values of each service, which are taken out of what its programs write. They stay in memory.
+//! Learns the secret values of each service, and masks them in its logs. The values stay in memory.
 
 use super::netns::Process;
 use super::{Session, spawn_detached};
@@ -17,43 +17,46 @@ use swarm_facts::{ContainerId, GapReason};
 use swarm_redaction::{Secrets, redact, redact_tokens};
 
 /// The keys of names in a specification. A password that is also the name of its service has to stay readable.
-const NAMES: [&str; 6] = ["Aliases", "Hostname", "Image", "Name", "Source", "Target"];
+const NAME_KEYS: [&str; 6] = ["Aliases", "Hostname", "Image", "Name", "Source", "Target"];
 /// The most mounted files of a container that are read.
 const MAX_FILES: usize = 64;
 /// The most bytes of a mounted file that are searched for.
 const MAX_BYTES: usize = 16 << 10;
 /// The files are in memory, so only a container that hangs takes longer.
-const READ_WITHIN: Duration = Duration::from_secs(1);
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The secrets that were seen so far.
 pub(super) struct KnownSecrets {
     /// By the id of a service or of a container.
     by_owner: Mutex<BTreeMap<String, Secrets>>,
     /// Any program on the way of a request may log its URL.
-    of_urls: Secrets,
+    url_secrets: Secrets,
 }
 
 impl KnownSecrets {
     pub(super) fn new<'a>(urls: impl Iterator<Item = &'a Url>) -> Self {
-        let mut of_urls = Secrets::default();
-        urls.for_each(|url| of_urls.extend(&url.secrets()));
+        let mut url_secrets = Secrets::default();
+        for url in urls {
+            url_secrets.extend(&url.secrets());
+        }
         Self {
             by_owner: Mutex::default(),
-            of_urls,
+            url_secrets,
         }
     }
 
-    /// Learns from the list of services, before and after it was redacted.
-    pub(super) fn learn_services(&self, whole: &[u8], redacted: &[u8]) {
-        if whole == redacted {
+    /// Learns the secrets by comparing the list of services before and after redaction.
+    pub(super) fn learn_services(&self, original: &[u8], redacted: &[u8]) {
+        if original == redacted {
             return;
         }
-        let [whole, redacted] = [whole, redacted]
-            .map(|list| serde_json::from_slice::<Vec<Value>>(list).unwrap_or_default());
-        for (whole, redacted) in whole.iter().zip(&redacted) {
+
+        let original: Vec<Value> = serde_json::from_slice(original).unwrap_or_default();
+        let redacted: Vec<Value> = serde_json::from_slice(redacted).unwrap_or_default();
+        for (original, redacted) in original.iter().zip(&redacted) {
             self.learn(
-                whole["ID"].as_str().unwrap_or_default(),
-                whole,
+                original["ID"].as_str().unwrap_or_default(),
+                original,
                 redacted,
                 Secrets::default(),
             );
@@ -66,42 +69,48 @@ impl KnownSecrets {
             .by_owner()
             .get(owner)
             .map(|secrets| secrets.mask(output));
-        redact_tokens(&self.of_urls.mask(masked.as_deref().unwrap_or(output))).into_owned()
+        redact_tokens(&self.url_secrets.mask(masked.as_deref().unwrap_or(output))).into_owned()
     }
 
-    /// Takes the distinctive secrets of all services out of all messages: a server logs the password that a client sent.
+    /// Masks the distinctive secrets of every service in all messages, because a server may log the password that a client sent.
     pub(super) fn mask_all(&self, bundle: &mut Bundle) {
-        let mut all = Secrets::default();
-        self.by_owner()
-            .values()
-            .for_each(|secrets| all.extend(secrets));
-        all.forget_plain_words(|_| true);
+        let mut combined = Secrets::default();
+        for secrets in self.by_owner().values() {
+            combined.extend(secrets);
+        }
+        combined.forget_plain_words(|_| true);
+
         // The log is useless without the names of nodes and networks.
         for path in [
             artifact::Info::PATH,
             artifact::Nodes::PATH,
             artifact::Networks::PATH,
         ] {
-            all.forget_those_in(&String::from_utf8_lossy(
+            combined.forget_those_in(&String::from_utf8_lossy(
                 bundle.artifacts.get(path).map_or(&[], Vec::as_slice),
             ));
         }
-        if !all.is_empty() {
-            messages::edit_all(bundle, &|text| all.are_in(text), &|text| all.mask(text));
+
+        if !combined.is_empty() {
+            messages::edit_all(bundle, &|text| combined.are_in(text), &|text| {
+                combined.mask(text)
+            });
         }
     }
 
-    fn learn(&self, owner: &str, whole: &Value, redacted: &Value, mut secrets: Secrets) {
-        let (mut names, mut settings) = (String::new(), String::new());
-        each_string("", whole, redacted, &mut |key, whole, redacted| {
-            secrets.add_removed(whole, redacted);
-            let shown = if NAMES.contains(&key) {
+    fn learn(&self, owner: &str, original: &Value, redacted: &Value, mut secrets: Secrets) {
+        let mut names = String::new();
+        let mut settings = String::new();
+        visit_strings("", original, redacted, &mut |key, original, redacted| {
+            secrets.add_removed(original, redacted);
+            let shown = if NAME_KEYS.contains(&key) {
                 &mut names
             } else {
                 &mut settings
             };
             shown.extend([redacted, "\n"]);
         });
+
         secrets.forget_those_in(&names);
         // A simple password is often the name of the user or the host as well.
         secrets.forget_plain_words(|word| settings.contains(word));
@@ -116,31 +125,32 @@ impl KnownSecrets {
     }
 }
 
-/// Visits the strings that two documents have in the same place, with their key, except messages.
-fn each_string(
+/// Visits each string of a document together with its key and its redacted form. Status messages are skipped.
+fn visit_strings(
     key: &str,
-    whole: &Value,
+    original: &Value,
     redacted: &Value,
     visit: &mut dyn FnMut(&str, &str, &str),
 ) {
-    match (whole, redacted) {
+    match (original, redacted) {
         _ if ["State", "UpdateStatus"].contains(&key) => {}
-        (Value::String(whole), Value::String(redacted)) => visit(key, whole, redacted),
-        (Value::Array(whole), Value::Array(redacted)) => {
-            whole
-                .iter()
-                .zip(redacted)
-                .for_each(|(whole, redacted)| each_string(key, whole, redacted, visit));
+        (Value::String(original), Value::String(redacted)) => visit(key, original, redacted),
+        (Value::Array(original), Value::Array(redacted)) => {
+            for (original, redacted) in original.iter().zip(redacted) {
+                visit_strings(key, original, redacted, visit);
+            }
         }
-        (Value::Object(whole), _) => whole
-            .iter()
-            .for_each(|(key, whole)| each_string(key, whole, &redacted[key], visit)),
+        (Value::Object(original), _) => {
+            for (key, original) in original {
+                visit_strings(key, original, &redacted[key], visit);
+            }
+        }
         _ => {}
     }
 }
 
 impl Session {
-    /// A container as the engine inspects it. Its secrets are learnt, and taken out of the output of its health check.
+    /// Inspects a container, learns its secrets, and masks them in the output of its health check.
     pub(super) async fn inspect(&self, id: &str) -> Result<Vec<u8>, GapReason> {
         let mut answer = self
             .engine()
@@ -149,25 +159,18 @@ impl Session {
             .await?;
         let text = String::from_utf8_lossy(&answer);
         let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
-        let whole = parse(&text);
+        let original = parse(&text);
         let redacted = match redact(&text) {
-            Cow::Borrowed(_) => Cow::Borrowed(&whole),
+            Cow::Borrowed(_) => Cow::Borrowed(&original),
             Cow::Owned(redacted) => Cow::Owned(parse(&redacted)),
         };
-        let pid = whole["State"]["Pid"]
-            .as_u64()
-            .and_then(|pid| u32::try_from(pid).ok());
-        let mut mounted = Secrets::default();
-        if let Some(pid) = pid.filter(|pid| *pid != 0 && self.elsewhere().is_none()) {
-            let container = ContainerId::from(id);
-            let read = tokio::time::timeout(
-                READ_WITHIN,
-                spawn_detached(move || mounted_secrets(pid, &container)),
-            );
-            mounted = read.await.ok().and_then(Result::ok).unwrap_or_default();
-        }
-        self.secrets.learn(id, &whole, &redacted, mounted);
-        if !whole["State"]["Health"].is_null() {
+
+        let mounted = self
+            .read_mounted_secrets(id, &original)
+            .await
+            .unwrap_or_default();
+        self.secrets.learn(id, &original, &redacted, mounted);
+        if !original["State"]["Health"].is_null() {
             messages::edit_under(&["Output"], &mut answer, &|output| {
                 self.secrets.mask(id, output)
             });
@@ -175,7 +178,18 @@ impl Session {
         Ok(answer)
     }
 
-    /// The same, read with a type that has only the fields in use.
+    async fn read_mounted_secrets(&self, id: &str, inspected: &Value) -> Option<Secrets> {
+        let pid = u32::try_from(inspected["State"]["Pid"].as_u64()?).ok()?;
+        if pid == 0 || self.off_node_gap().is_some() {
+            return None;
+        }
+
+        let container = ContainerId::from(id);
+        let read = spawn_detached(move || mounted_secrets(pid, &container));
+        tokio::time::timeout(READ_TIMEOUT, read).await.ok()?.ok()
+    }
+
+    /// Like [`Self::inspect`], but parses the answer. `T` needs only the fields that the caller uses.
     pub(super) async fn inspect_as<T: DeserializeOwned>(&self, id: &str) -> Result<T, GapReason> {
         serde_json::from_slice(&self.inspect(id).await?).map_err(|error| GapReason::Malformed {
             line: 0,
@@ -183,14 +197,14 @@ impl Session {
         })
     }
 
-    /// The output of a task on any node without the secrets of its service; `None` where those are not known.
+    /// Masks a service's secrets in the output of one of its tasks. Returns `None` if the secrets are unknown.
     pub(super) async fn mask_output_of(&self, task: &Task, output: &str) -> Option<String> {
-        self.artifacts(artifact::Services::NEED)
-            .await
-            .first()?
+        // Collecting the services teaches the session their secrets.
+        let services = self.artifacts(artifact::Services::NEED).await.first()?;
+        services
             .content
-            .as_ref()?;
-        Some(self.secrets.mask(task.service.as_str(), output))
+            .is_some()
+            .then(|| self.secrets.mask(task.service.as_str(), output))
     }
 }
 
@@ -205,7 +219,8 @@ fn mounted_secrets(pid: u32, container: &ContainerId) -> Result<Secrets, GapReas
         content.truncate(MAX_BYTES);
         let text = String::from_utf8_lossy(&content);
         secrets.add_removed(&text, &redact(&text));
-        // In other folders a secret cannot be told from a config. One word that is no address is hardly a config.
+
+        // Outside /run/secrets, a secret looks like a config. But a single word that is not an address is unlikely to be a config.
         let is_one_word = !text
             .trim()
             .contains(|char: char| char.is_whitespace() || char == ':');

@@ -1,6 +1,6 @@
-//! One run of collecting, and what its collectors share.
+//! A collection run, and the state that its collectors share.
 
-use crate::namespaces::{Foreign, Scope};
+use crate::namespaces::{ForeignNamespaces, Scope};
 use crate::vantage::{Established, establish};
 use crate::{
     Artifact, ArtifactLocation, Options, collect, connections, engine_api, engine_log, files,
@@ -34,10 +34,10 @@ const LONGEST_CHAIN: [FactGroup; 8] = [
     FactGroup::Overlays,
 ];
 
-/// How long it is alone, so that the first answers are not read only after all other threads were started.
+/// The longest chain runs alone for this long. Otherwise its first answers would be read only after all other threads have started.
 const HEAD_START: Duration = Duration::from_millis(4);
 
-/// One run of collecting.
+/// A collection run. It collects each fact group on first use, and caches the result.
 pub struct Session {
     /// What to collect, and from where.
     pub options: Options,
@@ -46,7 +46,8 @@ pub struct Session {
     /// By how many seconds the local time of the examined machine is ahead of UTC.
     pub(crate) utc_offset_seconds: i32,
     pub(crate) began: Instant,
-    kept: Vec<OnceCell<Vec<Artifact>>>,
+    /// The artifacts of each group, in the order of [`FactGroup::ALL`].
+    collected: Vec<OnceCell<Vec<Artifact>>>,
     /// The facts that collectors have asked for, by [`Id`].
     parsed: Vec<OnceLock<Box<dyn Any + Send + Sync>>>,
     engine: OnceCell<Result<engine_api::Engine, GapReason>>,
@@ -54,7 +55,7 @@ pub struct Session {
     pub(crate) running: OnceCell<Result<Vec<u8>, GapReason>>,
     /// What the run can see of the engine's host.
     pub vantage: Vantage,
-    foreign: Foreign,
+    foreign: ForeignNamespaces,
     pub(crate) requests: OnceCell<connections::request::Outcomes>,
     pub(crate) directory: OnceCell<std::sync::Arc<connections::Directory>>,
     pub(crate) secrets: secrets::KnownSecrets,
@@ -63,7 +64,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Establishes the vantage of a run, which has not begun to collect.
+    /// Starts a run by finding out what it can see of the engine's host. Nothing is collected yet.
     pub async fn open(options: Options) -> Self {
         let began = Instant::now();
         let established = Box::pin(establish(&options)).await;
@@ -80,7 +81,7 @@ impl Session {
             engine,
         } = established;
 
-        let kept = FactGroup::ALL.iter().map(|_| OnceCell::new()).collect();
+        let collected = FactGroup::ALL.iter().map(|_| OnceCell::new()).collect();
         let taken = Timestamp::now();
         Self {
             utc_offset_seconds: files::utc_offset(&options.root, taken),
@@ -94,7 +95,7 @@ impl Session {
             options,
             taken,
             began: Instant::now(),
-            kept,
+            collected,
             engine: OnceCell::new_with(engine),
             running: OnceCell::new(),
             vantage,
@@ -106,7 +107,7 @@ impl Session {
         }
     }
 
-    /// The artifacts of one kind, collected at the first call.
+    /// Returns the artifacts of a fact group, which the first call collects.
     ///
     /// The future is boxed, because collectors call this for the facts that they need.
     pub fn artifacts(&self, need: FactGroup) -> LocalBoxFuture<'_, &[Artifact]> {
@@ -114,40 +115,43 @@ impl Session {
             let cell = FactGroup::ALL
                 .iter()
                 .position(|other| *other == need)
-                .and_then(|at| self.kept.get(at));
+                .and_then(|index| self.collected.get(index));
             let Some(cell) = cell else { return &[][..] };
-            cell.get_or_init(|| async {
-                let place = unseen(need);
-                let deadline = match need {
-                    FactGroup::GossipCapture => {
-                        self.options.deadline.saturating_add(self.options.listen)
-                    }
-                    FactGroup::Connections if self.options.has_requests() => self
-                        .options
-                        .deadline
-                        .saturating_add(connections::request::MAX_EXTRA_TIME),
-                    FactGroup::Programs => self
-                        .options
-                        .deadline
-                        .saturating_add(programs::limit(&self.options.programs)),
-                    _ => self.options.deadline,
-                };
-                let ids = Id::ALL.iter().filter(|id| id.need() == need);
-                let collected = join_all(ids.map(|id| collect(*id, self)));
-                let artifacts = match tokio::time::timeout(deadline, collected).await {
-                    Ok(artifacts) => artifacts.into_iter().flatten().collect(),
-                    Err(_) => vec![place.unavailable(GapReason::TimedOut {
-                        after_ms: millis(deadline),
-                    })],
-                };
-                artifacts.iter().for_each(log_outcome);
-                artifacts
-            })
-            .await
+            cell.get_or_init(|| self.collect_group(need)).await
         })
     }
 
-    /// A fact that another artifact rests on. It is parsed once.
+    async fn collect_group(&self, need: FactGroup) -> Vec<Artifact> {
+        let place = gap_location(need);
+        let deadline = self.deadline_for(need);
+        let ids = Id::ALL.iter().filter(|id| id.need() == need);
+        let collectors = join_all(ids.map(|id| collect(*id, self)));
+
+        let artifacts = match tokio::time::timeout(deadline, collectors).await {
+            Ok(artifacts) => artifacts.into_iter().flatten().collect(),
+            Err(_) => vec![place.unavailable(GapReason::TimedOut {
+                after_ms: millis(deadline),
+            })],
+        };
+        for artifact in &artifacts {
+            log_outcome(artifact);
+        }
+        artifacts
+    }
+
+    fn deadline_for(&self, need: FactGroup) -> Duration {
+        let extra = match need {
+            FactGroup::GossipCapture => self.options.listen,
+            FactGroup::Connections if self.options.has_requests() => {
+                connections::request::MAX_EXTRA_TIME
+            }
+            FactGroup::Programs => programs::total_timeout(&self.options.programs),
+            _ => Duration::ZERO,
+        };
+        self.options.deadline.saturating_add(extra)
+    }
+
+    /// Returns a fact that another collector needs. The first call collects and parses it.
     pub async fn fact<A: artifact::Artifact>(&self) -> &Fact<A::Value> {
         let artifacts = self.artifacts(A::NEED).await;
         let parsed = self.parsed[A::ID as usize]
@@ -157,7 +161,7 @@ impl Session {
             .unwrap_or_else(|| unreachable!("each artifact has one type of fact"))
     }
 
-    /// A bundle with only these kinds in it.
+    /// Collects a bundle with only these fact groups.
     pub fn partial<'a>(&'a self, needs: &'a [FactGroup]) -> LocalBoxFuture<'a, Bundle> {
         Box::pin(async move {
             self.bundle_of(&join_all(needs.iter().map(|need| self.artifacts(*need))).await)
@@ -165,14 +169,14 @@ impl Session {
     }
 
     fn bundle_of(&self, kinds: &[&[Artifact]]) -> Bundle {
-        let mut bundle = self.empty();
+        let mut bundle = self.empty_bundle();
         for artifact in kinds.iter().copied().flatten() {
             bundle.put(artifact.entry.clone(), artifact.content.clone());
         }
         bundle
     }
 
-    async fn sample(&self) -> &(Vec<Peer>, Vec<Peer>) {
+    async fn sample_peers(&self) -> &(Vec<Peer>, Vec<Peer>) {
         let needs = [
             FactGroup::Info,
             FactGroup::Nodes,
@@ -189,15 +193,17 @@ impl Session {
 
     /// The other nodes to probe.
     pub(crate) async fn peers(&self) -> &[Peer] {
-        &self.sample().await.0
+        let (probed, _) = self.sample_peers().await;
+        probed
     }
 
     /// The addresses of nodes that are not probed, because the swarm is large.
-    pub(crate) async fn not_probed(&self) -> BTreeSet<IpAddr> {
-        self.sample().await.1.iter().map(|peer| peer.addr).collect()
+    pub(crate) async fn unprobed_addresses(&self) -> BTreeSet<IpAddr> {
+        let (_, skipped) = self.sample_peers().await;
+        skipped.iter().map(|peer| peer.addr).collect()
     }
 
-    /// Their addresses.
+    /// The addresses of the nodes to probe.
     pub(crate) async fn peer_addresses(&self) -> Vec<IpAddr> {
         self.peers().await.iter().map(|peer| peer.addr).collect()
     }
@@ -205,32 +211,19 @@ impl Session {
     /// Collects all needs and those they depend on. The result does not depend on the order in which they complete.
     pub fn bundle(&self) -> LocalBoxFuture<'_, Bundle> {
         Box::pin(async move {
-            let mut bundle = self.empty();
-            let (chain, others): (Vec<FactGroup>, _) = self
-                .options
-                .needs
-                .iter()
-                .partition(|need| LONGEST_CHAIN.contains(need));
-            let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
-            // An engine that hangs delays nothing else.
-            let is_complete = tokio::time::timeout(HEAD_START, &mut chain).await.is_ok();
-            let others = join_all(others.into_iter().map(|need| self.artifacts(need)));
-            if is_complete {
-                drop(others.await);
-            } else {
-                drop(join(chain, others).await);
-            }
-            for (need, kept) in FactGroup::ALL.into_iter().zip(&self.kept) {
-                let not_asked = || {
-                    vec![unseen(need).unavailable(GapReason::NotAsked {
-                        reason: "not part of this run".into(),
-                    })]
-                };
-                for artifact in kept.get().cloned().unwrap_or_else(not_asked) {
+            let mut bundle = self.empty_bundle();
+            self.collect_needs().await;
+            for (need, collected) in FactGroup::ALL.into_iter().zip(&self.collected) {
+                let artifacts = collected
+                    .get()
+                    .cloned()
+                    .unwrap_or_else(|| vec![not_asked(need)]);
+                for artifact in artifacts {
                     bundle.put(artifact.entry, artifact.content);
                 }
             }
             self.secrets.mask_all(&mut bundle);
+
             bundle.manifest.took_ms = millis(self.began.elapsed());
             if self.vantage != Vantage::File {
                 bundle.set_vantage(self.vantage);
@@ -239,7 +232,7 @@ impl Session {
                 bundle.manifest.host = NodeName(name);
             }
             if bundle.manifest.host.0 == files::UNKNOWN_HOSTNAME
-                && let Some(name) = engine_log::host(&bundle)
+                && let Some(name) = engine_log::find_hostname(&bundle)
             {
                 bundle.manifest.host = NodeName(name);
             }
@@ -247,13 +240,31 @@ impl Session {
         })
     }
 
-    /// How long to wait for something that a run can do without. The answer to a question may depend on it.
-    pub(crate) fn patience(&self, of_run: Duration) -> Duration {
+    async fn collect_needs(&self) {
+        let (chain, others): (Vec<FactGroup>, _) = self
+            .options
+            .needs
+            .iter()
+            .partition(|need| LONGEST_CHAIN.contains(need));
+        let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
+
+        // The head start is limited, so that a hung engine delays nothing else.
+        let is_chain_complete = tokio::time::timeout(HEAD_START, &mut chain).await.is_ok();
+        let others = join_all(others.into_iter().map(|need| self.artifacts(need)));
+        if is_chain_complete {
+            others.await;
+        } else {
+            join(chain, others).await;
+        }
+    }
+
+    /// Extends the timeout of an optional detail if the user has asked a question, because the answer may depend on that detail.
+    pub(crate) fn detail_timeout(&self, usual_timeout: Duration) -> Duration {
         let is_question = self.options.has_requests() || self.options.focus.is_some();
         if is_question {
-            of_run.max(self.options.request_deadline)
+            usual_timeout.max(self.options.request_deadline)
         } else {
-            of_run
+            usual_timeout
         }
     }
 
@@ -265,27 +276,29 @@ impl Session {
             .is_some_and(|typed| swarm_facts::service::is_meant(typed, service))
     }
 
-    /// The engine, once it answered.
+    /// Connects to the engine on the first call.
     pub(crate) async fn engine(&self) -> Result<&engine_api::Engine, GapReason> {
-        if self.is_elsewhere() && !self.options.engine_named {
+        if self.examines_copy() && !self.options.engine_named {
             let root = self.options.root.display();
             let reason = format!("the engine here is not that of {root}; -H names one");
             return Err(GapReason::NotApplicable { reason });
         }
+
         self.engine
             .get_or_init(|| engine_api::Engine::connect(&self.options))
             .await
             .as_ref()
             .map_err(|why| match why {
-                GapReason::Unreachable { .. } => {
-                    self.foreign().no_engine().unwrap_or_else(|| why.clone())
-                }
+                GapReason::Unreachable { .. } => self
+                    .foreign()
+                    .no_engine_gap()
+                    .unwrap_or_else(|| why.clone()),
                 why => why.clone(),
             })
     }
 
-    /// Whether the files are those of a machine that does not run here.
-    pub(crate) fn is_elsewhere(&self) -> bool {
+    /// Whether the run examines files that were copied or mounted from another machine.
+    pub(crate) fn examines_copy(&self) -> bool {
         self.options.root != Path::new("/")
     }
 
@@ -299,7 +312,7 @@ impl Session {
 
     /// The name of the engine's host, if this machine or container has another one.
     async fn name_of_other_host(&self) -> Option<String> {
-        if self.vantage != Vantage::Api && !self.foreign.files() {
+        if self.vantage != Vantage::Api && !self.foreign.hides_node_files() {
             return None;
         }
 
@@ -308,44 +321,46 @@ impl Session {
         engine_hostname(self.artifacts(FactGroup::Info).await).or_else(by_address)
     }
 
-    /// Why nothing of this machine is read, if only the engine's API is asked.
-    pub(crate) fn remote(&self) -> Option<GapReason> {
+    /// Returns a gap if the run uses only the engine's API, and reads nothing from this machine.
+    pub(crate) fn api_only_gap(&self) -> Option<GapReason> {
         (self.vantage == Vantage::Api).then(|| GapReason::NotApplicable {
             reason: "only the engine's API was asked".to_owned(),
         })
     }
 
-    /// Why the local kernel is not that of the examined host; `None` if it is.
-    pub(crate) fn elsewhere(&self) -> Option<GapReason> {
-        self.elsewhere_in(Scope::Network)
+    /// Returns a gap unless this process runs on the examined node, in its network namespace.
+    pub(crate) fn off_node_gap(&self) -> Option<GapReason> {
+        self.off_node_gap_in(Scope::Network)
     }
 
-    /// Why this host is not the one that is examined, if it is not.
-    pub(crate) fn other_host(&self) -> Option<GapReason> {
-        let reason = || {
-            format!(
-                "the kernel here is not that of {}",
-                self.options.root.display()
-            )
-        };
-        self.remote().or_else(|| {
-            self.is_elsewhere()
-                .then(|| GapReason::NotApplicable { reason: reason() })
-        })
+    /// Returns a gap unless this machine is the examined one.
+    pub(crate) fn other_host_gap(&self) -> Option<GapReason> {
+        if let Some(why) = self.api_only_gap() {
+            return Some(why);
+        }
+        if !self.examines_copy() {
+            return None;
+        }
+        let reason = format!(
+            "the kernel here is not that of {}",
+            self.options.root.display()
+        );
+        Some(GapReason::NotApplicable { reason })
     }
 
     /// The namespaces of the engine that this process is not in.
-    pub(crate) fn foreign(&self) -> Foreign {
+    pub(crate) fn foreign(&self) -> ForeignNamespaces {
         self.foreign
     }
 
-    /// Why what is read here does not belong to the node that is examined, if it does not.
-    pub(crate) fn elsewhere_in(&self, scope: Scope) -> Option<GapReason> {
-        self.other_host().or_else(|| self.foreign().why(scope))
+    /// Returns a gap unless this process runs on the examined node, and shares its namespace for `scope`.
+    pub(crate) fn off_node_gap_in(&self, scope: Scope) -> Option<GapReason> {
+        self.other_host_gap()
+            .or_else(|| self.foreign().gap_for(scope))
     }
 
-    /// A fact that the local kernel reports about its network.
-    pub(crate) async fn read_here<A: artifact::Artifact>(
+    /// Collects an artifact from the node's network namespace. `read` runs on its own thread.
+    pub(crate) async fn collect_from_network<A: artifact::Artifact>(
         &self,
         origin: &str,
         read: impl FnOnce() -> Result<A::Value, GapReason> + Send + 'static,
@@ -353,11 +368,11 @@ impl Session {
     where
         A::Value: serde::Serialize,
     {
-        self.read_in::<A>(Scope::Network, origin, read).await
+        self.collect_in::<A>(Scope::Network, origin, read).await
     }
 
-    /// A fact that the local kernel reports, and that belongs to a namespace of this scope.
-    pub(crate) async fn read_in<A: artifact::Artifact>(
+    /// Collects an artifact from the node's namespace for `scope`. `read` runs on its own thread.
+    pub(crate) async fn collect_in<A: artifact::Artifact>(
         &self,
         scope: Scope,
         origin: &str,
@@ -367,7 +382,7 @@ impl Session {
         A::Value: serde::Serialize,
     {
         let place = ArtifactLocation::of::<A>(origin);
-        let read = match self.elsewhere_in(scope) {
+        let read = match self.off_node_gap_in(scope) {
             Some(why) => Err(why),
             None => spawn_detached(read).await,
         };
@@ -377,7 +392,7 @@ impl Session {
         }
     }
 
-    fn empty(&self) -> Bundle {
+    fn empty_bundle(&self) -> Bundle {
         let manifest = Manifest {
             schema: swarm_facts::bundle::SCHEMA.into(),
             tool: env!("CARGO_PKG_VERSION").into(),
@@ -387,7 +402,7 @@ impl Session {
             utc_offset_seconds: self.utc_offset_seconds,
             unprivileged: self.vantage != Vantage::Api && !nix::unistd::geteuid().is_root(),
             root: self
-                .is_elsewhere()
+                .examines_copy()
                 .then(|| self.options.root.display().to_string()),
             entries: Vec::new(),
         };
@@ -399,7 +414,8 @@ impl Session {
 }
 
 fn log_outcome(Artifact { entry, content }: &Artifact) {
-    let (name, took) = (&entry.artifact, Duration::from_micros(entry.took_us));
+    let name = &entry.artifact;
+    let took = Duration::from_micros(entry.took_us);
     match (&entry.status, content) {
         (ArtifactStatus::Failed { why }, _) => debug!(?took, "collect {name}: {why}"),
         (_, Some(content)) => debug!(?took, "collect {name}: {} bytes", content.len()),
@@ -416,7 +432,13 @@ fn engine_hostname(info: &[Artifact]) -> Option<String> {
         .map(str::to_owned)
 }
 
-/// The slot of an artifact that was not collected.
-fn unseen(need: FactGroup) -> ArtifactLocation {
+fn not_asked(need: FactGroup) -> Artifact {
+    gap_location(need).unavailable(GapReason::NotAsked {
+        reason: "not part of this run".into(),
+    })
+}
+
+/// The location for the gap of a whole fact group.
+fn gap_location(need: FactGroup) -> ArtifactLocation {
     ArtifactLocation::new(need, format!("unseen/{}", need.name()), need.name())
 }

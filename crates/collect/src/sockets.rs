@@ -2,11 +2,13 @@
 
 mod unaccepted;
 
-use super::{Artifact, Session, netlink, why};
+use super::{Artifact, Session, io_gap, netlink};
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
-use netlink_packet_sock_diag::inet::{ExtensionFlags, InetRequest, SocketId, StateFlags};
+use netlink_packet_sock_diag::inet::{
+    ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags,
+};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -14,8 +16,7 @@ use std::{fs, io};
 use swarm_facts::artifact;
 use swarm_facts::host::{Listener, Owner, Protocol};
 
-/// The ports of swarm and of remote administration. For their owners all processes are searched, as for those of TCP ports
-/// that are open to other hosts: a service may publish one of them.
+/// The ports of swarm and of remote administration.
 const PORTS_THAT_MATTER: [u16; 6] = [22, 2375, 2376, 2377, 4789, 7946];
 /// The maximum number of open files that the search for owners examines: about 20 ms of work.
 const MAX_FILES: usize = 10_000;
@@ -23,15 +24,15 @@ const MAX_FILES: usize = 10_000;
 const LISTENS: u8 = 0x0a;
 const NO_PEER: u8 = 0x07;
 
-pub(super) async fn listeners(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_listeners(session: &Session) -> Vec<Artifact> {
     let engine = session.fact::<artifact::EngineProcess>().await;
     let engine = engine
         .get()
         .ok()
         .and_then(|engine| Some(engine.process.as_ref()?.pid));
-    let read = move || owned(engine).map_err(|error| why(&error, "list sockets"));
+    let read = move || list_with_owners(engine).map_err(|error| io_gap(&error, "list sockets"));
     session
-        .read_here::<artifact::Listeners>("netlink: sock_diag, /proc/PID/fd", read)
+        .collect_from_network::<artifact::Listeners>("netlink: sock_diag, /proc/PID/fd", read)
         .await
 }
 
@@ -42,7 +43,7 @@ struct Bound {
     port: u16,
     addr: IpAddr,
     inode: u64,
-    /// It has the mark of kernel tunnel sockets.
+    /// Whether it looks like a socket of a kernel tunnel.
     tunnel: bool,
     queued: Option<u32>,
     unread_seconds: Option<u32>,
@@ -55,56 +56,68 @@ fn accept_queue(protocol: Protocol, length: u32) -> Option<u32> {
 
 /// The sockets in the network namespace of this thread, with the owners found in one process.
 pub(super) fn listeners_of(pid: u32) -> io::Result<Vec<Listener>> {
-    let bound = bound()?;
-    let mut search = Search::new(&bound);
+    let bound = list_bound_sockets()?;
+    let mut search = OwnerSearch::new(&bound);
     // Sockets of a process whose files cannot be read are listed without an owner.
-    drop(search.examine(pid));
+    let _ = search.examine(pid);
     Ok(search.listeners(bound, &BTreeSet::new()))
 }
 
 /// The sockets of this host with their owners.
-fn owned(engine: Option<u32>) -> io::Result<Vec<Listener>> {
-    let mut bound = bound()?;
-    let is_doubtful = |socket: &Bound| socket.addr.is_ipv6() && socket.queued.is_some();
-    if bound.iter().any(is_doubtful) {
+fn list_with_owners(engine: Option<u32>) -> io::Result<Vec<Listener>> {
+    let mut bound = list_bound_sockets()?;
+    if bound.iter().any(has_ipv6_queue) {
         let waiting = unaccepted::at_ipv6_sockets().unwrap_or_default();
-        for socket in bound.iter_mut().filter(|socket| is_doubtful(socket)) {
-            let own = waiting
-                .iter()
-                .filter(|connection| connection.port == socket.port);
-            let (over_ipv4, over_ipv6): (Vec<_>, Vec<_>) =
-                own.partition(|connection| connection.is_over_ipv4);
-            let others = over_ipv4.len().try_into().unwrap_or(u32::MAX);
-            socket.queued = socket
-                .queued
-                .and_then(|all| accept_queue(socket.protocol, all.saturating_sub(others)));
-            socket.unread_seconds = over_ipv6
-                .iter()
-                .filter_map(|connection| connection.unread_seconds)
-                .min();
+        for socket in bound.iter_mut().filter(|socket| has_ipv6_queue(socket)) {
+            count_only_ipv6(socket, &waiting);
         }
     }
-    owners(bound, engine)
+    find_owners(bound, engine)
 }
 
-fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
-    let open = |socket: &Bound| socket.protocol == Protocol::Tcp && !socket.addr.is_loopback();
-    let matter = |socket: &&Bound| {
-        (PORTS_THAT_MATTER.contains(&socket.port) || open(socket)) && !socket.tunnel
-    };
+fn has_ipv6_queue(socket: &Bound) -> bool {
+    socket.addr.is_ipv6() && socket.queued.is_some()
+}
+
+/// An IPv6 socket also accepts IPv4 connections. This takes those out of its queue.
+fn count_only_ipv6(socket: &mut Bound, waiting: &[unaccepted::Unaccepted]) {
+    let (over_ipv4, over_ipv6): (Vec<_>, Vec<_>) = waiting
+        .iter()
+        .filter(|connection| connection.port == socket.port)
+        .partition(|connection| connection.is_over_ipv4);
+
+    let ipv4_count = over_ipv4.len().try_into().unwrap_or(u32::MAX);
+    socket.queued = socket
+        .queued
+        .and_then(|total| accept_queue(socket.protocol, total.saturating_sub(ipv4_count)));
+    socket.unread_seconds = over_ipv6
+        .iter()
+        .filter_map(|connection| connection.unread_seconds)
+        .min();
+}
+
+/// Whether the owner is worth a search through all processes. A TCP port that other hosts can reach counts, because a service may publish it.
+fn needs_owner(socket: &Bound) -> bool {
+    let is_public_tcp = socket.protocol == Protocol::Tcp && !socket.addr.is_loopback();
+    !socket.tunnel && (PORTS_THAT_MATTER.contains(&socket.port) || is_public_tcp)
+}
+
+fn find_owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     let sought: BTreeSet<_> = bound
         .iter()
-        .filter(matter)
+        .filter(|socket| needs_owner(socket))
         .map(|socket| socket.inode)
         .collect();
-    let mut search = Search::new(&bound);
+
+    let mut search = OwnerSearch::new(&bound);
     // The engine owns most relevant sockets, so it is examined first, which often avoids a search in all processes.
     let engine_seen = engine.is_some_and(|pid| search.examine(pid).is_ok());
     let all_seen = search.examine_all(&sought, engine);
-    // A socket of no process belongs to the kernel. This needs a search in all processes of the host, which is
-    // complete if the engine was found, and a second list, because sockets change.
+
+    // A socket that no process has belongs to the kernel. That holds only if all of the host's processes were searched, which
+    // seeing the engine confirms, and if the socket was not closed meanwhile.
     let still_there = if engine_seen && all_seen {
-        self::bound()?
+        list_bound_sockets()?
             .into_iter()
             .map(|socket| socket.inode)
             .collect::<BTreeSet<_>>()
@@ -115,13 +128,13 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
 }
 
 /// A search for the processes that own sockets.
-struct Search {
+struct OwnerSearch {
     sought: BTreeSet<u64>,
     found: BTreeMap<u64, Owner>,
     files: usize,
 }
 
-impl Search {
+impl OwnerSearch {
     fn new(bound: &[Bound]) -> Self {
         Self {
             sought: bound.iter().map(|socket| socket.inode).collect(),
@@ -130,26 +143,27 @@ impl Search {
         }
     }
 
-    /// Examines the other processes until every socket has an owner. Returns whether all processes could be read.
+    /// Examines the other processes until each `sought` socket has an owner. Returns `true` only if it has read every process.
     fn examine_all(&mut self, sought: &BTreeSet<u64>, seen: Option<u32>) -> bool {
-        let own = fs::read_link("/proc/thread-self/ns/net");
-        let (Ok(own), Ok(entries)) = (own, fs::read_dir("/proc")) else {
+        let own_namespace = fs::read_link("/proc/thread-self/ns/net");
+        let (Ok(own_namespace), Ok(entries)) = (own_namespace, fs::read_dir("/proc")) else {
             return false;
         };
         let pids = entries
             .flatten()
             .filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+
         let mut all_seen = true;
         for pid in pids.filter(|pid| Some(*pid) != seen) {
             if self.sought.is_disjoint(sought) || self.files > MAX_FILES {
                 return false;
             }
-            all_seen &= match fs::read_link(format!("/proc/{pid}/ns/net")) {
-                // Processes in containers are skipped: their sockets are in other network namespaces.
-                Ok(namespace) if namespace != own => true,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => true,
-                _ => self.examine(pid).is_ok(),
-            };
+            match fs::read_link(format!("/proc/{pid}/ns/net")) {
+                // Processes in containers are skipped, because their sockets are in other network namespaces.
+                Ok(namespace) if namespace != own_namespace => {}
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                _ => all_seen &= self.examine(pid).is_ok(),
+            }
         }
         all_seen
     }
@@ -162,13 +176,7 @@ impl Search {
         };
         for entry in entries.flatten() {
             self.files += 1;
-            let Ok(target) = fs::read_link(entry.path()) else {
-                continue;
-            };
-            let inode = target
-                .to_str()
-                .and_then(|target| target.strip_prefix("socket:[")?.strip_suffix(']'));
-            if let Some(inode) = inode.and_then(|inode| inode.parse().ok())
+            if let Some(inode) = socket_inode(&entry)
                 && self.sought.remove(&inode)
             {
                 let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
@@ -186,39 +194,57 @@ impl Search {
 
     /// The sockets with their owners; those in `kernel` without a process belong to the kernel.
     fn listeners(&self, bound: Vec<Bound>, kernel: &BTreeSet<u64>) -> Vec<Listener> {
-        let owner = |socket: &Bound| match self.found.get(&socket.inode) {
-            Some(owner) => owner.clone(),
-            None if socket.tunnel || kernel.contains(&socket.inode) => Owner::Kernel,
-            None => Owner::Unknown,
-        };
-        let listener = |socket: Bound| {
-            let owner = owner(&socket);
-            Listener {
+        let mut listeners = Vec::new();
+        for socket in bound {
+            let owner = match self.found.get(&socket.inode) {
+                Some(owner) => owner.clone(),
+                None if socket.tunnel || kernel.contains(&socket.inode) => Owner::Kernel,
+                None => Owner::Unknown,
+            };
+            listeners.push(Listener {
                 protocol: socket.protocol,
                 addr: socket.addr,
                 port: socket.port,
                 owner,
                 queued: socket.queued,
                 unread_seconds: socket.unread_seconds,
-            }
-        };
-        let mut listeners: Vec<_> = bound.into_iter().map(listener).collect();
+            });
+        }
+
         // A program may have several sockets on one port.
-        listeners.dedup_by_key(|one| (one.protocol, one.addr, one.port, one.owner.clone()));
+        listeners.dedup_by_key(|listener| {
+            (
+                listener.protocol,
+                listener.addr,
+                listener.port,
+                listener.owner.clone(),
+            )
+        });
         listeners
     }
 }
 
+/// A socket's file descriptor is a link to `socket:[INODE]`.
+fn socket_inode(descriptor: &fs::DirEntry) -> Option<u64> {
+    let target = fs::read_link(descriptor.path()).ok()?;
+    target
+        .to_str()?
+        .strip_prefix("socket:[")?
+        .strip_suffix(']')?
+        .parse()
+        .ok()
+}
+
 /// The sockets in the network namespace of this thread, sorted.
-fn bound() -> io::Result<Vec<Bound>> {
-    let mut bound = asked().or_else(|_| read())?;
+fn list_bound_sockets() -> io::Result<Vec<Bound>> {
+    let mut bound = query_sock_diag().or_else(|_| read_proc_net())?;
     bound.retain(|socket| socket.port != 0);
     bound.sort();
     Ok(bound)
 }
 
 /// The sockets from sock_diag; the kernel filters them.
-fn asked() -> io::Result<Vec<Bound>> {
+fn query_sock_diag() -> io::Result<Vec<Bound>> {
     let mut bound = Vec::new();
     let tcp = (Protocol::Tcp, libc::IPPROTO_TCP, StateFlags::LISTEN);
     let udp = (Protocol::Udp, libc::IPPROTO_UDP, StateFlags::CLOSE);
@@ -227,36 +253,37 @@ fn asked() -> io::Result<Vec<Bound>> {
             (libc::AF_INET, SocketId::new_v4()),
             (libc::AF_INET6, SocketId::new_v6()),
         ] {
-            let question = SockDiagMessage::InetRequest(InetRequest {
+            let request = SockDiagMessage::InetRequest(InetRequest {
                 family: family as u8,
                 protocol: number as u8,
                 extensions: ExtensionFlags::empty(),
                 states: states.clone(),
                 socket_id,
             });
-            for message in netlink::dump(NETLINK_SOCK_DIAG, question)? {
+            for message in netlink::dump(NETLINK_SOCK_DIAG, request)? {
                 if let SockDiagMessage::InetResponse(socket) = message {
-                    let id = &socket.header.socket_id;
-                    let addr = id.source_address.to_canonical();
-                    let inode = socket.header.inode.into();
-                    let tunnel = protocol == Protocol::Udp
-                        && addr.is_unspecified()
-                        && is_kernel_tunnel(&socket.nlas);
-                    let queued = accept_queue(protocol, socket.header.recv_queue);
-                    bound.push(Bound {
-                        protocol,
-                        port: id.source_port,
-                        addr,
-                        inode,
-                        tunnel,
-                        queued,
-                        unread_seconds: None,
-                    });
+                    bound.push(parse_response(&socket, protocol));
                 }
             }
         }
     }
     Ok(bound)
+}
+
+fn parse_response(socket: &InetResponse, protocol: Protocol) -> Bound {
+    let id = &socket.header.socket_id;
+    let addr = id.source_address.to_canonical();
+    Bound {
+        protocol,
+        port: id.source_port,
+        addr,
+        inode: socket.header.inode.into(),
+        tunnel: protocol == Protocol::Udp
+            && addr.is_unspecified()
+            && is_kernel_tunnel(&socket.nlas),
+        queued: accept_queue(protocol, socket.header.recv_queue),
+        unread_seconds: None,
+    }
 }
 
 /// Whether multicast loopback is disabled. The kernel disables it for its UDP tunnel sockets
@@ -270,6 +297,7 @@ fn is_kernel_tunnel(attributes: &[Nla]) -> bool {
     } else {
         1 << 3
     };
+
     let options = attributes.iter().find_map(|attribute| match attribute {
         Nla::Other(other) if other.kind() == INET_DIAG_SOCKOPT => {
             let mut value = vec![0; other.value_len()];
@@ -282,7 +310,7 @@ fn is_kernel_tunnel(attributes: &[Nla]) -> bool {
 }
 
 /// The sockets from `/proc/net`, for a kernel without sock_diag.
-fn read() -> io::Result<Vec<Bound>> {
+fn read_proc_net() -> io::Result<Vec<Bound>> {
     let mut bound = Vec::new();
     for (protocol, state, files) in [
         (Protocol::Tcp, LISTENS, ["tcp", "tcp6"]),
@@ -294,7 +322,7 @@ fn read() -> io::Result<Vec<Bound>> {
                 Ok(text) => bound.extend(
                     text.lines()
                         .skip(1)
-                        .filter_map(|line| listed(line, protocol, state)),
+                        .filter_map(|line| parse_socket_line(line, protocol, state)),
                 ),
                 Err(error) if file.ends_with('6') && error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
@@ -304,27 +332,14 @@ fn read() -> io::Result<Vec<Bound>> {
     Ok(bound)
 }
 
-fn listed(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
+fn parse_socket_line(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
     let fields: Vec<_> = line.split_whitespace().collect();
     let (addr, port) = fields.get(1)?.split_once(':')?;
     if u8::from_str_radix(fields.get(3)?, 16).ok()? != state {
         return None;
     }
-    let addr = match addr.len() {
-        // The words are in host byte order.
-        8 => IpAddr::from(Ipv4Addr::from(
-            u32::from_str_radix(addr, 16).ok()?.to_ne_bytes(),
-        )),
-        32 => {
-            let mut bytes = [0; 16];
-            for (index, word) in bytes.chunks_exact_mut(4).enumerate() {
-                let digits = addr.get(index * 8..index * 8 + 8)?;
-                word.copy_from_slice(&u32::from_str_radix(digits, 16).ok()?.to_ne_bytes());
-            }
-            Ipv6Addr::from(bytes).into()
-        }
-        _ => return None,
-    };
+
+    let addr = parse_hex_address(addr)?;
     let port = u16::from_str_radix(port, 16).ok()?;
     Some(Bound {
         protocol,
@@ -338,6 +353,22 @@ fn listed(line: &str, protocol: Protocol, state: u8) -> Option<Bound> {
         ),
         unread_seconds: None,
     })
+}
+
+/// The kernel prints an address as 32-bit words in host byte order.
+fn parse_hex_address(digits: &str) -> Option<IpAddr> {
+    match digits.len() {
+        8 => Some(Ipv4Addr::from(u32::from_str_radix(digits, 16).ok()?.to_ne_bytes()).into()),
+        32 => {
+            let mut bytes = [0; 16];
+            for (index, word) in bytes.chunks_exact_mut(4).enumerate() {
+                let digits = digits.get(index * 8..index * 8 + 8)?;
+                word.copy_from_slice(&u32::from_str_radix(digits, 16).ok()?.to_ne_bytes());
+            }
+            Some(Ipv6Addr::from(bytes).into())
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -401,7 +432,7 @@ mod tests {
         let seen = in_new_namespace(commands, || {
             let program = UdpSocket::bind("0.0.0.0:7946").unwrap();
             let unmarked = || {
-                bound()
+                list_bound_sockets()
                     .unwrap()
                     .into_iter()
                     .map(|socket| Bound {
@@ -412,9 +443,9 @@ mod tests {
             };
             let pid = Some(std::process::id());
             let seen = (
-                owned(pid).unwrap(),
-                owners(unmarked(), pid).unwrap(),
-                owners(unmarked(), None).unwrap(),
+                list_with_owners(pid).unwrap(),
+                find_owners(unmarked(), pid).unwrap(),
+                find_owners(unmarked(), None).unwrap(),
             );
             drop(program);
             seen
@@ -447,7 +478,7 @@ mod tests {
             let _listener = TcpListener::bind("[::]:8080").unwrap();
             let _clients = ["127.0.0.1:8080", "127.0.0.1:8080", "[::1]:8080"]
                 .map(|to| std::net::TcpStream::connect(to).unwrap());
-            owned(None).unwrap()
+            list_with_owners(None).unwrap()
         });
         let Some(listeners) = seen else { return };
         assert_eq!(
@@ -471,7 +502,7 @@ mod tests {
                     request.as_bytes(),
                 )
                 .unwrap();
-                owned(None).unwrap()[0].unread_seconds
+                list_with_owners(None).unwrap()[0].unread_seconds
             })
         });
         let Some(ages) = seen else { return };
@@ -486,7 +517,7 @@ mod tests {
         ];
         let _udp = UdpSocket::bind("[::]:0").unwrap();
         let ours = |mut bound: Vec<Bound>| {
-            let mut search = Search::new(&bound);
+            let mut search = OwnerSearch::new(&bound);
             search.examine(std::process::id()).unwrap();
             bound.retain(|socket| search.found.contains_key(&socket.inode));
             bound.sort();
@@ -495,7 +526,10 @@ mod tests {
         // Other tests open and close sockets at the same time.
         let (mut asked, mut read) = (Vec::new(), Vec::new());
         for _ in 0..100 {
-            (asked, read) = (ours(super::asked().unwrap()), ours(super::read().unwrap()));
+            (asked, read) = (
+                ours(query_sock_diag().unwrap()),
+                ours(read_proc_net().unwrap()),
+            );
             if asked == read {
                 break;
             }
@@ -523,24 +557,26 @@ mod tests {
             })
         };
         assert_eq!(
-            listed(four, Protocol::Tcp, LISTENS),
+            parse_socket_line(four, Protocol::Tcp, LISTENS),
             socket(Protocol::Tcp, "127.0.0.1", 42)
         );
         assert_eq!(
-            listed(six, Protocol::Udp, NO_PEER),
+            parse_socket_line(six, Protocol::Udp, NO_PEER),
             socket(Protocol::Udp, "::1", 43)
         );
         assert_eq!(
-            listed(mapped, Protocol::Udp, NO_PEER),
+            parse_socket_line(mapped, Protocol::Udp, NO_PEER),
             socket(Protocol::Udp, "127.0.0.1", 44)
         );
-        assert_eq!(listed(four, Protocol::Tcp, NO_PEER), None);
+        assert_eq!(parse_socket_line(four, Protocol::Tcp, NO_PEER), None);
         let waiting =
             "  1: 0100007F:0016 00000000:0000 0A 00000000:0000000F 00:00000000 00000000 0 0 42 1";
         assert_eq!(
-            listed(waiting, Protocol::Tcp, LISTENS).unwrap().queued,
+            parse_socket_line(waiting, Protocol::Tcp, LISTENS)
+                .unwrap()
+                .queued,
             Some(15)
         );
-        assert_eq!(listed("", Protocol::Tcp, LISTENS), None);
+        assert_eq!(parse_socket_line("", Protocol::Tcp, LISTENS), None);
     }
 }

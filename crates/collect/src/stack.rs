@@ -20,10 +20,10 @@ use swarm_facts::{FactGroup, artifact};
 const MAX_FILES: usize = 32;
 /// The most servers of volumes that are resolved.
 const MAX_SERVERS: usize = 8;
-/// The timeout of one name.
-const LOOKUP: std::time::Duration = std::time::Duration::from_secs(2);
-/// How such files end.
-const SETTINGS: [&str; 9] = [
+/// The timeout for resolving one server.
+const LOOKUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+/// Mounted files with these extensions are read.
+const SETTINGS_EXTENSIONS: [&str; 9] = [
     ".properties",
     ".conf",
     ".cfg",
@@ -38,15 +38,15 @@ const SETTINGS: [&str; 9] = [
 /// The files of a stack.
 #[derive(Clone, Debug)]
 pub struct StackFile {
-    /// The path of the first, as it was given; `-` is standard input.
+    /// The path of the first file, as it was given. `-` is standard input.
     pub path: PathBuf,
-    /// Its content.
+    /// The content of the first file.
     pub content: Vec<u8>,
-    /// The paths and contents of the later ones, which override it.
+    /// The paths and contents of the later files, which override the first.
     pub overrides: Vec<(PathBuf, Vec<u8>)>,
-    /// The name of the stack, where it was given.
+    /// The name of the stack, if it was given.
     pub name: Option<String>,
-    /// Whether nothing but these files and those that they name is examined.
+    /// Examine only these files and those that they name, without the node and the swarm.
     pub offline: bool,
 }
 
@@ -61,13 +61,13 @@ impl StackFile {
     }
 }
 
-/// The text of a file as docker's YAML parser reads it: UTF-8, or UTF-16 behind its byte order mark, with any kind of line end.
-/// `Err` has the text of a file that is neither.
-fn decoded(content: &[u8]) -> Result<String, String> {
+/// Decodes a file as docker's YAML parser does: UTF-8, or UTF-16 with a byte order mark, with any kind of line ending.
+/// For any other encoding, `Err` has the best possible text.
+fn decode_yaml(content: &[u8]) -> Result<String, String> {
     let (text, encoding) = decode(content);
     let text = unix_lines(&text);
     match encoding {
-        // The replacement character marks the place for the check. Secrets are found only without the zero bytes.
+        // The first zero byte is marked for the check. The others are removed, because they would hide secrets from redaction.
         _ if text.contains('\0') => Err(text.replacen('\0', "\u{fffd}", 1).replace('\0', "")),
         Encoding::UnmarkedUtf16 => Err(format!("\u{fffd}{text}")),
         Encoding::Other => Err(text),
@@ -75,28 +75,26 @@ fn decoded(content: &[u8]) -> Result<String, String> {
     }
 }
 
-pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_stack(session: &Session) -> Vec<Artifact> {
     let Some(file) = &session.options.stack else {
         return Vec::new();
     };
-    // Relative paths of all files begin beside the first.
-    let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
-    let directory = first
-        .parent()
-        .unwrap_or(Path::new("/"))
-        .to_string_lossy()
-        .into_owned();
-    let directory = resolved("", directory.trim_start_matches('/'));
-    let around = ArtifactLocation::new(
+    let directory = base_directory(file);
+    let surroundings_place = ArtifactLocation::new(
         FactGroup::Stack,
         SURROUNDINGS,
         "the shell, the mounted paths, the swarm's lists",
     );
-    let (mut artifacts, texts, redacted) = stack_files(file);
-    // Read without the secrets, because docker takes the parts of a password for variables.
-    let variables = shell_variables(&parsed(&redacted, &BTreeMap::new()));
-    let compose = parsed(&texts, &variables);
-    let is_node = !file.offline && session.elsewhere().is_none();
+
+    let StackTexts {
+        mut artifacts,
+        texts,
+        redacted,
+    } = decode_stack_files(file);
+    // Find the variables in the redacted text, because docker would take parts of a password for variables.
+    let variables = shell_variables(&parse_stack(&redacted, &BTreeMap::new()));
+    let compose = parse_stack(&texts, &variables);
+    let is_node = !file.offline && session.off_node_gap().is_none();
     let paths = NamedPaths::of(&compose, &directory, is_node);
     let mut surroundings = Surroundings {
         name: file.name.clone(),
@@ -105,10 +103,11 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         offline: file.offline,
         ..Surroundings::default()
     };
-    let mounted = spawn_detached(move || Ok(look(paths)))
+
+    let mounted = spawn_detached(move || Ok(inspect_paths(paths)))
         .await
         .unwrap_or_default();
-    surroundings.paths = mounted.there;
+    surroundings.paths = mounted.existence;
     note_dotenv(&mut surroundings).await;
     if is_node {
         surroundings.paths.extend(mounted.binds);
@@ -120,35 +119,51 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
                 .collected(content),
         );
     }
+
     if is_node {
         let volumes = compose
             .resources
             .iter()
             .filter_map(|resource| resource.server());
         let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
-        surroundings.servers = resolved_servers(names).await;
+        surroundings.servers = resolve_servers(names).await;
     }
+
     let StoredObjects { secrets, configs } = match &session.options.stored_objects {
         Some(listed) => listed.clone(),
         None if file.offline => StoredObjects::default(),
         None => StoredObjects::list(session).await,
     };
     surroundings.secrets = secrets;
-    surroundings.changed_configs = changed(
+    surroundings.changed_configs = find_changed_configs(
         &compose,
         &file.name,
         &surroundings.directory,
         configs.as_ref(),
     );
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
-    artifacts.push(around.collected_as_json(&surroundings));
+    artifacts.push(surroundings_place.collected_as_json(&surroundings));
     artifacts
 }
 
-/// The artifact of each stack file, its text, and its text without secrets.
-fn stack_files(file: &StackFile) -> (Vec<Artifact>, Vec<String>, Vec<String>) {
+/// The relative paths in all files are resolved against the folder of the first file.
+fn base_directory(file: &StackFile) -> String {
+    let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
+    let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy();
+    resolved("", directory.trim_start_matches('/'))
+}
+
+/// Each list has one item for each stack file.
+#[derive(Default)]
+struct StackTexts {
+    artifacts: Vec<Artifact>,
+    texts: Vec<String>,
+    redacted: Vec<String>,
+}
+
+fn decode_stack_files(file: &StackFile) -> StackTexts {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
-    let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
+    let mut stack = StackTexts::default();
     for (number, (path, content)) in file.all().enumerate() {
         let origin = if path == Path::new("-") {
             STANDARD_INPUT.into()
@@ -163,24 +178,27 @@ fn stack_files(file: &StackFile) -> (Vec<Artifact>, Vec<String>, Vec<String>) {
                 origin,
             ),
         };
-        let decoded = decoded(content);
+
+        let decoded = decode_yaml(content);
         let is_text = decoded.is_ok();
         let (Ok(text) | Err(text)) = decoded;
         let clean = redact_compose_in_shell(&text, &is_set).into_owned();
-        // A check reports the first byte that is not UTF-8.
-        let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
-        artifacts.push(place.collected(if is_text {
+        let stored = if is_text {
             clean.clone().into_bytes()
         } else {
+            // Put invalid bytes back, so that a check can report the first one.
+            let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
             parts.join(&0xff)
-        }));
-        texts.push(text);
-        redacted.push(clean);
+        };
+
+        stack.artifacts.push(place.collected(stored));
+        stack.texts.push(text);
+        stack.redacted.push(clean);
     }
-    (artifacts, texts, redacted)
+    stack
 }
 
-fn parsed(texts: &[String], variables: &BTreeMap<String, Option<String>>) -> Compose {
+fn parse_stack(texts: &[String], variables: &BTreeMap<String, Option<String>>) -> Compose {
     let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
     compose_files(&texts, variables).unwrap_or_default()
 }
@@ -194,10 +212,10 @@ fn shell_variables(compose: &Compose) -> BTreeMap<String, Option<String>> {
         .collect()
 }
 
-/// Notes which unset variables stand in the `.env` beside the stack, which `docker stack deploy` does not read.
+/// Records which unset variables are defined in the stack's `.env` file, which `docker stack deploy` does not read.
 async fn note_dotenv(surroundings: &mut Surroundings) {
     let dotenv = format!("{}/.env", surroundings.directory);
-    let dotenv = spawn_detached(move || Ok(content(&dotenv)))
+    let dotenv = spawn_detached(move || Ok(read_regular_file(&dotenv)))
         .await
         .ok()
         .flatten()
@@ -225,7 +243,7 @@ impl NamedPaths {
         let mut paths = Self::default();
         for service in &compose.services {
             for mount in service.mounts.iter().map(|mount| &mount.value) {
-                // Elsewhere an absolute path is not that of the node, but a relative one is a file of the stack.
+                // An absolute path can be checked only on a node, but a relative one belongs to the stack's own files.
                 if mount.bind && (is_node || !mount.source.starts_with('/')) {
                     paths.binds.insert(resolved(directory, &mount.source));
                 }
@@ -237,6 +255,7 @@ impl NamedPaths {
                     .map(|file| resolved(directory, &file.value)),
             );
         }
+
         for resource in &compose.resources {
             let path = resource
                 .file
@@ -252,8 +271,8 @@ impl NamedPaths {
     }
 }
 
-/// The configs that exist in the swarm with other content than their files have.
-fn changed(
+/// Finds the configs whose content in the swarm differs from their file.
+fn find_changed_configs(
     compose: &Compose,
     stack: &Option<String>,
     directory: &str,
@@ -266,21 +285,21 @@ fn changed(
     let differs = |config: &StackResource| {
         let name = config.name_in(stack.as_deref())?;
         let data = existing?.get(&name).filter(|data| !data.is_empty())?;
-        let file = content(&resolved(directory, &config.file.as_ref()?.value))?;
+        let file = read_regular_file(&resolved(directory, &config.file.as_ref()?.value))?;
         (BASE64_STANDARD.encode(file) != *data).then_some(name)
     };
     configs.filter_map(differs).collect()
 }
 
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
-async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
+async fn resolve_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
     let mut servers = BTreeMap::new();
     for name in names
         .into_iter()
         .take(MAX_SERVERS)
         .filter(|name| name.parse::<std::net::IpAddr>().is_err())
     {
-        let lookup = tokio::time::timeout(LOOKUP, crate::lookup::addresses_of(&name)).await;
+        let lookup = tokio::time::timeout(LOOKUP_TIMEOUT, crate::lookup::addresses_of(&name)).await;
         if let Ok(found) = lookup {
             servers.insert(name, found.is_ok_and(|addrs| !addrs.is_empty()));
         }
@@ -288,89 +307,98 @@ async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
     servers
 }
 
-/// What the stack mounts from this node.
+/// The state of the paths that a stack names.
 #[derive(Default)]
 struct Mounted {
     /// The files that the docker command reads, and whether they exist.
-    there: BTreeMap<String, bool>,
-    /// The sources of bind mounts, likewise.
+    existence: BTreeMap<String, bool>,
+    /// The sources of bind mounts, and whether they exist.
     binds: BTreeMap<String, bool>,
     /// The sizes of the files of secrets and configs.
     sizes: BTreeMap<String, u64>,
-    /// The properties files among them, by path.
+    /// The paths and contents of the env files and settings files.
     files: Vec<(String, Vec<u8>)>,
 }
 
-fn look(
-    NamedPaths {
-        binds: paths,
-        configs,
-        env_files,
-        secrets,
-    }: NamedPaths,
-) -> Mounted {
+fn inspect_paths(paths: NamedPaths) -> Mounted {
     let mut mounted = Mounted::default();
-    let settings = |path: &str| SETTINGS.iter().any(|end| path.ends_with(end));
-    // A path that may not be read may exist.
-    let exists = |found: &std::io::Result<std::fs::Metadata>| {
-        !found
-            .as_ref()
-            .is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
-    };
-    for path in configs.iter().chain(&secrets) {
-        let found = std::fs::metadata(path);
-        mounted.there.insert(path.clone(), exists(&found));
-        let file = found.ok().filter(std::fs::Metadata::is_file);
-        mounted
-            .sizes
-            .extend(file.map(|file| (path.clone(), file.len())));
-    }
-    for path in &env_files {
-        mounted
-            .there
-            .insert(path.clone(), exists(&std::fs::metadata(path)));
-        mounted
-            .files
-            .extend(content(path).map(|content| (path.clone(), content)));
-    }
-    let configs = configs
-        .difference(&paths)
-        .filter(|path| settings(path))
-        .take(MAX_FILES);
-    mounted
-        .files
-        .extend(configs.filter_map(|path| settings_file(path)));
-    for path in paths.into_iter().filter(|path| !path.starts_with('~')) {
-        let found = std::fs::metadata(&path);
-        let is_file = found.as_ref().is_ok_and(std::fs::Metadata::is_file);
-        if is_file && settings(&path) && mounted.files.len() < MAX_FILES {
-            mounted.files.extend(settings_file(&path));
+    for path in paths.configs.iter().chain(&paths.secrets) {
+        let metadata = std::fs::metadata(path);
+        mounted.existence.insert(path.clone(), may_exist(&metadata));
+        if let Ok(metadata) = metadata
+            && metadata.is_file()
+        {
+            mounted.sizes.insert(path.clone(), metadata.len());
         }
-        if found.as_ref().is_ok_and(std::fs::Metadata::is_dir) && mounted.files.len() < MAX_FILES {
-            let inside = IN_FOLDERS
-                .iter()
-                .map(|name| format!("{path}/{name}"))
-                .filter(|file| Path::new(file).is_file());
-            mounted
-                .files
-                .extend(inside.filter_map(|file| settings_file(&file)));
+    }
+
+    for path in &paths.env_files {
+        mounted
+            .existence
+            .insert(path.clone(), may_exist(&std::fs::metadata(path)));
+        if let Some(content) = read_regular_file(path) {
+            mounted.files.push((path.clone(), content));
         }
-        mounted.binds.insert(path, exists(&found));
+    }
+
+    let configs = paths
+        .configs
+        .difference(&paths.binds)
+        .filter(|path| has_settings_extension(path));
+    for path in configs.take(MAX_FILES) {
+        mounted.files.extend(read_settings_file(path));
+    }
+
+    for path in paths
+        .binds
+        .into_iter()
+        .filter(|path| !path.starts_with('~'))
+    {
+        let metadata = std::fs::metadata(&path);
+        if let Ok(metadata) = &metadata
+            && mounted.files.len() < MAX_FILES
+        {
+            if metadata.is_dir() {
+                for name in IN_FOLDERS.iter() {
+                    mounted
+                        .files
+                        .extend(read_settings_file(&format!("{path}/{name}")));
+                }
+            } else if has_settings_extension(&path) {
+                mounted.files.extend(read_settings_file(&path));
+            }
+        }
+        mounted.binds.insert(path, may_exist(&metadata));
     }
     mounted
 }
 
-/// A program's settings with their path, in UTF-8 and with the line ends of Unix.
-fn settings_file(path: &str) -> Option<(String, Vec<u8>)> {
-    let (text, _) = decode(&content(path)?);
+fn has_settings_extension(path: &str) -> bool {
+    SETTINGS_EXTENSIONS
+        .iter()
+        .any(|extension| path.ends_with(extension))
+}
+
+/// A path that cannot be accessed may still exist.
+fn may_exist(metadata: &std::io::Result<std::fs::Metadata>) -> bool {
+    match metadata {
+        Ok(_) => true,
+        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+    }
+}
+
+/// Returns the path and the content of a file, converted to UTF-8 with Unix line endings.
+fn read_settings_file(path: &str) -> Option<(String, Vec<u8>)> {
+    let (text, _) = decode(&read_regular_file(path)?);
     Some((path.to_owned(), unix_lines(&text).into_bytes()))
 }
 
-fn content(path: &str) -> Option<Vec<u8>> {
+fn read_regular_file(path: &str) -> Option<Vec<u8>> {
     // A pipe or a device would never end.
-    std::fs::metadata(path)
-        .ok()
-        .filter(std::fs::Metadata::is_file)?;
+    if !Path::new(path).is_file() {
+        return None;
+    }
+
     let mut content = Vec::new();
     std::fs::File::open(path)
         .ok()?
@@ -391,7 +419,7 @@ mod tests {
             std::fs::write(folder.path().join(name), "a").unwrap();
         }
         let path = folder.path().to_str().unwrap();
-        let mounted = look(NamedPaths {
+        let mounted = inspect_paths(NamedPaths {
             binds: [path.to_owned()].into(),
             ..NamedPaths::default()
         });
@@ -409,8 +437,8 @@ mod tests {
             b"\xfe\xff\0a\0:\0\n",
             b"a:\r",
         ] {
-            assert_eq!(decoded(content).as_deref(), Ok("a:\n"));
+            assert_eq!(decode_yaml(content).as_deref(), Ok("a:\n"));
         }
-        assert!(decoded(b"a\0:\0").is_err() && decoded(b"# \xe9").is_err());
+        assert!(decode_yaml(b"a\0:\0").is_err() && decode_yaml(b"# \xe9").is_err());
     }
 }

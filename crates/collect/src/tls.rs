@@ -1,4 +1,4 @@
-//! TLS that accepts any server certificate, and judges it afterwards where that is the question.
+//! TLS that accepts any server certificate, and keeps it so that it can be assessed afterwards.
 
 use std::sync::{Arc, OnceLock};
 use swarm_facts::connection::request::Served;
@@ -15,13 +15,13 @@ use tokio_rustls::rustls::{
     self, CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme,
 };
 
-/// A configuration that takes any certificate and shows none.
-pub(super) fn accepting() -> Result<ClientConfig, rustls::Error> {
-    Ok(recording()?.0)
+/// A configuration that accepts any server certificate, and has no client certificate.
+pub(super) fn accepting_config() -> Result<ClientConfig, rustls::Error> {
+    Ok(recording_config()?.0)
 }
 
-/// The same, with the verifier that keeps the chain of the first server.
-pub(super) fn recording() -> Result<(ClientConfig, Arc<Unverified>), rustls::Error> {
+/// Also returns the verifier, which keeps the certificate chain of the first server.
+pub(super) fn recording_config() -> Result<(ClientConfig, Arc<Unverified>), rustls::Error> {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider.clone())
         .with_safe_default_protocol_versions()?;
@@ -32,7 +32,7 @@ pub(super) fn recording() -> Result<(ClientConfig, Arc<Unverified>), rustls::Err
     Ok((builder.with_no_client_auth(), verifier))
 }
 
-/// Accepts any certificate: for a context with `SkipTLSVerify`, and where the certificate itself is the result.
+/// Accepts any certificate. This serves contexts with `SkipTLSVerify`, and probes that examine the certificate itself.
 #[derive(Debug)]
 pub(super) struct Unverified {
     provider: Arc<CryptoProvider>,
@@ -40,7 +40,6 @@ pub(super) struct Unverified {
 }
 
 impl Unverified {
-    /// One that knows these algorithms.
     pub(super) fn with(provider: Arc<CryptoProvider>) -> Arc<Self> {
         Arc::new(Self {
             provider,
@@ -48,21 +47,21 @@ impl Unverified {
         })
     }
 
-    /// The DNS names in the certificate that the server showed, if it is not valid for this host.
+    fn verify_name(&self, host: &str) -> Option<Result<(), rustls::Error>> {
+        let certificate = ParsedCertificate::try_from(self.chain.get()?.first()?).ok()?;
+        let name = ServerName::try_from(host).ok()?;
+        Some(verify_server_name(&certificate, &name))
+    }
+
+    /// Lists the DNS names in the server's certificate, if it is not valid for `host`.
     pub(super) fn names_instead_of(&self, host: &str) -> Vec<String> {
-        let parsed = self
-            .chain
-            .get()
-            .and_then(|chain| ParsedCertificate::try_from(chain.first()?).ok());
-        let verdict = parsed
-            .zip(ServerName::try_from(host).ok())
-            .map(|(own, name)| verify_server_name(&own, &name));
         let Some(Err(rustls::Error::InvalidCertificate(
             CertificateError::NotValidForNameContext { presented, .. },
-        ))) = verdict
+        ))) = self.verify_name(host)
         else {
             return Vec::new();
         };
+
         // rustls gives them only as `DnsName("shop.example")`.
         let names = presented
             .iter()
@@ -70,14 +69,16 @@ impl Unverified {
         names.map(str::to_owned).collect()
     }
 
-    /// What a client would think of the certificate that the server showed for this host.
-    pub(super) fn judged(&self, host: &str) -> Option<Served> {
-        let (own, issuers) = self.chain.get()?.split_first()?;
-        let dates = swarm_facts::parse::certificate_of_der(own).ok()?;
-        let (not_before, not_after) = (dates.not_before, dates.not_after);
+    /// Assesses the server's certificate as a verifying client of `host` would.
+    pub(super) fn assess_certificate(&self, host: &str) -> Option<Served> {
+        let (certificate, issuers) = self.chain.get()?.split_first()?;
+        let dates = swarm_facts::parse::certificate_of_der(certificate).ok()?;
+        let not_before = dates.not_before;
+        let not_after = dates.not_after;
         let is_alone = issuers.is_empty();
+
         // A certificate of version 1 cannot be parsed, and lists no names that a browser would accept.
-        let Ok(parsed) = ParsedCertificate::try_from(own) else {
+        let Ok(parsed) = ParsedCertificate::try_from(certificate) else {
             return Some(Served {
                 not_before,
                 not_after,
@@ -86,10 +87,11 @@ impl Unverified {
                 is_alone,
             });
         };
+
         let has_name =
             ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok());
         let trusted = rustls_native_certs::load_native_certs().certs;
-        let is_pinned = trusted.contains(own);
+        let is_pinned = trusted.contains(certificate);
         let mut roots = rustls::RootCertStore::empty();
         roots.add_parsable_certificates(trusted);
         let algorithms = self.provider.signature_verification_algorithms.all;
@@ -101,6 +103,7 @@ impl Unverified {
             algorithms,
         )
         .is_ok();
+
         Some(Served {
             not_before,
             not_after,
@@ -114,14 +117,14 @@ impl Unverified {
 impl ServerCertVerifier for Unverified {
     fn verify_server_cert(
         &self,
-        own: &CertificateDer<'_>,
+        certificate: &CertificateDer<'_>,
         issuers: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         self.chain.get_or_init(|| {
-            [own]
+            [certificate]
                 .into_iter()
                 .chain(issuers)
                 .map(|der| der.clone().into_owned())

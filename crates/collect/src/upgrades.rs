@@ -13,17 +13,22 @@ const MAX_AGE: SignedDuration = SignedDuration::from_hours(48);
 /// How much of the end of each file is read. dpkg writes about 600 bytes for a package.
 const MAX_BYTES: u64 = 512 << 10;
 
-pub(super) async fn upgrades(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_upgrades(session: &Session) -> Vec<Artifact> {
     let local = Offset::from_seconds(session.utc_offset_seconds).unwrap_or(Offset::UTC);
-    let read = move || since(Timestamp::now() - MAX_AGE, Path::new("/var/log"), local);
+    let read = move || upgrades_since(Timestamp::now() - MAX_AGE, Path::new("/var/log"), local);
     session
-        .read_here::<artifact::Upgrades>("the log of the package manager", read)
+        .collect_from_network::<artifact::Upgrades>("the log of the package manager", read)
         .await
 }
 
-/// Fails if it finds none and could not read everything.
-fn since(start: Timestamp, folder: &Path, local: Offset) -> Result<Vec<Upgrade>, GapReason> {
-    let (mut found, mut unread) = (Vec::new(), None);
+/// Fails if no upgrade was found and a part of the logs was not read.
+fn upgrades_since(
+    start: Timestamp,
+    folder: &Path,
+    local: Offset,
+) -> Result<Vec<Upgrade>, GapReason> {
+    let mut found = Vec::new();
+    let mut unread = None;
     for name in [
         "dpkg.log.1.gz",
         "dpkg.log.1",
@@ -33,22 +38,24 @@ fn since(start: Timestamp, folder: &Path, local: Offset) -> Result<Vec<Upgrade>,
         "dnf.rpm.log",
     ] {
         let path = folder.join(name);
-        let Ok(about) = path.metadata() else { continue };
-        if !about.is_file()
-            || about
-                .modified()
-                .is_ok_and(|written| written < SystemTime::from(start))
-        {
+        let Ok(metadata) = path.metadata() else {
+            continue;
+        };
+        let is_stale = metadata
+            .modified()
+            .is_ok_and(|written| written < SystemTime::from(start));
+        if !metadata.is_file() || is_stale {
             continue;
         }
-        if path.extension().is_some_and(|end| end == "gz") {
+
+        if path.extension().is_some_and(|extension| extension == "gz") {
             unread = Some(format!("{name} is compressed"));
             continue;
         }
-        if about.len() > MAX_BYTES {
+        if metadata.len() > MAX_BYTES {
             unread = Some(format!("only the end of {name} was read"));
         }
-        match tail(&path, about.len()) {
+        match read_tail(&path, metadata.len()) {
             Ok(text) => found.extend(
                 text.lines()
                     .filter_map(|line| Upgrade::from_line(line, local)),
@@ -56,6 +63,7 @@ fn since(start: Timestamp, folder: &Path, local: Offset) -> Result<Vec<Upgrade>,
             Err(error) => unread = Some(format!("{name}: {error}")),
         }
     }
+
     found.retain(|upgrade| upgrade.at >= start);
     found.sort();
     match unread {
@@ -64,8 +72,9 @@ fn since(start: Timestamp, folder: &Path, local: Offset) -> Result<Vec<Upgrade>,
     }
 }
 
-fn tail(path: &Path, length: u64) -> io::Result<String> {
-    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+fn read_tail(path: &Path, length: u64) -> io::Result<String> {
+    let mut file = File::open(path)?;
+    let mut bytes = Vec::new();
     file.seek(SeekFrom::Start(length.saturating_sub(MAX_BYTES)))?;
     file.take(MAX_BYTES).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
@@ -89,7 +98,7 @@ mod tests {
             .unwrap()
             .write_all_at(content, offset)
             .unwrap();
-        since(Timestamp::UNIX_EPOCH, folder.path(), Offset::constant(2))
+        upgrades_since(Timestamp::UNIX_EPOCH, folder.path(), Offset::constant(2))
     }
 
     #[test]

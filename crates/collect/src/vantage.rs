@@ -5,7 +5,7 @@
 use crate::endpoint::{Address, Endpoint};
 use crate::engine_api::Engine;
 use crate::engine_service::is_set_to_listen_on;
-use crate::namespaces::{Foreign, listener_pid};
+use crate::namespaces::{ForeignNamespaces, listener_pid};
 use crate::{Options, files, spawn_detached};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
@@ -46,18 +46,18 @@ impl SocketOwner {
     }
 }
 
-/// A vantage, with what was learned on the way to it.
+/// A vantage, and the results of finding it that the session can reuse.
 #[derive(Default)]
 pub(crate) struct Established {
     pub(crate) vantage: Vantage,
-    pub(crate) foreign: Foreign,
+    pub(crate) foreign: ForeignNamespaces,
     /// The connection, if the engine had to be asked who it is.
     pub(crate) engine: Option<Result<Engine, GapReason>>,
 }
 
 pub(crate) async fn establish(options: &Options) -> Established {
     let endpoint = &options.endpoint;
-    if let Some(vantage) = stated_by(options) {
+    if let Some(vantage) = vantage_from_options(options) {
         return Established {
             vantage,
             ..Established::default()
@@ -65,8 +65,8 @@ pub(crate) async fn establish(options: &Options) -> Established {
     }
 
     if !may_be_forwarded(endpoint) {
-        let foreign = Foreign::new(endpoint);
-        let vantage = if foreign == Foreign::default() {
+        let foreign = ForeignNamespaces::new(endpoint);
+        let vantage = if foreign == ForeignNamespaces::default() {
             Vantage::Node
         } else {
             Vantage::Container
@@ -89,12 +89,12 @@ pub(crate) async fn establish(options: &Options) -> Established {
             spawn_detached(move || Ok(identity.is_of_this_host(is_default))).await == Ok(true)
         }
         // An engine that does not answer cannot say who it is.
-        None => is_set_for_own_engine(endpoint),
+        None => is_configured_locally(endpoint),
     };
 
     Established {
         vantage: if is_here { Vantage::Node } else { Vantage::Api },
-        foreign: Foreign::default(),
+        foreign: ForeignNamespaces::default(),
         engine: Some(engine),
     }
 }
@@ -109,16 +109,16 @@ fn may_be_forwarded(endpoint: &Endpoint) -> bool {
         SocketOwner::Engine(_) | SocketOwner::OtherPidNamespace => false,
         SocketOwner::Program(_) => true,
         // systemd holds the sockets of proxies too.
-        SocketOwner::ServiceManager => !is_set_for_own_engine(endpoint),
-        // A tunnel that has closed leaves such a socket beside the one of this host's engine.
+        SocketOwner::ServiceManager => !is_configured_locally(endpoint),
+        // A closed tunnel leaves a dead socket behind, while this host's engine has the default one.
         SocketOwner::Nobody => {
-            !is_set_for_own_engine(endpoint) && Path::new(DEFAULT_SOCKET).exists()
+            !is_configured_locally(endpoint) && Path::new(DEFAULT_SOCKET).exists()
         }
     }
 }
 
 /// The vantage, if the options leave no doubt about it.
-fn stated_by(options: &Options) -> Option<Vantage> {
+fn vantage_from_options(options: &Options) -> Option<Vantage> {
     if options.stack.as_ref().is_some_and(|stack| stack.offline) {
         Some(Vantage::File)
     } else if options.api_only || !options.endpoint.may_be_local() {
@@ -130,13 +130,13 @@ fn stated_by(options: &Options) -> Option<Vantage> {
     }
 }
 
-/// Whether the dockerd of this host is set to listen there.
-fn is_set_for_own_engine(endpoint: &Endpoint) -> bool {
+/// Whether this host's dockerd is configured to listen at the endpoint.
+fn is_configured_locally(endpoint: &Endpoint) -> bool {
     let root = Path::new("/");
     match &endpoint.address {
         Address::Unix(_) if endpoint.is_default_socket() => true,
         Address::Unix(path) => {
-            // /var/run is a link to /run, and this form is a part of both spellings.
+            // /var/run is a link to /run. A search for the shorter form finds both spellings.
             let path = path.display().to_string().replacen("/var/run/", "/run/", 1);
             is_set_to_listen_on(root, "unix://", &path)
                 || is_set_to_listen_on(root, "ListenStream=", &path)
@@ -187,7 +187,7 @@ impl Identity {
         }
     }
 
-    /// Reads a file on this host, where the engine says that it keeps its own.
+    /// Reads a file on this host, below the data root that the engine has reported.
     fn read_local(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
         let file = files::read(&self.docker_root_dir.join(path))?;
         Ok(file.map(|file| file.content))

@@ -1,6 +1,6 @@
 //! HTTP requests to NiFi, from inside the network namespace that this thread is in.
 
-use crate::{join_all, sockets, tls, why};
+use crate::{io_gap, join_all, sockets, tls};
 use reqwest::Client;
 use reqwest::header::HOST;
 use std::error::Error;
@@ -14,34 +14,70 @@ use swarm_facts::container::Container;
 use swarm_facts::host::Protocol;
 use tracing::debug;
 
-/// The timeout of one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The most that is kept of an answer.
+/// The rest of a longer response is dropped.
 const MAX_BODY_BYTES: usize = 64 << 10;
-/// The most ports that are tried where none is configured.
+/// How many listening ports are tried if none is configured.
 const MAX_PORTS: usize = 3;
 
 /// The first request; a node that has not joined answers it as well.
-const SUMMARY: &str = "/nifi-api/flow/cluster/summary";
+const SUMMARY_PATH: &str = "/nifi-api/flow/cluster/summary";
 /// The requests to a node that answers the first.
-const MORE: [&str; 2] = ["/nifi-api/flow/about", "/nifi-api/controller/cluster"];
+const DETAIL_PATHS: [&str; 2] = ["/nifi-api/flow/about", "/nifi-api/controller/cluster"];
 
-/// A published port.
 pub(super) struct Published {
     pub(super) node: IpAddr,
     pub(super) published: u16,
     pub(super) target: u16,
 }
 
-/// Where to connect: what the name stands for, the name, and its address inside.
+/// A name or an address under which the container may answer.
 struct Target {
-    what: String,
+    /// For the report, such as "its hostname".
+    description: String,
     name: String,
+    /// The address to which `name` resolves inside the container.
     addr: Option<IpAddr>,
 }
 
+impl Target {
+    fn url(&self, scheme: &str, port: u16, path: &str) -> String {
+        let name = match self.name.parse() {
+            Ok(IpAddr::V6(addr)) => format!("[{addr}]"),
+            _ => self.name.clone(),
+        };
+        format!("{scheme}://{name}:{port}{path}")
+    }
+}
+
+/// Targets with distinct names. The first description of a name wins.
+#[derive(Default)]
+struct Targets(Vec<Target>);
+
+impl Targets {
+    fn add(&mut self, description: &str, name: &str, addr: Option<IpAddr>) {
+        if !name.is_empty() && self.0.iter().all(|target| target.name != name) {
+            self.0.push(Target {
+                description: description.to_owned(),
+                name: name.to_owned(),
+                addr,
+            });
+        }
+    }
+
+    fn add_address(&mut self, description: &str, addr: IpAddr) {
+        self.add(description, &addr.to_string(), Some(addr));
+    }
+
+    fn add_name(&mut self, description: &str, name: &str, names: &[Resolved]) {
+        let resolved = names.iter().find(|resolved| resolved.name == name);
+        let addr = resolved.and_then(|resolved| resolved.inside().first().copied());
+        self.add(description, name, addr);
+    }
+}
+
 /// Sends the requests to every name and address of the container, concurrently.
-pub(super) fn ask(
+pub(super) fn probe_nifi(
     container: &Container,
     config: &Config,
     names: &[Resolved],
@@ -50,150 +86,118 @@ pub(super) fn ask(
     let Some(web) = config.endpoints.first() else {
         return Ok(Vec::new());
     };
+
     let scheme = if config.tls { "https" } else { "http" };
     let ports = match web.port {
         Some(port) => vec![port],
-        None => listening(container).map_err(|error| why(&error, "list the listening sockets"))?,
+        None => listening_ports(container)
+            .map_err(|error| io_gap(&error, "list the listening sockets"))?,
     };
-    let targets = targets(container, config, names);
+    let targets = list_targets(container, config, names);
+
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
-        .build();
-    let runtime = runtime.map_err(|error| why(&error, "start asking"))?;
-    runtime.block_on(async {
-        let url = |target: &Target, port: u16, path: &str| {
-            let name = match target.name.parse() {
-                Ok(IpAddr::V6(addr)) => format!("[{addr}]"),
-                _ => target.name.clone(),
-            };
-            format!("{scheme}://{name}:{port}{path}")
-        };
-        let pairs = ports
-            .iter()
-            .flat_map(|port| targets.iter().map(move |target| (target, *port)));
-        let mut asked =
-            join_all(pairs.map(|(target, port)| one(url(target, port, SUMMARY), target, None)))
-                .await;
-        let answered = asked.iter().position(|asked| asked.result.is_ok());
-        let Some((target, port)) = answered.and_then(|at| {
-            Some((
-                targets.get(at % targets.len())?,
-                *ports.get(at / targets.len())?,
-            ))
-        }) else {
-            return Ok(asked);
-        };
-        asked.extend(join_all(MORE.map(|path| one(url(target, port, path), target, None))).await);
-        let outside = published.iter().filter(|it| it.target == port);
-        asked.extend(
-            join_all(outside.map(|it| {
-                let host = SocketAddr::new(it.node, it.published).to_string();
-                one(url(target, port, SUMMARY), target, Some(host))
-            }))
-            .await,
-        );
-        Ok(asked)
-    })
+        .build()
+        .map_err(|error| io_gap(&error, "start asking"))?;
+    Ok(runtime.block_on(probe_targets(scheme, &ports, &targets, published)))
 }
 
-/// The listening ports, without the engine's.
-fn listening(container: &Container) -> io::Result<Vec<u16>> {
-    let engine = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
-    let listeners = sockets::listeners_of(container.pid)?;
-    let own = listeners
+async fn probe_targets(
+    scheme: &str,
+    ports: &[u16],
+    targets: &[Target],
+    published: &[Published],
+) -> Vec<HttpProbe> {
+    let mut candidates = Vec::new();
+    for &port in ports {
+        candidates.extend(targets.iter().map(|target| (target, port)));
+    }
+    let summaries = candidates
+        .iter()
+        .map(|&(target, port)| probe(target.url(scheme, port, SUMMARY_PATH), target, None));
+    let mut probes = join_all(summaries).await;
+
+    let Some(first_answer) = probes.iter().position(|probe| probe.result.is_ok()) else {
+        return probes;
+    };
+    let (target, port) = candidates[first_answer];
+    let details = DETAIL_PATHS.map(|path| probe(target.url(scheme, port, path), target, None));
+    probes.extend(join_all(details).await);
+
+    // Repeat the first request with the `Host` header that a client outside the swarm would send.
+    let external = published
+        .iter()
+        .filter(|mapping| mapping.target == port)
+        .map(|mapping| {
+            let host = SocketAddr::new(mapping.node, mapping.published).to_string();
+            probe(target.url(scheme, port, SUMMARY_PATH), target, Some(host))
+        });
+    probes.extend(join_all(external).await);
+    probes
+}
+
+fn listening_ports(container: &Container) -> io::Result<Vec<u16>> {
+    let embedded_dns = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
+    let mut ports: Vec<u16> = sockets::listeners_of(container.pid)?
         .into_iter()
-        .filter(|it| it.protocol == Protocol::Tcp && it.addr != engine);
-    let mut ports: Vec<u16> = own.map(|it| it.port).collect();
+        .filter(|listener| listener.protocol == Protocol::Tcp && listener.addr != embedded_dns)
+        .map(|listener| listener.port)
+        .collect();
     ports.sort();
     ports.dedup();
     ports.truncate(MAX_PORTS);
     Ok(ports)
 }
 
-fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Target> {
-    let mut targets: Vec<Target> = Vec::new();
-    let mut add = |what: &str, name: String, addr: Option<IpAddr>| {
-        if !name.is_empty() && targets.iter().all(|target| target.name != name) {
-            targets.push(Target {
-                what: what.to_owned(),
-                name,
-                addr,
-            });
-        }
-    };
-    for addr in container
-        .attachments
-        .iter()
-        .filter_map(|attachment| attachment.addr)
-    {
-        add("the address of its task", addr.to_string(), Some(addr));
-    }
-    let inside = |name: &str| {
-        names
-            .iter()
-            .find(|it| it.name == name)
-            .and_then(|name| name.inside().first().copied())
-    };
-    add(
-        "its hostname",
-        container.hostname.clone(),
-        inside(&container.hostname),
-    );
-    for host_setting in config
-        .endpoints
-        .iter()
-        .flat_map(|endpoint| endpoint.bind.iter().chain(&endpoint.advertise))
-    {
-        let is_address = host_setting.host.parse::<IpAddr>().is_ok();
-        if !is_address && host_setting.host != "localhost" {
-            add(
-                "the host in its settings",
-                host_setting.host.clone(),
-                inside(&host_setting.host),
-            );
+fn list_targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Target> {
+    let mut targets = Targets::default();
+    for attachment in &container.attachments {
+        if let Some(addr) = attachment.addr {
+            targets.add_address("the address of its task", addr);
         }
     }
-    // Java takes no `_` in a host: NiFi would write a stack trace to its log.
-    if !container.service_name.contains('_') {
-        add(
-            "its service's name",
-            container.service_name.clone(),
-            inside(&container.service_name),
-        );
-    }
-    for addr in names
-        .iter()
-        .filter(|name| name.name == container.service_name)
-        .flat_map(Resolved::vips)
-    {
-        add("the VIP of its service", addr.to_string(), Some(addr));
-    }
-    add(
-        "localhost",
-        "localhost".into(),
-        Some(Ipv4Addr::LOCALHOST.into()),
-    );
-    if let Ok(netns) = container.netns.get() {
-        for interface in &netns.interfaces {
-            for address in interface
-                .addresses
-                .iter()
-                .filter(|address| address.addr.is_ipv4() && !address.addr.is_loopback())
-            {
-                add(
-                    &format!("its interface {}", interface.name),
-                    address.addr.to_string(),
-                    Some(address.addr),
-                );
+    targets.add_name("its hostname", &container.hostname, names);
+
+    for endpoint in &config.endpoints {
+        for setting in endpoint.bind.iter().chain(&endpoint.advertise) {
+            let is_address = setting.host.parse::<IpAddr>().is_ok();
+            if !is_address && setting.host != "localhost" {
+                targets.add_name("the host in its settings", &setting.host, names);
             }
         }
     }
-    targets
+
+    // Java rejects `_` in a host name, so NiFi would write a stack trace to its log.
+    if !container.service_name.contains('_') {
+        targets.add_name("its service's name", &container.service_name, names);
+    }
+    let vips = names
+        .iter()
+        .filter(|resolved| resolved.name == container.service_name)
+        .flat_map(Resolved::vips);
+    for vip in vips {
+        targets.add_address("the VIP of its service", vip);
+    }
+
+    targets.add("localhost", "localhost", Some(Ipv4Addr::LOCALHOST.into()));
+    if let Ok(netns) = container.netns.get() {
+        for interface in &netns.interfaces {
+            for address in &interface.addresses {
+                if address.addr.is_ipv4() && !address.addr.is_loopback() {
+                    targets.add_address(&format!("its interface {}", interface.name), address.addr);
+                }
+            }
+        }
+    }
+    targets.0
 }
 
-/// A client that resolves nothing on its own, follows nothing and trusts anyone.
-fn client(name: &str, addr: IpAddr) -> Result<(Client, Arc<tls::Unverified>), Box<dyn Error>> {
-    let (config, chain) = tls::recording()?;
+/// The client makes no DNS queries, follows no redirects and accepts any certificate.
+fn build_client(
+    name: &str,
+    addr: IpAddr,
+) -> Result<(Client, Arc<tls::Unverified>), Box<dyn Error>> {
+    let (config, chain) = tls::recording_config()?;
     let builder = Client::builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
@@ -204,37 +208,47 @@ fn client(name: &str, addr: IpAddr) -> Result<(Client, Arc<tls::Unverified>), Bo
     Ok((builder.build()?, chain))
 }
 
-async fn one(url: String, target: &Target, host: Option<String>) -> HttpProbe {
-    let (result, certified_instead) = match target.addr.map(|addr| client(&target.name, addr)) {
+async fn probe(url: String, target: &Target, host: Option<String>) -> HttpProbe {
+    let (result, certified_instead) = match target.addr.map(|addr| build_client(&target.name, addr))
+    {
         None => (Err("the name is not resolved".to_owned()), Vec::new()),
         Some(Err(error)) => (
             Err(format!("set up HTTP: {}", describe_cause(&*error))),
             Vec::new(),
         ),
         Some(Ok((client, chain))) => (
-            reply(&client, &url, host.as_deref()).await,
+            fetch_reply(&client, &url, host.as_deref()).await,
             chain.names_instead_of(&target.name),
         ),
     };
-    debug!(addr = ?target.addr, "probe http {}: {:?}", target.what, result.as_ref().map(|reply| reply.status));
+
+    debug!(addr = ?target.addr, "probe http {}: {:?}", target.description, result.as_ref().map(|reply| reply.status));
     HttpProbe {
         url,
         host,
-        target: target.what.clone(),
+        target: target.description.clone(),
         addr: target.addr,
         result,
         certified_instead,
     }
 }
 
-async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, String> {
+async fn fetch_reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, String> {
     let mut request = client.get(url);
     if let Some(host) = host {
         request = request.header(HOST, host);
     }
-    let mut response = request.send().await.map_err(|error| words(&error))?;
+    let mut response = request
+        .send()
+        .await
+        .map_err(|error| describe_http_error(&error))?;
+
     let mut body = Vec::new();
-    while let Some(piece) = response.chunk().await.map_err(|error| words(&error))? {
+    while let Some(piece) = response
+        .chunk()
+        .await
+        .map_err(|error| describe_http_error(&error))?
+    {
         body.extend_from_slice(&piece);
         if body.len() >= MAX_BODY_BYTES {
             body.truncate(MAX_BODY_BYTES);
@@ -247,7 +261,7 @@ async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, 
     })
 }
 
-fn words(error: &reqwest::Error) -> String {
+fn describe_http_error(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return format!("no answer within {} ms", REQUEST_TIMEOUT.as_millis());
     }

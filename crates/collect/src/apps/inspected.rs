@@ -8,17 +8,25 @@ use swarm_facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
 use swarm_facts::bundle::ArtifactStatus;
 use swarm_facts::{ContainerId, FactGroup, GapReason, SignedDuration, Timestamp};
 
-/// How long ago a container may have exited to show its service as it is now: a task is restarted within seconds, and
-/// what exited before that may have been another version.
+/// Swarm restarts a task within seconds, so an older crash may belong to an earlier version of the service.
 const MAX_CRASH_AGE: SignedDuration = SignedDuration::from_mins(1);
-/// How long ago a container may have exited to be of interest at all.
+/// Containers that exited earlier than this are ignored.
 const MAX_EXIT_AGE: SignedDuration = SignedDuration::from_mins(5);
 /// The most characters of a health check's output.
 const MAX_OUTPUT: usize = 400;
 /// The most exited containers that are inspected.
 const MAX_ENDED: usize = 16;
+const SETTINGS_EXTENSIONS: [&str; 7] = [
+    ".properties",
+    ".conf",
+    ".cfg",
+    ".cnf",
+    ".yml",
+    ".yaml",
+    ".json",
+];
 
-/// A container as the engine inspects it.
+/// The output of `docker inspect` for a container.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Inspected {
@@ -109,37 +117,40 @@ struct EndpointSettings {
     aliases: Option<Vec<String>>,
 }
 
-/// The containers that run a known program, and the last exited one of services without.
-pub(super) async fn inspected(
+/// Finds the running and recently crashed containers that run a known program.
+pub(super) async fn find_known_programs(
     session: &Session,
-    named: &BTreeMap<String, String>,
+    program_by_service: &BTreeMap<String, String>,
     exited: Vec<Inspected>,
 ) -> Result<Vec<(&'static Program, Inspected)>, GapReason> {
-    let mut found = Vec::new();
-    // The first one is the list, or the reason why there is none.
+    // The first artifact is the list of containers. Each of the others has the details of one container.
     let containers = session.artifacts(FactGroup::Containers).await;
     if let Some(ArtifactStatus::Failed { why }) = containers.first().map(|list| &list.entry.status)
     {
         return Err(why.clone());
     }
-    let details = containers
+
+    let running = containers
         .iter()
         .skip(1)
-        .filter_map(|container| container.content.as_ref());
-    found.extend(details.filter_map(|it| serde_json::from_slice::<Inspected>(it).ok()));
-    found.extend(
-        exited
-            .into_iter()
-            .filter(|it| it.failed_lately(session.taken, named)),
-    );
-    let of = |inspected: Inspected| Some((inspected.program(named)?, inspected));
-    let mut known: Vec<_> = found.into_iter().filter_map(of).collect();
+        .filter_map(|container| container.content.as_ref())
+        .filter_map(|json| serde_json::from_slice::<Inspected>(json).ok());
+    let crashed = exited
+        .into_iter()
+        .filter(|container| container.failed_lately(session.taken, program_by_service));
+
+    let mut known = Vec::new();
+    for container in running.chain(crashed) {
+        if let Some(program) = container.program(program_by_service) {
+            known.push((program, container));
+        }
+    }
     known.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
     Ok(known)
 }
 
-/// The last exited container of each service, where that was within the last minutes.
-pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReason> {
+/// Inspects the last exited container of each service, if it exited within the last minutes.
+pub(super) async fn inspect_recent_exits(session: &Session) -> Result<Vec<Inspected>, GapReason> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct ExitedContainer {
@@ -149,6 +160,7 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
         #[serde(default)]
         labels: BTreeMap<String, String>,
     }
+
     let ended = filters(&[
         ("label", &["com.docker.swarm.task.id"]),
         ("status", &["exited", "dead"]),
@@ -157,9 +169,14 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
     let mut listed: Vec<ExitedContainer> = engine
         .read(&format!("/containers/json?all=true&{ended}"))
         .await?;
+
+    // Keep only the newest container of each service.
     listed.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     let mut services = BTreeSet::new();
-    listed.retain(|it| services.insert(it.labels.get("com.docker.swarm.service.id").cloned()));
+    listed.retain(|container| {
+        services.insert(container.labels.get("com.docker.swarm.service.id").cloned())
+    });
+
     let mut ended = Vec::new();
     for ExitedContainer { id, .. } in listed.into_iter().take(MAX_ENDED) {
         let inspected: Inspected = match session.inspect_as(&id).await {
@@ -177,16 +194,19 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReaso
 }
 
 impl Health {
-    /// The most frequent output of the checks that failed at the end. The last one may have met a container that was stopping.
-    fn failure(&self) -> Option<String> {
+    /// Returns the most frequent output among the trailing failed checks. The very last check may have run while the container was stopping.
+    fn typical_failure(&self) -> Option<String> {
         let failed = self
             .log
             .as_ref()?
             .rsplit(|check| check.exit_code == 0)
             .next()?;
-        let usual = failed
-            .iter()
-            .max_by_key(|check| failed.iter().filter(|it| it.output == check.output).count())?;
+        let usual = failed.iter().max_by_key(|check| {
+            failed
+                .iter()
+                .filter(|other| other.output == check.output)
+                .count()
+        })?;
         Some(usual.output.trim().chars().take(MAX_OUTPUT).collect())
     }
 }
@@ -197,7 +217,6 @@ impl Inspected {
         Some(taken.as_second() - finished.as_second())
     }
 
-    /// For how long it has run, where it runs.
     pub(super) fn running_seconds(&self, taken: Timestamp) -> Option<i64> {
         let started: Timestamp = self.state.started_at.parse().ok()?;
         if !self.state.running {
@@ -206,20 +225,23 @@ impl Inspected {
         Some(taken.as_second() - started.as_second())
     }
 
-    /// Whether it failed just before. NiFi 2.x exits with 0 after a start that failed.
-    fn failed_lately(&self, taken: Timestamp, named: &BTreeMap<String, String>) -> bool {
+    /// NiFi 2.x exits with 0 after a failed start, so any exit of NiFi counts as a failure.
+    fn failed_lately(
+        &self,
+        taken: Timestamp,
+        program_by_service: &BTreeMap<String, String>,
+    ) -> bool {
         let failed = self.state.exit_code != 0
             || self
-                .program(named)
+                .program(program_by_service)
                 .is_some_and(|program| program.name == "nifi");
         failed
             && self
                 .seconds_since_exit(taken)
-                .is_some_and(|it| it < MAX_CRASH_AGE.as_secs())
+                .is_some_and(|age| age < MAX_CRASH_AGE.as_secs())
     }
 
-    /// What is kept of it as an exited container.
-    pub(super) fn exited(&self, lines: Vec<String>) -> Exited {
+    pub(super) fn to_exited(&self, lines: Vec<String>) -> Exited {
         Exited {
             name: self.name.trim_start_matches('/').to_owned(),
             task: self.label("com.docker.swarm.task.id").into(),
@@ -231,7 +253,7 @@ impl Inspected {
                 .state
                 .health
                 .as_ref()
-                .and_then(Health::failure)
+                .and_then(Health::typical_failure)
                 .unwrap_or_default(),
         }
     }
@@ -260,73 +282,60 @@ impl Inspected {
             .collect()
     }
 
-    /// The program it runs: as the user or a label names it, or as its image shows.
-    fn program(&self, named: &BTreeMap<String, String>) -> Option<&'static Program> {
-        let named = named
-            .get(self.label("com.docker.swarm.service.name"))
-            .map(String::as_str);
-        let named = named.or(Some(self.label(LABEL)).filter(|label| !label.is_empty()));
-        if let Some(name) = named {
-            return Program::named(name);
-        }
-        let targets = self
-            .mounts
+    fn mount_points(&self) -> impl Iterator<Item = &str> + Clone {
+        self.mounts
             .iter()
             .flatten()
-            .map(|mount| mount.destination.as_str());
+            .map(|mount| mount.destination.as_str())
+    }
+
+    /// Identifies the container's program. The user's choice comes first, then a label, then a guess from the image and its settings.
+    fn program(&self, program_by_service: &BTreeMap<String, String>) -> Option<&'static Program> {
+        if let Some(name) = program_by_service.get(self.label("com.docker.swarm.service.name")) {
+            return Program::named(name);
+        }
+        let label = self.label(LABEL);
+        if !label.is_empty() {
+            return Program::named(label);
+        }
+
         let names = setting_names(self.env(), &self.command_line());
         Program::recognised(
             &self.config.image,
             names.iter().map(String::as_str),
-            targets,
+            self.mount_points(),
         )
     }
 
-    /// The possible paths of the program's configuration.
-    pub(super) fn paths(&self, program: &Program) -> Vec<String> {
-        let targets = self
-            .mounts
-            .iter()
-            .flatten()
-            .map(|mount| mount.destination.as_str());
+    /// Lists the paths at which the program may have its configuration.
+    pub(super) fn config_paths(&self, program: &Program) -> Vec<String> {
         let args = self.args.iter().flatten().map(String::as_str);
-        let is_of = |path: &&str| {
-            path.starts_with('/')
-                && program
-                    .file_names()
-                    .any(|name| path.rsplit('/').next() == Some(name))
-        };
-        let home = self
-            .env()
-            .find(|(name, _)| *name == "NIFI_HOME")
-            .map(|(_, home)| format!("{home}/conf/nifi.properties"));
-        // What a server is given to read may be called anything.
-        let ends = [
-            ".properties",
-            ".conf",
-            ".cfg",
-            ".cnf",
-            ".yml",
-            ".yaml",
-            ".json",
-        ];
-        let is_settings =
-            |arg: &&str| arg.starts_with('/') && ends.iter().any(|end| arg.ends_with(end));
-        let given = args
-            .clone()
-            .filter(is_settings)
-            .map(str::to_owned)
-            .collect::<Vec<_>>();
-        let mut paths: Vec<String> = targets
-            .chain(args)
-            .filter(is_of)
-            .map(str::to_owned)
-            .collect();
-        paths.extend(given);
-        if program.name == "nifi" {
-            paths.extend(home);
+        let mut paths = Vec::new();
+        for path in self.mount_points().chain(args.clone()) {
+            let file_name = path.rsplit('/').next();
+            if path.starts_with('/') && program.file_names().any(|name| file_name == Some(name)) {
+                paths.push(path.to_owned());
+            }
+        }
+
+        // A file on the command line can have any name, so go by its extension.
+        for arg in args {
+            if arg.starts_with('/')
+                && SETTINGS_EXTENSIONS
+                    .iter()
+                    .any(|extension| arg.ends_with(extension))
+            {
+                paths.push(arg.to_owned());
+            }
+        }
+
+        if program.name == "nifi"
+            && let Some((_, home)) = self.env().find(|(name, _)| *name == "NIFI_HOME")
+        {
+            paths.push(format!("{home}/conf/nifi.properties"));
         }
         paths.extend(program.files.iter().map(|path| (*path).to_owned()));
+
         let mut seen = BTreeSet::new();
         paths.retain(|path| seen.insert(path.clone()));
         paths
@@ -334,25 +343,14 @@ impl Inspected {
 
     /// Whether a file is itself a mount, such as a config. A start script cannot replace it.
     pub(super) fn is_mounted(&self, path: &str) -> bool {
-        self.mounts
-            .iter()
-            .flatten()
-            .any(|mount| mount.destination == path)
+        self.mount_points().any(|mount_point| mount_point == path)
     }
 
     pub(super) fn log_config(&self) -> &LogConfig {
         &self.host_config.log_config
     }
 
-    /// What is kept of it.
-    pub(super) fn app(&self, program: &Program) -> App {
-        let networks = || {
-            self.network_settings
-                .networks
-                .iter()
-                .flatten()
-                .map(|(_, settings)| settings)
-        };
+    pub(super) fn to_app(&self, program: &Program) -> App {
         App {
             container: self.id.clone(),
             name: self.name.trim_start_matches('/').to_owned(),
@@ -372,8 +370,12 @@ impl Inspected {
                 .flat_map(|(_, bindings)| bindings.iter().flatten())
                 .filter_map(|binding| binding.port.parse().ok())
                 .collect(),
-            aliases: networks()
-                .flat_map(|it| it.aliases.iter().flatten())
+            aliases: self
+                .network_settings
+                .networks
+                .iter()
+                .flatten()
+                .flat_map(|(_, endpoint)| endpoint.aliases.iter().flatten())
                 .cloned()
                 .collect(),
             settings: Settings::from_env_and_args(self.env(), &self.command_line(), &|name| {

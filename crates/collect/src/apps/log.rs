@@ -1,4 +1,4 @@
-//! The lines of a container's log: those about addresses and limits, and the last ones.
+//! Selects lines from a container's log: those about addresses and limits, and the last ones before an exit.
 
 use super::inspected::Inspected;
 use crate::Session;
@@ -9,95 +9,98 @@ use swarm_facts::app::Program;
 
 /// How many of the last lines are read.
 const TAIL: u32 = 300;
-/// The same for NiFi, which repeats its state every few seconds, between long stack traces.
+/// NiFi needs more, because it repeats its state every few seconds between long stack traces.
 const TAIL_OF_NIFI: u32 = 2000;
 /// How many of the last lines of an exited container are read.
-pub(super) const LAST_READ: u32 = 100;
+pub(super) const EXITED_TAIL: u32 = 100;
 /// How many of them are kept: programs write about their shutdown after the error that ends them.
-const LAST: usize = 60;
+const MAX_EXITED_LINES: usize = 60;
 /// How many of the lines about addresses and limits are kept.
 const MAX_KEPT_LINES: usize = 40;
 /// The longest line that is kept, in characters.
 const MAX_CHARS: usize = 400;
-/// The same for the last lines of an exited container: in a line of JSON the message may stand behind the names of its source.
-const MAX_CHARS_OF_LAST: usize = 1000;
+/// The last lines of an exited container may be longer, because a JSON line can have its message after many other fields.
+const MAX_EXITED_CHARS: usize = 1000;
 
-/// The lines about addresses and limits, the oldest first.
-pub(super) async fn lines(
+/// Reads the lines about addresses and limits, oldest first.
+pub(super) async fn read_cluster_lines(
     session: &Session,
     inspected: &Inspected,
     program: &Program,
 ) -> Result<Vec<String>, GapReason> {
-    let repeats = program.name == "nifi";
-    let text = text(
-        session,
-        inspected,
-        if repeats { TAIL_OF_NIFI } else { TAIL },
-    )
-    .await?;
-    let about_peer = |line: &str| names_address(line) && shows(Kind::PeerUnreached, line);
-    let last_about_peer = text
+    let is_nifi = program.name == "nifi";
+    let tail = if is_nifi { TAIL_OF_NIFI } else { TAIL };
+    let text = read_log(session, inspected, tail).await?;
+    let last_peer_error = text
         .lines()
-        .rev()
-        .find(|line| about_peer(line) && !is_about_member(line));
-    let matters = |line: &&str| is_about_member(line) || last_about_peer == Some(*line);
-    // Of lines that differ only in their numbers, the newest is enough.
-    let mut seen = BTreeSet::new();
-    let is_new =
-        |line: &&str| !repeats || seen.insert(line.replace(|char: char| char.is_ascii_digit(), ""));
-    let newest = text
-        .lines()
-        .rev()
-        .filter(|line| says_something(line))
-        .filter(matters);
-    let mut lines: Vec<String> = newest
-        .filter(is_new)
-        .map(shortened)
-        .take(MAX_KEPT_LINES)
-        .collect();
+        .rfind(|line| is_peer_error(line) && !is_about_member(line));
+
+    let mut lines = Vec::new();
+    let mut seen_patterns = BTreeSet::new();
+    for line in text.lines().rev().filter(|line| is_message(line)) {
+        let is_relevant = is_about_member(line) || last_peer_error == Some(line);
+        if !is_relevant {
+            continue;
+        }
+        // NiFi repeats lines with different numbers, and the newest one is enough.
+        if is_nifi && !seen_patterns.insert(line.replace(|char: char| char.is_ascii_digit(), "")) {
+            continue;
+        }
+
+        lines.push(shorten(line, MAX_CHARS));
+        if lines.len() == MAX_KEPT_LINES {
+            break;
+        }
+    }
     lines.reverse();
     Ok(lines)
 }
 
-/// Whether a line has an IPv4 address.
-fn names_address(line: &str) -> bool {
+fn is_peer_error(line: &str) -> bool {
+    contains_ipv4_address(line) && shows(Kind::PeerUnreached, line)
+}
+
+fn contains_ipv4_address(line: &str) -> bool {
     let mut words = line.split(|char: char| !char.is_ascii_digit() && char != '.');
     words.any(|word| word.trim_matches('.').parse::<std::net::Ipv4Addr>().is_ok())
 }
 
-/// The last lines, the oldest first; none where the log cannot be read back.
-pub(super) async fn last(session: &Session, inspected: &Inspected) -> Vec<String> {
-    last_of(
-        &text(session, inspected, LAST_READ)
-            .await
-            .unwrap_or_default(),
-    )
+/// Returns no lines if the log cannot be read.
+pub(super) async fn read_last_lines(session: &Session, inspected: &Inspected) -> Vec<String> {
+    let text = read_log(session, inspected, EXITED_TAIL).await;
+    last_lines(&text.unwrap_or_default())
 }
 
-/// The last lines of an output that say something, the oldest first.
-pub(super) fn last_of(text: &str) -> Vec<String> {
-    let cut = |line: &str| line.trim().chars().take(MAX_CHARS_OF_LAST).collect();
+/// Returns the last messages of `text`, oldest first.
+pub(super) fn last_lines(text: &str) -> Vec<String> {
     let mut lines: Vec<String> = text
         .lines()
-        .filter(|line| says_something(line))
-        .map(cut)
+        .filter(|line| is_message(line))
+        .map(|line| shorten(line, MAX_EXITED_CHARS))
         .collect();
-    lines.drain(..lines.len().saturating_sub(LAST));
+    lines.drain(..lines.len().saturating_sub(MAX_EXITED_LINES));
     lines
 }
 
-/// Whether a line is neither blank nor a frame of a stack trace (Java, glibc, Go), which would take the place of the error.
-fn says_something(line: &str) -> bool {
+/// Blank lines and stack frames are not messages. Keeping them would push the error out.
+fn is_message(line: &str) -> bool {
     let line = line.trim();
-    let is_frame = (line.starts_with("at ") && line.ends_with(')'))
-        || (line.contains(")[0x") && line.ends_with(']'));
-    let is_of_go = line.contains(" +0x") && (line.contains(".go:") || line.contains(".s:"))
-        || line.starts_with("runtime.")
-        || line.starts_with("goroutine ");
-    !(line.is_empty() || is_frame || is_of_go || line.starts_with("... "))
+    !line.is_empty() && !is_stack_frame(line)
 }
 
-async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<String, GapReason> {
+fn is_stack_frame(line: &str) -> bool {
+    let is_java = (line.starts_with("at ") && line.ends_with(')')) || line.starts_with("... ");
+    let is_glibc = line.contains(")[0x") && line.ends_with(']');
+    let is_go_location = line.contains(" +0x") && (line.contains(".go:") || line.contains(".s:"));
+    let is_go = is_go_location || line.starts_with("runtime.") || line.starts_with("goroutine ");
+    is_java || is_glibc || is_go
+}
+
+async fn read_log(
+    session: &Session,
+    inspected: &Inspected,
+    tail: u32,
+) -> Result<String, GapReason> {
     inspected.log_config().ensure_readable()?;
     let output = session
         .engine()
@@ -107,6 +110,6 @@ async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<Str
     Ok(session.secrets.mask(inspected.id.as_str(), &output))
 }
 
-fn shortened(line: &str) -> String {
-    line.trim().chars().take(MAX_CHARS).collect()
+fn shorten(line: &str, max_chars: usize) -> String {
+    line.trim().chars().take(max_chars).collect()
 }

@@ -15,7 +15,7 @@ use futures_util::stream::{self, StreamExt};
 use inspected::Inspected;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use swarm_facts::app::{App, Apps, Config, Program, Resolved, version};
+use swarm_facts::app::{App, Apps, Config, HttpProbe, Program, Resolved, version};
 use swarm_facts::artifact::{self, Artifact as _};
 use swarm_facts::container::{Container, HostsFile};
 use swarm_facts::{FactGroup, GapReason, SignedDuration};
@@ -24,54 +24,58 @@ use swarm_facts::{FactGroup, GapReason, SignedDuration};
 const MAX_CONTAINERS: usize = 32;
 /// The most exited containers of which the last lines are read.
 const MAX_EXITED: usize = 8;
-/// How many files of one are read.
+/// How many files of one container are read.
 const MAX_FILES: usize = 32;
 /// How long a start script may take to write the settings, on a busy host.
 const START_SCRIPT_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// Number of concurrent applications, each on a separate thread.
 const AT_ONCE: usize = 8;
 
-pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_apps(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Apps>("the containers of tasks");
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
+
+    match examine_apps(session).await {
+        Ok(apps) => vec![place.collected_as_json(&apps)],
+        Err(why) => vec![place.unavailable(why)],
+    }
+}
+
+async fn examine_apps(session: &Session) -> Result<Apps, GapReason> {
+    let exited = inspected::inspect_recent_exits(session).await?;
+    let mut crashed: Vec<_> = stream::iter(exited.iter().take(MAX_EXITED))
+        .map(|container| async move {
+            container.to_exited(log::read_last_lines(session, container).await)
+        })
+        .buffered(AT_ONCE)
+        .collect()
+        .await;
+    crashed.extend(elsewhere::read_remote_crashes(session, &crashed).await);
+
     let named = session.options.apps.clone();
-    let exited = match inspected::exited(session).await {
-        Ok(exited) => exited,
-        Err(why) => return vec![place.unavailable(why)],
-    };
-    let crashed = stream::iter(exited.iter().take(MAX_EXITED))
-        .map(|it| async move { it.exited(log::last(session, it).await) });
-    let mut crashed: Vec<_> = crashed.buffered(AT_ONCE).collect().await;
-    crashed.extend(elsewhere::exited(session, &crashed).await);
-    let inspected = match inspected::inspected(session, &named, exited).await {
-        Ok(inspected) => inspected,
-        Err(why) => return vec![place.unavailable(why)],
-    };
-    let containers = containers(session).await;
-    let known = inspected
-        .into_iter()
-        .take(MAX_CONTAINERS)
-        .map(|(program, it)| {
-            let container = containers
-                .iter()
-                .find(|container| container.id == it.id)
-                .cloned();
-            examine(session, program, it, container)
-        });
-    let apps: Vec<App> = join_at_most(AT_ONCE, known).await;
-    let configured = configs::elsewhere(session, &apps).await;
-    vec![place.collected_as_json(&Apps {
+    let known = inspected::find_known_programs(session, &named, exited).await?;
+    let containers = running_containers(session).await;
+    let mut examinations = Vec::new();
+    for (program, inspected) in known.into_iter().take(MAX_CONTAINERS) {
+        let container = containers
+            .iter()
+            .find(|container| container.id == inspected.id);
+        examinations.push(examine(session, program, inspected, container.cloned()));
+    }
+    let apps: Vec<App> = join_at_most(AT_ONCE, examinations).await;
+
+    let configured = configs::read_remote_settings(session, &apps).await;
+    Ok(Apps {
         named,
         apps,
         exited: crashed,
         configured,
-    })]
+    })
 }
 
-/// The containers that run, as the checks see them.
-async fn containers(session: &Session) -> Vec<Container> {
+async fn running_containers(session: &Session) -> Vec<Container> {
     let bundle = session
         .partial(&[FactGroup::Containers, FactGroup::TaskNetns])
         .await;
@@ -87,43 +91,71 @@ async fn examine(
     inspected: Inspected,
     container: Option<Container>,
 ) -> App {
-    let mut app = inspected.app(program);
+    let mut app = inspected.to_app(program);
     app.running_seconds = inspected.running_seconds(session.taken);
-    let mut paths = inspected.paths(program);
-    // The start script of NiFi writes the variables into the file of the image, line by line.
-    if program.name == "nifi"
-        && app
-            .running_seconds
-            .is_some_and(|it| it < START_SCRIPT_GRACE.as_secs())
+    let container = container.filter(|container| container.pid != 0);
+
+    add_file_settings(session, &mut app, program, &inspected, container.clone()).await;
+
+    match log::read_cluster_lines(session, &inspected, program).await {
+        Ok(lines) => app.log = lines,
+        Err(why) if !app.running || is_removed(&why) => {}
+        Err(why) => app.unseen = Some(why.for_log_of(&app.service_name)),
+    }
+
+    if app.running
+        && let Some(container) = container
     {
+        add_network_state(session, &mut app, program, container).await;
+    }
+    app
+}
+
+async fn add_file_settings(
+    session: &Session,
+    app: &mut App,
+    program: &Program,
+    inspected: &Inspected,
+    container: Option<Container>,
+) {
+    let mut paths = inspected.config_paths(program);
+
+    // NiFi's start script writes its variables into the image's file one by one, so the file may be incomplete.
+    let is_starting = app
+        .running_seconds
+        .is_some_and(|seconds| seconds < START_SCRIPT_GRACE.as_secs());
+    if program.name == "nifi" && is_starting {
         let unwritten = paths.extract_if(.., |path| !inspected.is_mounted(path));
         app.unread
             .extend(unwritten.map(|path| format!("{path}: the start script may still change it")));
     }
-    let (files, container) = files(session, &inspected, container, paths).await;
+
+    let files = match container {
+        Some(container) => spawn_detached(move || read_files_from_root(&container, paths))
+            .await
+            .unwrap_or_else(|why| vec![("its files".to_owned(), Err(why))]),
+        None => read_files_from_engine(session, inspected, paths).await,
+    };
     for (path, mut read) in files {
         if !app.running && matches!(&read, Ok(Some(text)) if text.is_empty()) {
-            read = configs::unmounted(session, &app, &path).await;
+            read = configs::read_unmounted_config(session, app, &path).await;
         }
         match read {
             Ok(Some(text)) => app
                 .settings
                 .add_file(&path, &text, &|name| program.wants(name)),
             Ok(None) => {}
-            Err(why) => note_unread(&mut app, &path, why),
+            Err(why) => note_unread(app, &path, why),
         }
     }
-    match log::lines(session, &inspected, program).await {
-        Ok(lines) => app.log = lines,
-        Err(why) if !app.running || is_removed(&why) => {}
-        Err(why) => app.unseen = Some(why.for_log_of(&app.service_name)),
-    }
-    if !app.running {
-        return app;
-    }
-    let Some(container) = container else {
-        return app;
-    };
+}
+
+async fn add_network_state(
+    session: &Session,
+    app: &mut App,
+    program: &'static Program,
+    container: Container,
+) {
     if let Ok(netns) = container.netns.get() {
         app.addresses = netns
             .interfaces
@@ -131,73 +163,78 @@ async fn examine(
             .flat_map(|interface| interface.addresses.iter().copied())
             .collect();
     }
+
     let config = program.config(&app.settings, version(&app.image), &app.service_name);
-    let published = published(session, &app).await;
-    let seen = spawn_detached(move || inside(&container, program, &config, &published)).await;
+    let published = published_ports(session, app).await;
+    let seen =
+        spawn_detached(move || probe_from_inside(&container, program, &config, &published)).await;
     match seen {
-        Ok((names, asked)) => (app.names, app.http_probes) = (names, asked),
-        Err(why) => note_unread(&mut app, "its network namespace", why),
+        Ok((names, probes)) => {
+            app.names = names;
+            app.http_probes = probes;
+        }
+        Err(why) => note_unread(app, "its network namespace", why),
     }
-    app
 }
 
 fn note_unread(app: &mut App, part: &str, why: GapReason) {
     app.unread.push(format!("{part}: {why}"));
-    // The other reasons are a container that has just stopped, and a mount that is no file of settings.
+    // Only a denied read is a gap. Other failures mean that the container has just stopped, or that a mount is not a settings file.
     if app.running && matches!(why, GapReason::Denied { .. }) {
         app.unseen = Some(why);
     }
 }
 
-/// A file of a container: `None` where there is none.
-type Read = (String, Result<Option<String>, GapReason>);
+/// A path in a container and its text, which is `None` if the file does not exist.
+type FileRead = (String, Result<Option<String>, GapReason>);
 
-/// The files of a container: of one that runs from its own root, of one that ended from the engine.
-async fn files(
+/// An exited container has no process, so only the engine can read its files.
+async fn read_files_from_engine(
     session: &Session,
     inspected: &Inspected,
-    container: Option<Container>,
     paths: Vec<String>,
-) -> (Vec<Read>, Option<Container>) {
-    let text = |content: Vec<u8>| String::from_utf8_lossy(&content).into_owned();
-    let Some(container) = container.filter(|container| container.pid != 0) else {
-        let mut files = Vec::new();
-        for path in paths {
-            let read = match session.engine().await {
-                Ok(engine) => engine.archive(inspected.id.as_str(), &path).await,
-                Err(why) => Err(why),
-            };
-            let read = match read {
-                Err(GapReason::Refused { status: 404, .. }) => Ok(None),
-                read => read.map(|content| Some(text(content))),
-            };
-            files.push((path, read));
-        }
-        return (files, None);
-    };
-    let kept = container.clone();
-    let read = spawn_detached(move || {
-        let process = netns::Process::open(&container)?;
-        let read = |path: String| {
-            let content = process.file(path.trim_start_matches('/'));
-            (path, content.map(|content| content.map(text)))
+) -> Vec<FileRead> {
+    let mut files = Vec::new();
+    for path in paths {
+        let read = match session.engine().await {
+            Ok(engine) => engine.archive(inspected.id.as_str(), &path).await,
+            Err(why) => Err(why),
         };
-        let mut paths = paths;
-        for mounted in process.mounted_settings() {
-            if !paths.contains(&mounted) && paths.len() < MAX_FILES {
-                paths.push(mounted);
-            }
-        }
-        Ok(paths.into_iter().map(read).collect::<Vec<_>>())
-    });
-    match read.await {
-        Ok(files) => (files, Some(kept)),
-        Err(why) => (vec![("its files".to_owned(), Err(why))], Some(kept)),
+        let read = match read {
+            Err(GapReason::Refused { status: 404, .. }) => Ok(None),
+            read => read.map(|content| Some(decode_lossily(content))),
+        };
+        files.push((path, read));
     }
+    files
 }
 
-/// What callers from outside send in the `Host` header: this node's address and the published ports.
-async fn published(session: &Session, app: &App) -> Vec<http::Published> {
+/// Reads `paths`, and any other mounted settings files, from the root directory of a running container.
+fn read_files_from_root(
+    container: &Container,
+    mut paths: Vec<String>,
+) -> Result<Vec<FileRead>, GapReason> {
+    let process = netns::Process::open(container)?;
+    for mounted in process.mounted_settings() {
+        if !paths.contains(&mounted) && paths.len() < MAX_FILES {
+            paths.push(mounted);
+        }
+    }
+
+    let mut files = Vec::new();
+    for path in paths {
+        let read = process.file(path.trim_start_matches('/'));
+        files.push((path, read.map(|content| content.map(decode_lossily))));
+    }
+    Ok(files)
+}
+
+fn decode_lossily(content: Vec<u8>) -> String {
+    String::from_utf8_lossy(&content).into_owned()
+}
+
+/// External clients send this node's address and one of these ports in the `Host` header.
+async fn published_ports(session: &Session, app: &App) -> Vec<http::Published> {
     let (info, services) = tokio::join!(
         session.fact::<artifact::Info>(),
         session.fact::<artifact::Services>()
@@ -210,58 +247,69 @@ async fn published(session: &Session, app: &App) -> Vec<http::Published> {
     let Some((node, service)) = node.zip(service) else {
         return Vec::new();
     };
-    let port = |port: &swarm_facts::service::PublishedPort| http::Published {
-        node,
-        published: port.published,
-        target: port.target,
-    };
-    service.ports.iter().map(port).collect()
+
+    service
+        .ports
+        .iter()
+        .map(|port| http::Published {
+            node,
+            published: port.published,
+            target: port.target,
+        })
+        .collect()
 }
 
 /// Resolves the names in the settings as the container does, and sends NiFi its requests.
-fn inside(
+fn probe_from_inside(
     container: &Container,
     program: &Program,
     config: &Config,
     published: &[http::Published],
-) -> Result<(Vec<Resolved>, Vec<swarm_facts::app::HttpProbe>), GapReason> {
+) -> Result<(Vec<Resolved>, Vec<HttpProbe>), GapReason> {
     let process = netns::Process::open(container)?;
     process.enter()?;
-    let names = resolved(container, config)?;
-    let asked = match program.name {
-        "nifi" => http::ask(container, config, &names, published)?,
+
+    let names = resolve_names(container, config)?;
+    let probes = match program.name {
+        "nifi" => http::probe_nifi(container, config, &names, published)?,
         _ => Vec::new(),
     };
-    Ok((names, asked))
+    Ok((names, probes))
 }
 
-/// The names in the settings and the container's own, resolved from the hosts file and by the engine.
-fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, GapReason> {
-    let host_settings = config
-        .endpoints
-        .iter()
-        .flat_map(|endpoint| endpoint.bind.iter().chain(&endpoint.advertise))
-        .map(|it| it.host.clone());
-    let own = [container.service_name.clone(), container.hostname.clone()];
-    let mut names: Vec<String> = own
-        .into_iter()
-        .filter(|name| *name != container.service_name || netns::knows_services(container))
-        .chain(host_settings)
-        .filter(|name| !name.is_empty() && name != "localhost" && name.parse::<IpAddr>().is_err())
-        .collect();
+/// Lists the container's own names, and the host names in its settings.
+fn names_to_resolve(container: &Container, config: &Config) -> Vec<String> {
+    let mut names = vec![container.service_name.clone(), container.hostname.clone()];
+    if !netns::knows_services(container) {
+        names.retain(|name| *name != container.service_name);
+    }
+    for endpoint in &config.endpoints {
+        let settings = endpoint.bind.iter().chain(&endpoint.advertise);
+        names.extend(settings.map(|setting| setting.host.clone()));
+    }
+
+    names.retain(|name| !name.is_empty() && name != "localhost" && name.parse::<IpAddr>().is_err());
     names.sort();
     names.dedup();
+    names
+}
+
+/// Looks each name up in the container's hosts file and in the engine's DNS server.
+fn resolve_names(container: &Container, config: &Config) -> Result<Vec<Resolved>, GapReason> {
+    let names = names_to_resolve(container, config);
     let mut questions = Vec::new();
     for name in &names {
-        // The hosts file answers for the id, and no service is behind it.
+        // The hosts file resolves the container's ID, and no service has that name.
         if !netns::is_own_id(name, container) {
             questions.push(name.clone());
-            questions.extend(netns::knows_services(container).then(|| format!("tasks.{name}")));
+            if netns::knows_services(container) {
+                questions.push(format!("tasks.{name}"));
+            }
         }
     }
-    let doing = |error: std::io::Error| super::why(&error, "ask the engine's DNS server");
-    let answers: BTreeMap<_, _> = netns::ask(&questions)
-        .map_err(doing)?
+
+    let answers: BTreeMap<_, _> = netns::resolve_names(&questions)
+        .map_err(|error| super::io_gap(&error, "ask the engine's DNS server"))?
         .into_iter()
         .map(|answer| (answer.name, answer.result))
         .collect();
@@ -270,8 +318,9 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Gap
         .get()
         .map(|hosts| hosts.value.clone())
         .unwrap_or_default();
-    let one = |name: String| Resolved {
-        hosts: pinned(&hosts, &name),
+
+    let resolved = names.into_iter().map(|name| Resolved {
+        hosts: pinned_addresses(&hosts, &name),
         dns: answers
             .get(&name)
             .cloned()
@@ -282,10 +331,10 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Gap
             .and_then(Result::ok)
             .unwrap_or_default(),
         name,
-    };
-    Ok(names.into_iter().map(one).collect())
+    });
+    Ok(resolved.collect())
 }
 
-fn pinned(hosts: &HostsFile, name: &str) -> Vec<IpAddr> {
+fn pinned_addresses(hosts: &HostsFile, name: &str) -> Vec<IpAddr> {
     hosts.lines_for(name).map(|line| line.addr).collect()
 }

@@ -1,4 +1,4 @@
-//! The names of the swarm as this node knows them, so that no other name is sent to a DNS server.
+//! An index of the swarm's names and addresses, as this node knows them. It keeps unknown names from being sent to a DNS server.
 
 use super::listed::RunningContainer;
 use crate::Session;
@@ -15,12 +15,12 @@ use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::service::Service;
 
 /// Managers without a leader list no services, and take long to say so.
-const SERVICES_WITHIN: Duration = Duration::from_millis(700);
+const SERVICES_TIMEOUT: Duration = Duration::from_millis(700);
 
-/// Waits for a slow manager as long as it has a leader. Without the services, no published port or labelled route would be tried.
+/// Waits for a slow manager as long as it has a leader, because published ports and labelled routes cannot be probed without the services.
 async fn services(session: &Session) -> Vec<Service> {
     let is_hopeless = async {
-        tokio::time::sleep(session.patience(SERVICES_WITHIN)).await;
+        tokio::time::sleep(session.detail_timeout(SERVICES_TIMEOUT)).await;
         session
             .fact::<artifact::Info>()
             .await
@@ -45,6 +45,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
+    /// Returns the session's directory, which the first call reads.
     pub(crate) async fn of(session: &Session) -> &Arc<Self> {
         session
             .directory
@@ -56,14 +57,14 @@ impl Directory {
         let (networks, services, containers) = tokio::join!(
             session.fact::<artifact::Networks>(),
             services(session),
-            running::all(session)
+            running::list_containers(session)
         );
         Self {
             networks: networks.items().to_vec(),
             positions: services
                 .iter()
-                .map(|service| service.name.clone())
-                .zip(0..)
+                .enumerate()
+                .map(|(position, service)| (service.name.clone(), position))
                 .collect(),
             containers: containers.unwrap_or_default(),
             services,
@@ -71,7 +72,7 @@ impl Directory {
         }
     }
 
-    /// The services; none on a worker.
+    /// Empty on a worker.
     pub(crate) fn services(&self) -> &[Service] {
         &self.services
     }
@@ -94,24 +95,16 @@ impl Directory {
         overlays.map(|network| network.name.as_str()).collect()
     }
 
-    /// The services, with their labels.
     pub(super) fn labelled_services(&self) -> Vec<Labelled<'_>> {
-        let mut labelled = Vec::new();
-        for Service {
-            name,
-            labels,
-            updated,
-            ..
-        } in &self.services
-        {
-            labelled.push(Labelled {
-                name,
-                labels,
+        self.services
+            .iter()
+            .map(|service| Labelled {
+                name: &service.name,
+                labels: &service.labels,
                 is_container: false,
-                changed: *updated,
-            });
-        }
-        labelled
+                changed: service.updated,
+            })
+            .collect()
     }
 
     /// The names of the plain containers of this node that are unhealthy.
@@ -129,17 +122,14 @@ impl Directory {
     /// The services and the containers of this node, with their labels.
     pub(super) fn labelled(&self) -> Vec<Labelled<'_>> {
         let mut labelled = self.labelled_services();
-        // Swarm is about to replace an unhealthy task.
-        let is_passing = |container: &RunningContainer| {
-            container.is_starting() || container.is_unhealthy() && container.service().is_some()
-        };
         let mut containers: Vec<&RunningContainer> = self
             .containers
             .iter()
-            .filter(|container| !is_passing(container))
+            .filter(|container| !is_in_transition(container))
             .collect();
         // A route that replicas share belongs to the last of them, which has to be a healthy one if there is any.
         containers.sort_by_key(|container| !container.is_unhealthy());
+
         for container in containers {
             let Some(labels) = &container.labels else {
                 continue;
@@ -154,41 +144,57 @@ impl Directory {
         labelled
     }
 
-    /// The endpoints behind a name on the networks of a container.
+    /// Finds the endpoints that `host` stands for on a container's networks.
     fn endpoints<'a>(
         &'a self,
         host: &'a str,
-        own: &'a [Attachment],
+        attachments: &'a [Attachment],
     ) -> impl Iterator<Item = &'a EndpointRecord> {
-        let name = host.strip_prefix("tasks.").unwrap_or(host);
         let shared = self
             .networks
             .iter()
-            .filter(|network| !network.ingress && own.iter().any(|own| own.network == network.id));
+            .filter(|network| !network.ingress && is_attached(attachments, network));
         shared.flat_map(move |network| {
-            network.records.iter().flatten().filter(move |record| {
-                match self.service(&record.service) {
-                    Some(service) => {
-                        service.goes_by(name, network.id.as_str()) || service.has_hostname(host)
-                    }
-                    None => record.may_go_by(name),
-                }
-            })
+            network
+                .records
+                .iter()
+                .flatten()
+                .filter(move |record| self.is_record_of(host, record, network))
         })
     }
 
-    /// Whether the name is that of a service, on any network, or of an endpoint on those of the container.
-    pub(super) fn knows(&self, host: &str, own: &[Attachment]) -> bool {
+    fn is_record_of(&self, host: &str, record: &EndpointRecord, network: &Network) -> bool {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
-        self.services.iter().any(|service| service.is_called(name))
-            || self.endpoints(host, own).next().is_some()
+        match self.service(&record.service) {
+            Some(service) => {
+                service.goes_by(name, network.id.as_str()) || service.has_hostname(host)
+            }
+            None => record.may_go_by(name),
+        }
     }
 
-    /// Whether a host may be resolved and probed. An assistant must not reach one that only the program itself has named.
-    pub(super) fn may_contact(&self, dependency: &Dependency, own: &[Attachment]) -> bool {
-        if !self.swarm_only || !matches!(dependency.origin, Origin::Output | Origin::Socket) {
-            return true;
+    /// Whether `host` is a service on any network, or an endpoint on one of the container's networks.
+    pub(super) fn knows(&self, host: &str, attachments: &[Attachment]) -> bool {
+        let name = host.strip_prefix("tasks.").unwrap_or(host);
+        self.services.iter().any(|service| service.is_called(name))
+            || self.endpoints(host, attachments).next().is_some()
+    }
+
+    /// Whether a host may be resolved and probed. An assistant must not reach an outside host that only a container's output or sockets name.
+    pub(super) fn may_contact(&self, dependency: &Dependency, attachments: &[Attachment]) -> bool {
+        let is_chosen_by_container = matches!(dependency.origin, Origin::Output | Origin::Socket);
+        if self.swarm_only && is_chosen_by_container {
+            self.is_swarm_address(&dependency.host) || self.knows(&dependency.host, attachments)
+        } else {
+            true
         }
+    }
+
+    fn is_swarm_address(&self, host: &str) -> bool {
+        let Ok(addr) = host.parse::<IpAddr>() else {
+            return false;
+        };
+
         let tasks = self
             .networks
             .iter()
@@ -199,25 +205,22 @@ impl Directory {
             .iter()
             .flat_map(|service| &service.vips)
             .map(|(_, vip)| *vip);
-        let is_address_of_swarm = dependency
-            .host
-            .parse()
-            .is_ok_and(|addr: IpAddr| tasks.chain(vips).any(|known| known == addr));
-        is_address_of_swarm || self.knows(&dependency.host, own)
+        tasks.chain(vips).any(|known| known == addr)
     }
 
     /// The addresses of the tasks behind a name.
-    pub(super) fn tasks(&self, host: &str, own: &[Attachment]) -> Vec<IpAddr> {
+    pub(super) fn tasks(&self, host: &str, attachments: &[Attachment]) -> Vec<IpAddr> {
         let Ok(addr) = host.parse::<IpAddr>() else {
             return self
-                .endpoints(host, own)
+                .endpoints(host, attachments)
                 .map(|record| record.addr)
                 .collect();
         };
+
         let shared = self
             .networks
             .iter()
-            .filter(|network| own.iter().any(|own| own.network == network.id));
+            .filter(|network| is_attached(attachments, network));
         let records = shared.flat_map(|network| network.records.iter().flatten());
         records
             .map(|record| record.addr)
@@ -225,26 +228,26 @@ impl Directory {
             .collect()
     }
 
-    /// The same with the VIPs.
-    pub(super) fn addresses(&self, host: &str, own: &[Attachment]) -> Vec<IpAddr> {
+    /// The addresses of the tasks behind a name, followed by its VIPs.
+    pub(super) fn addresses(&self, host: &str, attachments: &[Attachment]) -> Vec<IpAddr> {
         let vips = self
             .services
             .iter()
             .filter(|service| service.is_called(host))
             .flat_map(|service| &service.vips);
-        self.tasks(host, own)
+        self.tasks(host, attachments)
             .into_iter()
             .chain(vips.map(|(_, vip)| *vip))
             .collect()
     }
 
-    /// The addresses at which a Traefik with these networks reaches a workload, or another that shares one of its load balancers.
-    pub(super) fn reached_at(&self, workload: &str, own: &[Attachment]) -> Vec<IpAddr> {
+    /// The addresses at which a Traefik with these attachments reaches `workload`, and the workloads that share a load balancer with it.
+    pub(super) fn reached_at(&self, workload: &str, attachments: &[Attachment]) -> Vec<IpAddr> {
         let names = self.sharing_balancer_with(workload);
         let containers = self
             .containers
             .iter()
-            .filter(|listed| names.contains(listed.workload()));
+            .filter(|container| names.contains(container.workload()));
         let mut by_network: Vec<_> = containers.flat_map(RunningContainer::addresses).collect();
         for service in names.iter().filter_map(|name| self.service(name)) {
             by_network.extend(
@@ -254,8 +257,9 @@ impl Directory {
                     .map(|(network, vip)| (network.as_str(), *vip)),
             );
         }
-        by_network.retain(|(network, _)| self.is_reached_from(own, network));
-        let tasks = names.iter().flat_map(|name| self.tasks(name, own));
+        by_network.retain(|(network, _)| self.is_reached_from(attachments, network));
+
+        let tasks = names.iter().flat_map(|name| self.tasks(name, attachments));
         by_network
             .into_iter()
             .map(|(_, addr)| addr)
@@ -272,8 +276,9 @@ impl Directory {
         let containers = self
             .containers
             .iter()
-            .filter_map(|listed| Some((listed.workload(), listed.labels.as_ref()?)));
+            .filter_map(|container| Some((container.workload(), container.labels.as_ref()?)));
         let labelled = services.chain(containers);
+
         let mut balancers = Vec::new();
         for (name, labels) in labelled.clone() {
             if name == workload {
@@ -284,6 +289,7 @@ impl Directory {
                 );
             }
         }
+
         let mut names = BTreeSet::new();
         for (name, labels) in labelled {
             if balancers.iter().any(|label| labels.contains_key(*label)) {
@@ -294,8 +300,10 @@ impl Directory {
     }
 
     /// Whether a container with these attachments can connect to an address on the network with this id.
-    fn is_reached_from(&self, own: &[Attachment], id: &str) -> bool {
-        let is_on_host = own.iter().any(|own| own.name == "host");
+    fn is_reached_from(&self, attachments: &[Attachment], id: &str) -> bool {
+        let is_on_host = attachments
+            .iter()
+            .any(|attachment| attachment.name == "host");
         match self
             .networks
             .iter()
@@ -303,23 +311,37 @@ impl Directory {
         {
             Some(network) if network.ingress => false,
             Some(network) if is_on_host => network.driver == "bridge",
-            _ => own.iter().any(|own| own.network.as_str() == id),
+            _ => attachments
+                .iter()
+                .any(|attachment| attachment.network.as_str() == id),
         }
     }
 
-    /// The services that a container with this image forwards to by their labels: Traefik's.
+    /// If the image is Traefik, lists the services whose labels make it forward to them.
     pub(super) fn routes_of(&self, image: &str, proxy: &str) -> Vec<Dependency> {
         if swarm_facts::service::base_name(image) != "traefik" {
             return Vec::new();
         }
-        let others = self.services.iter().filter(|service| service.name != proxy);
-        let route = |service: &Service| {
-            Some(Dependency::new(
-                &service.name,
-                Some(service.traefik_port()?.1),
-                Origin::Label,
-            ))
-        };
-        others.filter_map(route).collect()
+
+        let mut routes = Vec::new();
+        for service in &self.services {
+            if service.name != proxy
+                && let Some((_, port)) = service.traefik_port()
+            {
+                routes.push(Dependency::new(&service.name, Some(port), Origin::Label));
+            }
+        }
+        routes
     }
+}
+
+fn is_attached(attachments: &[Attachment], network: &Network) -> bool {
+    attachments
+        .iter()
+        .any(|attachment| attachment.network == network.id)
+}
+
+/// Whether the container is still starting, or is an unhealthy task that swarm is about to replace.
+fn is_in_transition(container: &RunningContainer) -> bool {
+    container.is_starting() || (container.is_unhealthy() && container.service().is_some())
 }

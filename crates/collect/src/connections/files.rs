@@ -1,6 +1,6 @@
-//! The files of a container that may name what it connects to.
+//! Reads a container's settings files, secrets and volumes.
 
-use super::inspected::{Inspected, Mount};
+use super::inspected::{Inspected, Mount, MountSpec};
 use crate::netns::Process;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -12,73 +12,88 @@ const MAX_FILES: usize = 128;
 /// The largest file of settings, in bytes.
 pub(super) const MAX_BYTES: usize = 128 << 10;
 
-/// The files by which PostgreSQL, MySQL and MongoDB know their folders.
-const OF_DATABASES: [&str; 3] = ["PG_VERSION", "ibdata1", "WiredTiger"];
+/// These files mark the data folders of PostgreSQL, MySQL and MongoDB.
+const DATABASE_MARKERS: [&str; 3] = ["PG_VERSION", "ibdata1", "WiredTiger"];
 
-/// An anonymous volume with files that were meant to be kept: it covers a part of a mount, or a database has its data in it
-/// although the specification asks for a volume.
-pub(super) fn anonymous_volume(
+/// Finds an anonymous volume with files that were meant to be kept. Either it hides a part of a named mount, or it has a
+/// database's data although the service asks for a volume.
+pub(super) fn find_anonymous_volume(
     process: &Process,
     inspected: &Inspected,
 ) -> Option<AnonymousVolume> {
-    let asked = || inspected.host_config.mounts.iter().flatten();
-    let asking =
-        |mount: &Mount| asked().find(|it| Path::new(&it.target) == Path::new(&mount.destination));
-    let is_named = |mount: &&Mount| asking(mount).is_some_and(|it| !it.source.is_empty());
-    let mounts = || inspected.mounts.iter().flatten();
-    let volumes = || mounts().filter(|it| it.r#type == "volume");
-    volumes().filter(|it| !is_named(it)).find_map(|volume| {
+    let mounts = inspected.mounts.as_deref().unwrap_or_default();
+    let (named, unnamed): (Vec<&Mount>, Vec<&Mount>) = mounts
+        .iter()
+        .partition(|mount| find_spec(inspected, mount).is_some_and(|spec| !spec.source.is_empty()));
+    let has_named_volume = named.iter().any(|mount| mount.r#type == "volume");
+
+    for volume in unnamed.iter().filter(|mount| mount.r#type == "volume") {
         let path = Path::new(&volume.destination);
-        let above = mounts()
-            .filter(is_named)
-            .find(|it| path.starts_with(&it.destination) && asking(volume).is_none());
-        let is_wanted = asking(volume).is_some() || volumes().any(|it| is_named(&it));
-        let files = process.list(path, MAX_FILES);
-        let is_database = is_wanted
-            && files
+        let is_in_spec = find_spec(inspected, volume).is_some();
+        let hidden_mount = if is_in_spec {
+            None
+        } else {
+            named
                 .iter()
-                .any(|file| OF_DATABASES.contains(&file.as_str()));
-        (is_database || above.is_some() && !files.is_empty()).then(|| AnonymousVolume {
-            path: volume.destination.clone(),
-            source: volume.source.clone(),
-            inside: above.map(|it| it.destination.clone()),
-        })
+                .find(|mount| path.starts_with(&mount.destination))
+        };
+
+        let files = process.list(path, MAX_FILES);
+        let has_database = files
+            .iter()
+            .any(|file| DATABASE_MARKERS.contains(&file.as_str()));
+        let misplaces_database = has_database && (is_in_spec || has_named_volume);
+        let diverts_files = hidden_mount.is_some() && !files.is_empty();
+        if misplaces_database || diverts_files {
+            return Some(AnonymousVolume {
+                path: volume.destination.clone(),
+                source: volume.source.clone(),
+                inside: hidden_mount.map(|mount| mount.destination.clone()),
+            });
+        }
+    }
+    None
+}
+
+fn find_spec<'a>(inspected: &'a Inspected, mount: &Mount) -> Option<&'a MountSpec> {
+    let specs = inspected.host_config.mounts.as_ref()?;
+    specs
+        .iter()
+        .find(|spec| Path::new(&spec.target) == Path::new(&mount.destination))
+}
+
+/// Lists the secrets that consist of one line with a trailing line break.
+pub(super) fn secrets_with_line_break(process: &Process) -> Vec<String> {
+    let mut names = process.list(Path::new("/run/secrets"), MAX_FILES);
+    names.retain(|name| {
+        read_text(process, &format!("/run/secrets/{name}"))
+            .is_some_and(|secret| secret.ends_with('\n') && secret.lines().count() == 1)
+    });
+    names
+}
+
+/// Finds the bind-mounted settings file that changed last. Mounted folders do not count, because the program itself may write there.
+pub(super) fn last_edited(mounts: &[Mount]) -> Option<EditedFile> {
+    mounts
+        .iter()
+        .filter(|mount| mount.r#type == "bind" && is_settings_file(&mount.destination))
+        .filter_map(read_edit_time)
+        .max_by_key(|file| file.at)
+}
+
+fn read_edit_time(mount: &Mount) -> Option<EditedFile> {
+    let metadata = Path::new(&mount.source).metadata().ok()?;
+    if !metadata.is_file() {
+        return None;
+    }
+    Some(EditedFile {
+        source: mount.source.clone(),
+        at: metadata.modified().ok()?.try_into().ok()?,
     })
 }
 
-/// The names of its secrets that are one line and a line break.
-pub(super) fn with_line_break(process: &Process) -> Vec<String> {
-    let has_break = |name: &String| {
-        text(process, &format!("/run/secrets/{name}"))
-            .is_some_and(|it| it.ends_with('\n') && it.lines().count() == 1)
-    };
-    process
-        .list(Path::new("/run/secrets"), MAX_FILES)
-        .into_iter()
-        .filter(has_break)
-        .collect()
-}
-
-/// The newest of the files of settings that are mounted one by one. In a mounted folder, the program may write itself.
-pub(super) fn last_edited(mounts: &[Mount]) -> Option<EditedFile> {
-    let edited = |mount: &Mount| {
-        let file = Path::new(&mount.source)
-            .metadata()
-            .ok()
-            .filter(std::fs::Metadata::is_file)?;
-        Some(EditedFile {
-            source: mount.source.clone(),
-            at: file.modified().ok()?.try_into().ok()?,
-        })
-    };
-    let settings = mounts
-        .iter()
-        .filter(|mount| mount.r#type == "bind" && is_settings_file(&mount.destination));
-    settings.filter_map(edited).max_by_key(|file| file.at)
-}
-
-/// A small text file of the container.
-pub(super) fn text(process: &Process, path: &str) -> Option<String> {
+/// Reads a file of the container, if it is small and valid UTF-8.
+pub(super) fn read_text(process: &Process, path: &str) -> Option<String> {
     let content = process.file(path.trim_start_matches('/')).ok()??;
     String::from_utf8(content)
         .ok()
@@ -86,7 +101,7 @@ pub(super) fn text(process: &Process, path: &str) -> Option<String> {
 }
 
 /// The paths and texts of the files that the command names, that are mounted, or that are in a mounted folder.
-pub(super) fn settings(
+pub(super) fn read_settings_files(
     process: &Process,
     args: &[String],
     working_dir: &str,
@@ -102,64 +117,82 @@ pub(super) fn settings(
             .display()
             .to_string()
     });
-    let mounted = process.local_mounts().into_iter().flat_map(|(point, _)| {
-        let inside = process
-            .list(Path::new(&point), MAX_FILES)
-            .into_iter()
-            .filter(|name| is_settings_file(name));
-        inside
-            .map(|name| format!("{point}/{name}"))
-            .chain([point.clone()])
-            .collect::<Vec<_>>()
-    });
+    let mounted = process
+        .local_mounts()
+        .into_iter()
+        .flat_map(|mount| paths_in_mount(process, mount.point));
+
     let mut seen = BTreeSet::new();
-    let read = |path: String| text(process, &path).map(|text| (path, text));
     named
         .chain(mounted)
         .filter(|path| seen.insert(path.clone()))
         .take(MAX_FILES)
-        .filter_map(read)
+        .filter_map(|path| read_text(process, &path).map(|text| (path, text)))
         .collect()
 }
 
-/// Notes for each line of a file where the node has that file. `real_path` resolves links as the container does: on the node they
-/// could lead anywhere.
+/// Lists the settings files in a mounted folder, and then the mount point, which may itself be a file.
+fn paths_in_mount(process: &Process, mount_point: String) -> Vec<String> {
+    let mut paths = Vec::new();
+    for name in process.list(Path::new(&mount_point), MAX_FILES) {
+        if is_settings_file(&name) {
+            paths.push(format!("{mount_point}/{name}"));
+        }
+    }
+    paths.push(mount_point);
+    paths
+}
+
+/// Adds the path on the node to each line that the client quotes from a file.
+///
+/// `real_path` must resolve symbolic links as the container does, because on the node they could lead anywhere.
 pub(super) fn add_sources(
     client: &mut Client,
     mounts: &[Mount],
     real_path: impl Fn(&str) -> Option<PathBuf>,
 ) {
-    let of_dependencies =
-        client
-            .dependencies
-            .iter_mut()
-            .filter_map(|dependency| match &mut dependency.origin {
-                Origin::File { at, .. } => Some(at),
-                _ => None,
-            });
-    let routes = client
-        .routing
-        .iter_mut()
-        .flat_map(|table| &mut table.routes);
-    for at in of_dependencies
-        .chain(&mut client.loopback)
-        .chain(routes.filter_map(|route| route.file.as_mut()))
-    {
-        let Some(path) = real_path(&at.path) else {
-            continue;
-        };
-        let above = mounts.iter().filter_map(|mount| {
-            Some((
-                mount,
-                path.strip_prefix(real_path(&mount.destination)?).ok()?,
-            ))
-        });
-        let Some((mount, below)) = above.min_by_key(|(_, below)| below.iter().count()) else {
-            continue;
-        };
-        if ["bind", "volume"].contains(&mount.r#type.as_str()) {
-            let on_node: PathBuf = Path::new(&mount.source).iter().chain(below).collect();
-            at.source = Some(on_node.display().to_string());
+    let mut lines = Vec::new();
+    for dependency in &mut client.dependencies {
+        if let Origin::File { at, .. } = &mut dependency.origin {
+            lines.push(at);
         }
     }
+    lines.extend(&mut client.loopback);
+    if let Some(table) = &mut client.routing {
+        lines.extend(
+            table
+                .routes
+                .iter_mut()
+                .filter_map(|route| route.file.as_mut()),
+        );
+    }
+
+    for line in lines {
+        if let Some(source) = path_on_node(&line.path, mounts, &real_path) {
+            line.source = Some(source.display().to_string());
+        }
+    }
+}
+
+fn path_on_node(
+    path: &str,
+    mounts: &[Mount],
+    real_path: impl Fn(&str) -> Option<PathBuf>,
+) -> Option<PathBuf> {
+    let path = real_path(path)?;
+    let enclosing = mounts.iter().filter_map(|mount| {
+        let relative = path.strip_prefix(real_path(&mount.destination)?).ok()?;
+        Some((mount, relative))
+    });
+    let (innermost, relative) = enclosing.min_by_key(|(_, relative)| relative.iter().count())?;
+
+    if !["bind", "volume"].contains(&innermost.r#type.as_str()) {
+        return None;
+    }
+    Some(
+        Path::new(&innermost.source)
+            .iter()
+            .chain(relative)
+            .collect(),
+    )
 }

@@ -1,9 +1,9 @@
 //! Reads and probes inside one container. The thread that does this must end afterwards: it stays in the namespace.
 
 use super::directory::Directory;
-use crate::netns::{Process, ask};
+use crate::netns::{Process, resolve_names};
 use crate::probe::tcp;
-use crate::{join_at_most, sockets, why};
+use crate::{io_gap, join_at_most, sockets};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -16,47 +16,45 @@ use swarm_facts::host::Listener;
 
 /// The most dependencies of a container that are probed, those with a failure first.
 const MAX_PROBES: usize = 32;
-/// The same for a proxy.
+/// A proxy has this limit instead.
 const MAX_BACKENDS: usize = 512;
 /// The most connections that wait at once. Each takes two sockets, and a process usually may have 1,024.
 const MAX_WAITING: usize = 224;
 /// The most addresses of a name, and the most tasks behind it, that are probed.
 const MAX_ADDRESSES: usize = 4;
-/// Timeout of one connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// The addresses that did not answer a SYN of the container for a second or more, from `/proc/PID/net/tcp`.
-fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
-    const SYN_SENT: &str = "02";
-    let waits = |line: &str| {
-        let [_, _, remote, SYN_SENT, _, _, repeated, ..] =
-            line.split_whitespace().collect::<Vec<_>>()[..]
-        else {
-            return None;
-        };
-        let (addr, port) = remote.split_once(':')?;
-        if repeated == "00000000" {
-            return None;
-        }
-        let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
-        Some(SocketAddr::from((
-            addr,
-            u16::from_str_radix(port, 16).ok()?,
-        )))
-    };
-    table.lines().filter_map(waits).collect()
+fn unanswered_peers(table: &str) -> BTreeSet<SocketAddr> {
+    table.lines().filter_map(parse_unanswered_syn).collect()
 }
 
-/// A file of the container; empty where it cannot be read.
-pub(super) fn text(process: &Process, path: &str) -> String {
+fn parse_unanswered_syn(line: &str) -> Option<SocketAddr> {
+    const SYN_SENT: &str = "02";
+    let fields: Vec<_> = line.split_whitespace().collect();
+    let [_, _, remote, state, _, _, retransmits, ..] = fields[..] else {
+        return None;
+    };
+    if state != SYN_SENT || retransmits == "00000000" {
+        return None;
+    }
+
+    let (addr, port) = remote.split_once(':')?;
+    let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
+    let port = u16::from_str_radix(port, 16).ok()?;
+    Some(SocketAddr::from((addr, port)))
+}
+
+/// Reads a file of the container. The text is empty if the file cannot be read.
+pub(super) fn read_or_empty(process: &Process, path: &str) -> String {
     String::from_utf8_lossy(&process.file(path).ok().flatten().unwrap_or_default()).into_owned()
 }
 
-/// The listening sockets of the container.
-pub(super) fn listeners(process: &Process) -> Result<Vec<Listener>, GapReason> {
+/// Enters the container's network namespace, and lists its listening sockets.
+pub(super) fn list_listeners(process: &Process) -> Result<Vec<Listener>, GapReason> {
     process.enter()?;
     sockets::listeners_of(process.pid())
-        .map_err(|error| why(&error, "list the sockets of the container"))
+        .map_err(|error| io_gap(&error, "list the sockets of the container"))
 }
 
 /// The address from which the namespace of this thread reaches other hosts. Connecting a UDP socket sends nothing.
@@ -79,75 +77,52 @@ pub(super) fn is_inner_backend(dependency: &Dependency, routing: Option<&RouteTa
 }
 
 /// The addresses at which a program of the container may have tried a host.
-pub(super) fn addresses(
+pub(super) fn possible_addresses(
     host: &str,
     hosts: &HostsFile,
     directory: &Directory,
-    own: &[Attachment],
+    attachments: &[Attachment],
 ) -> Vec<IpAddr> {
     let fixed = hosts
         .lines_for(host)
         .map(|line| line.addr)
         .filter(|addr| !addr.is_loopback());
-    fixed.chain(directory.addresses(host, own)).collect()
+    fixed
+        .chain(directory.addresses(host, attachments))
+        .collect()
 }
 
 /// Resolves the dependencies of the client and connects to them, as its program would.
-pub(super) fn probe(
+pub(super) fn probe_dependencies(
     process: &Process,
     client: &mut Client,
     hosts: &HostsFile,
     directory: &Directory,
 ) -> Result<(), GapReason> {
+    note_unanswered_syns(process, client, hosts, directory);
+
     let Client {
         dependencies,
         attachments,
         routing,
         ..
     } = client;
-    let addresses = |host: &str| addresses(host, hosts, directory, attachments);
-    for addr in unanswered(&process.tcp_table())
-        .into_iter()
-        .take(MAX_ADDRESSES)
-    {
-        let failure = Failure::new(Error::Unanswered, format!("a socket in SYN_SENT to {addr}"));
-        let is_it = |dependency: &&mut Dependency| {
-            dependency.port == Some(addr.port())
-                && (dependency.host == addr.ip().to_string()
-                    || addresses(&dependency.host).contains(&addr.ip()))
-        };
-        match dependencies.iter_mut().find(is_it) {
-            Some(known) => drop(known.failure.get_or_insert(failure)),
-            None => dependencies.push(Dependency {
-                failure: Some(failure),
-                ..Dependency::new(&addr.ip().to_string(), Some(addr.port()), Origin::Socket)
-            }),
-        }
-    }
-    let is_tried = |dependency: &Dependency| {
-        dependency.failure.is_some() || dependency.origin == Origin::Asked || dependency.is_polled()
-    };
     dependencies.sort_by_cached_key(|dependency| {
-        (dependency.origin != Origin::Asked, !is_tried(dependency))
+        (
+            dependency.origin != Origin::Asked,
+            !is_confirmed(dependency),
+        )
     });
-    // What only looks like a host may be a secret, such as `admin:1234`.
-    let is_backend = |dependency: &Dependency| {
-        is_inner_backend(dependency, routing.as_ref()) || dependency.is_inner_database()
-    };
+    // A setting that only looks like a host may be a secret, such as `admin:1234`, so it must not be recorded.
     dependencies.retain(|dependency| {
-        is_tried(dependency)
-            || is_backend(dependency)
+        is_confirmed(dependency)
+            || is_backend(dependency, routing.as_ref())
             || directory.knows(&dependency.host, attachments)
     });
-    let is_probed = |dependency: &&mut Dependency| {
-        // The name of a service without tasks would be passed on to the DNS servers of the node.
-        is_tried(dependency)
-            || !directory.tasks(&dependency.host, attachments).is_empty()
-            || is_backend(dependency) && !directory.knows(&dependency.host, attachments)
-    };
+
     let mut probed: Vec<&mut Dependency> = dependencies
         .iter_mut()
-        .filter(is_probed)
+        .filter(|dependency| needs_probe(dependency, routing.as_ref(), directory, attachments))
         .filter(|dependency| directory.may_contact(dependency, attachments))
         .collect();
     match routing {
@@ -165,10 +140,67 @@ pub(super) fn probe(
     if probed.is_empty() {
         return Ok(());
     }
+
     connect_to(probed, process, hosts, directory, attachments)?;
     // A socket may have been opened during the probes.
-    client.listeners = listeners(process)?;
+    client.listeners = list_listeners(process)?;
     Ok(())
+}
+
+/// Records each socket that hangs in `SYN_SENT` as a failure of its dependency, or as a new dependency.
+fn note_unanswered_syns(
+    process: &Process,
+    client: &mut Client,
+    hosts: &HostsFile,
+    directory: &Directory,
+) {
+    for addr in unanswered_peers(&process.tcp_table_if_retransmitted())
+        .into_iter()
+        .take(MAX_ADDRESSES)
+    {
+        let failure = Failure::new(Error::Unanswered, format!("a socket in SYN_SENT to {addr}"));
+        let host = addr.ip().to_string();
+        let known = client
+            .dependencies
+            .iter_mut()
+            .filter(|dependency| dependency.port == Some(addr.port()))
+            .find(|dependency| {
+                dependency.host == host
+                    || possible_addresses(&dependency.host, hosts, directory, &client.attachments)
+                        .contains(&addr.ip())
+            });
+
+        if let Some(dependency) = known {
+            dependency.failure.get_or_insert(failure);
+        } else {
+            client.dependencies.push(Dependency {
+                failure: Some(failure),
+                ..Dependency::new(&host, Some(addr.port()), Origin::Socket)
+            });
+        }
+    }
+}
+
+/// Whether the container is known to connect to the dependency, or the user has asked about it.
+fn is_confirmed(dependency: &Dependency) -> bool {
+    dependency.failure.is_some() || dependency.origin == Origin::Asked || dependency.is_polled()
+}
+
+fn is_backend(dependency: &Dependency, routing: Option<&RouteTable>) -> bool {
+    is_inner_backend(dependency, routing) || dependency.is_inner_database()
+}
+
+fn needs_probe(
+    dependency: &Dependency,
+    routing: Option<&RouteTable>,
+    directory: &Directory,
+    attachments: &[Attachment],
+) -> bool {
+    if is_confirmed(dependency) || !directory.tasks(&dependency.host, attachments).is_empty() {
+        return true;
+    }
+    // Skip a known service without tasks, because the engine would pass its name on to the node's DNS servers.
+    is_backend(dependency, routing) && !directory.knows(&dependency.host, attachments)
 }
 
 /// Gives each dependency a probe from inside the container.
@@ -179,68 +211,55 @@ pub(super) fn connect_to(
     directory: &Directory,
     attachments: &[Attachment],
 ) -> Result<(), GapReason> {
-    let has_embedded_dns = text(process, "etc/resolv.conf").contains("127.0.0.11");
+    let has_embedded_dns = read_or_empty(process, "etc/resolv.conf").contains("127.0.0.11");
     process.enter()?;
-    let failed = |error: io::Error| why(&error, "probe from the network namespace");
-    let fixed = |host: &str| match host.parse() {
-        Ok(addr) => vec![addr],
-        Err(_) => hosts
-            .lines_for(host)
-            .map(|line| line.addr)
-            .collect::<Vec<IpAddr>>(),
-    };
+
     let names: BTreeSet<String> = probed
         .iter()
-        .map(|it| it.host.clone())
-        .filter(|host| fixed(host).is_empty())
+        .map(|dependency| dependency.host.clone())
+        .filter(|host| resolve_without_dns(host, hosts).is_empty())
         .collect();
     let mut answers = BTreeMap::new();
-    // Other DNS servers are not asked, and know no service.
+    // Only the embedded DNS server knows services, so no other server is asked.
     if has_embedded_dns {
         for names in Vec::from_iter(names).chunks(MAX_WAITING) {
-            answers.extend(
-                ask(names)
-                    .map_err(failed)?
-                    .into_iter()
-                    .map(|answer| (answer.name, answer.result)),
-            );
+            for answer in resolve_names(names).map_err(probe_gap)? {
+                answers.insert(answer.name, answer.result);
+            }
         }
     }
+
     let mut planned = Vec::new();
     for dependency in probed {
-        let in_file = Some(fixed(&dependency.host)).filter(|addrs| !addrs.is_empty());
-        let Some(resolved) = in_file
-            .map(Ok)
-            .or_else(|| answers.get(&dependency.host).cloned())
-        else {
+        let fixed = resolve_without_dns(&dependency.host, hosts);
+        let resolved = if !fixed.is_empty() {
+            Ok(fixed)
+        } else if let Some(answer) = answers.get(&dependency.host) {
+            answer.clone()
+        } else {
+            // The name was not looked up, so there is nothing to report.
             continue;
         };
-        let own = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
+        let direct = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
         let tasks = directory
             .tasks(&dependency.host, attachments)
             .into_iter()
             .take(MAX_ADDRESSES);
-        let targets: BTreeSet<SocketAddr> = own
+        let targets: BTreeSet<SocketAddr> = direct
             .chain(tasks)
             .filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)))
             .collect();
         planned.push((dependency, resolved, targets));
     }
 
-    // Many routes may lead to one server.
-    let all: BTreeSet<SocketAddr> = planned
+    // Many routes may lead to one server, so connect to each address only once.
+    let unique_targets: BTreeSet<SocketAddr> = planned
         .iter()
         .flat_map(|(.., targets)| targets)
         .copied()
         .collect();
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(failed)?;
-    let connects = all
-        .into_iter()
-        .map(async |target| (target, connect(target).await));
-    let outcomes = BTreeMap::from_iter(runtime.block_on(join_at_most(MAX_WAITING, connects)));
+    let outcomes = connect_all(unique_targets).map_err(probe_gap)?;
+
     for (dependency, resolved, targets) in planned {
         let connects = targets
             .iter()
@@ -254,6 +273,29 @@ pub(super) fn connect_to(
         });
     }
     Ok(())
+}
+
+fn probe_gap(error: io::Error) -> GapReason {
+    io_gap(&error, "probe from the network namespace")
+}
+
+fn resolve_without_dns(host: &str, hosts: &HostsFile) -> Vec<IpAddr> {
+    match host.parse() {
+        Ok(addr) => vec![addr],
+        Err(_) => hosts.lines_for(host).map(|line| line.addr).collect(),
+    }
+}
+
+fn connect_all(targets: BTreeSet<SocketAddr>) -> io::Result<BTreeMap<SocketAddr, Connect>> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let connects = targets
+        .into_iter()
+        .map(async |target| (target, connect(target).await));
+    Ok(BTreeMap::from_iter(
+        runtime.block_on(join_at_most(MAX_WAITING, connects)),
+    ))
 }
 
 async fn connect(target: SocketAddr) -> Connect {
@@ -278,7 +320,7 @@ mod tests {
             1: 0501000A:A002 0301000A:0050 02 00000001:00000000 01:00000020 00000000 0\n\
             2: 0501000A:A003 0401000A:0050 01 00000001:00000000 01:00000020 00000003 0\n";
         assert_eq!(
-            super::unanswered(table),
+            super::unanswered_peers(table),
             ["10.0.1.2:5432".parse().unwrap()].into()
         );
     }

@@ -1,4 +1,4 @@
-//! What the engine says about a container and its image.
+//! The parts of `docker inspect` that the connection collectors use.
 
 use crate::Session;
 use crate::log_driver::LogConfig;
@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use swarm_facts::container::Attachment;
 use swarm_facts::{ContainerId, FactGroup, GapReason, Timestamp, artifact};
 
-/// A container as the engine inspects it.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct Inspected {
@@ -21,17 +20,14 @@ pub(super) struct Inspected {
 
 impl Inspected {
     pub(super) fn attachments(&self) -> Vec<Attachment> {
-        let attachment = |(name, endpoint): (&String, &Endpoint)| Attachment {
-            network: endpoint.network.as_str().into(),
-            name: name.clone(),
-            addr: endpoint.addr.parse().ok(),
-            aliases: Vec::new(),
-        };
-        self.network_settings
-            .networks
-            .iter()
-            .flatten()
-            .map(attachment)
+        let networks = self.network_settings.networks.iter().flatten();
+        networks
+            .map(|(name, endpoint)| Attachment {
+                network: endpoint.network.as_str().into(),
+                name: name.clone(),
+                addr: endpoint.addr.parse().ok(),
+                aliases: Vec::new(),
+            })
             .collect()
     }
 }
@@ -52,7 +48,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// What the last health check wrote, if the container is unhealthy.
+    /// The output of the last health check, if the container is unhealthy.
     pub(super) fn failed_health_check(&self) -> Option<&str> {
         let health = self
             .health
@@ -87,18 +83,22 @@ pub(super) struct Config {
 
 impl Config {
     pub(super) fn variable(&self, name: &str) -> Option<String> {
-        self.env
-            .iter()
-            .flatten()
-            .find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+        find_variable(self.env.as_ref()?, name)
     }
+}
+
+/// Looks a variable up in a list of `NAME=value` entries.
+pub(super) fn find_variable(env: &[String], name: &str) -> Option<String> {
+    env.iter()
+        .find_map(|entry| entry.strip_prefix(name)?.strip_prefix('='))
+        .map(str::to_owned)
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct HostConfig {
     pub(super) log_config: LogConfig,
-    pub(super) mounts: Option<Vec<AskedMount>>,
+    pub(super) mounts: Option<Vec<MountSpec>>,
     pub(super) port_bindings: Option<BTreeMap<String, Option<Vec<PortBinding>>>>,
     pub(super) publish_all_ports: bool,
     pub(super) restart_policy: RestartPolicy,
@@ -117,10 +117,10 @@ pub(super) struct RestartPolicy {
     pub(super) name: String,
 }
 
-/// A mount of the specification.
+/// A mount that the container's specification asks for.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(super) struct AskedMount {
+pub(super) struct MountSpec {
     pub(super) source: String,
     pub(super) target: String,
 }
@@ -140,7 +140,7 @@ pub(super) struct Endpoint {
     pub(super) addr: String,
 }
 
-/// A mount as the engine inspects it.
+/// A mount that the container actually has.
 #[derive(Clone, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct Mount {
@@ -153,16 +153,19 @@ pub(super) struct Mount {
     pub(super) is_writable: bool,
 }
 
-/// What the run knows of a task's container already, else the engine's answer. That of a plain container is not stored.
-pub(super) async fn inspected(session: &Session, id: &ContainerId) -> Result<Inspected, GapReason> {
+/// Reuses the collected details of a task's container. Plain containers are not collected, so for them this asks the engine.
+pub(super) async fn inspect_container(
+    session: &Session,
+    id: &ContainerId,
+) -> Result<Inspected, GapReason> {
     use artifact::Artifact as _;
     let path = artifact::member(artifact::Containers::PATH, id.as_str());
     let known = session
         .artifacts(FactGroup::Containers)
         .await
         .iter()
-        .find(|it| it.entry.artifact == path);
-    match known.and_then(|it| serde_json::from_slice(it.content.as_deref()?).ok()) {
+        .find(|details| details.entry.artifact == path);
+    match known.and_then(|details| serde_json::from_slice(details.content.as_deref()?).ok()) {
         Some(inspected) => Ok(inspected),
         None => session.inspect_as(id.as_str()).await,
     }
@@ -173,16 +176,14 @@ pub(super) fn is_image_id(image: &str) -> bool {
     digits.len() >= 12 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// The name, if it has no digest and this node has an image with it.
+/// Returns `image` if it is a plain tag that exists on this node.
 pub(super) async fn existing_tag(session: &Session, image: &str) -> Option<String> {
-    let path =
-        (!image.contains('@') && !is_image_id(image)).then(|| format!("/images/{image}/json"))?;
-    session
-        .engine()
-        .await
-        .ok()?
-        .read::<serde::de::IgnoredAny>(&path)
-        .await
-        .ok()
-        .map(|_| image.to_owned())
+    if image.contains('@') || is_image_id(image) {
+        return None;
+    }
+
+    let engine = session.engine().await.ok()?;
+    let path = format!("/images/{image}/json");
+    engine.read::<serde::de::IgnoredAny>(&path).await.ok()?;
+    Some(image.to_owned())
 }

@@ -1,6 +1,6 @@
 //! Lists the running containers of this node, with what a stop would cost each of them.
 
-use super::inspected::{Inspected, Mount, existing_tag, inspected, is_image_id};
+use super::inspected::{Inspected, Mount, existing_tag, inspect_container, is_image_id};
 use super::listed::RunningContainer;
 use crate::concurrency::{join_at_most, spawn_detached};
 use crate::engine_api::running;
@@ -13,26 +13,25 @@ use swarm_facts::{GapReason, artifact};
 
 const PARALLEL_REQUESTS: usize = 8;
 
-/// The engine names an anonymous volume with so many hexadecimal digits.
+/// The name of an anonymous volume consists of this many hexadecimal digits.
 const ANONYMOUS_NAME_LENGTH: usize = 64;
 
-pub(crate) async fn inventory(session: &Session) -> Vec<Artifact> {
+pub(crate) async fn collect_inventory(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Inventory>("the running containers");
     let limit = session.options.request_deadline;
 
-    vec![
-        match tokio::time::timeout(limit, take_inventory(session)).await {
-            Ok(Ok(inventory)) => place.collected_as_json(&inventory),
-            Ok(Err(why)) => place.unavailable(why),
-            Err(_) => place.unavailable(GapReason::TimedOut {
-                after_ms: millis(limit),
-            }),
-        },
-    ]
+    let artifact = match tokio::time::timeout(limit, take_inventory(session)).await {
+        Ok(Ok(inventory)) => place.collected_as_json(&inventory),
+        Ok(Err(why)) => place.unavailable(why),
+        Err(_) => place.unavailable(GapReason::TimedOut {
+            after_ms: millis(limit),
+        }),
+    };
+    vec![artifact]
 }
 
 async fn take_inventory(session: &Session) -> Result<Inventory, GapReason> {
-    let mut running: Vec<RunningContainer> = running::all(session).await?;
+    let mut running: Vec<RunningContainer> = running::list_containers(session).await?;
     running.sort_by(|one, other| one.name().cmp(other.name()));
 
     let mut inventory = Inventory::default();
@@ -68,8 +67,8 @@ async fn read_plain(
         ..
     } = session.engine().await?.read(&path).await?;
 
-    // Compose sets the same flag on containers that it leaves in the background.
-    let is_of_compose = config
+    // Compose sets `AttachStdout` even on containers that it runs in the background.
+    let is_from_compose = config
         .labels
         .is_some_and(|labels| labels.contains_key("com.docker.compose.service"));
     let mut bindings = host_config
@@ -79,7 +78,7 @@ async fn read_plain(
         .flat_map(|(_, bindings)| bindings)
         .flatten();
     let has_chosen_port = bindings.any(|binding| matches!(binding.host_port.as_str(), "" | "0"))
-        || host_config.publish_all_ports && !container.public_ports().is_empty();
+        || (host_config.publish_all_ports && !container.public_ports().is_empty());
 
     let mut anonymous_volumes = data_mounts(session, container).await;
     anonymous_volumes.retain(|mount| mount.kind == MountKind::Anonymous);
@@ -91,7 +90,7 @@ async fn read_plain(
             "always" | "unless-stopped"
         ),
         is_auto_removed: host_config.auto_remove,
-        is_attached: config.attach_stdout && !is_of_compose,
+        is_attached: config.attach_stdout && !is_from_compose,
         has_chosen_port,
         anonymous_volumes,
         is_paused: state.paused,
@@ -109,7 +108,9 @@ async fn data_mounts(session: &Session, container: &RunningContainer) -> Vec<Dat
             "volume" if mount.driver == "local" => (MountKind::Volume, &mount.name),
             _ => continue,
         };
-        if kind != MountKind::Anonymous || !is_seen_empty(session, mount).await {
+        let is_disposable =
+            kind == MountKind::Anonymous && is_known_to_be_empty(session, mount).await;
+        if !is_disposable {
             mounts.push(DataMount {
                 kind,
                 source: source.clone(),
@@ -140,13 +141,13 @@ async fn read_task(
     }
 }
 
-/// The engine lists the ID of the image once its name stands for another one, or for none.
+/// The engine lists an image's ID instead of its tag once the tag has moved or was removed.
 async fn image_state(session: &Session, container: &RunningContainer) -> ImageState {
     if !is_image_id(&container.image) {
         return ImageState::Same;
     }
 
-    let name = inspected(session, &container.id)
+    let name = inspect_container(session, &container.id)
         .await
         .unwrap_or_default()
         .config
@@ -168,26 +169,29 @@ async fn missing_sources(session: &Session, container: &RunningContainer) -> Vec
         .flatten()
         .filter(|mount| mount.r#type == "bind");
     let mut sources: Vec<String> = binds.map(|mount| mount.source.clone()).collect();
-    if sources.is_empty() || session.elsewhere().is_some() {
+    if sources.is_empty() || session.off_node_gap().is_some() {
         return Vec::new();
     }
 
-    // dockerd resolves the paths, and this process may have a /tmp or /home of its own.
     let engine = session.fact::<artifact::EngineProcess>().await.peek();
     let Some(dockerd) = engine.and_then(|engine| engine.running()) else {
         return Vec::new();
     };
     let root = format!("/proc/{}/root", dockerd.pid);
-    let is_missing = move |source: &String| {
-        [source.clone(), format!("{root}{source}")]
-            .iter()
-            .all(|path| matches!(Path::new(path).try_exists(), Ok(false)))
-    };
-
     sources.sort();
-    spawn_detached(move || Ok(sources.into_iter().filter(is_missing).collect()))
-        .await
-        .unwrap_or_default()
+    spawn_detached(move || {
+        sources.retain(|source| is_missing(source, &root));
+        Ok(sources)
+    })
+    .await
+    .unwrap_or_default()
+}
+
+/// This process may have a private /tmp or /home, so the path must be missing for dockerd too.
+fn is_missing(source: &str, dockerd_root: &str) -> bool {
+    [source, &format!("{dockerd_root}{source}")]
+        .iter()
+        .all(|path| matches!(Path::new(path).try_exists(), Ok(false)))
 }
 
 fn is_anonymous(volume: &Mount) -> bool {
@@ -195,11 +199,13 @@ fn is_anonymous(volume: &Mount) -> bool {
         && volume.name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-async fn is_seen_empty(session: &Session, volume: &Mount) -> bool {
-    let info = session.fact::<artifact::Info>().await.peek();
-    let Some(info) = info.filter(|_| session.elsewhere().is_none()) else {
+async fn is_known_to_be_empty(session: &Session, volume: &Mount) -> bool {
+    let Some(info) = session.fact::<artifact::Info>().await.peek() else {
         return false;
     };
+    if session.off_node_gap().is_some() {
+        return false;
+    }
 
     let folder = Path::new(&info.data_root)
         .join("volumes")

@@ -13,7 +13,7 @@ pub(crate) struct RunningContainer {
     pub(crate) id: ContainerId,
     names: Option<Vec<String>>,
     pub(super) labels: Option<BTreeMap<String, String>>,
-    /// The id of the image in place of its name, once the name stands for another one or for none.
+    /// The image's tag, or its ID if the tag has moved or was removed.
     pub(super) image: String,
     #[serde(rename = "ImageID")]
     pub(super) image_id: String,
@@ -52,12 +52,12 @@ impl RunningContainer {
             .map(String::as_str)
     }
 
-    /// The name of its service, else its own.
+    /// The name of the service, or of the container if it is not a task.
     pub(super) fn workload(&self) -> &str {
         self.service().unwrap_or(self.name())
     }
 
-    /// Its addresses, each with the id of its network.
+    /// Pairs of a network ID and the container's address on that network.
     pub(super) fn addresses(&self) -> impl Iterator<Item = (&str, IpAddr)> {
         let endpoints = self
             .network_settings
@@ -73,7 +73,7 @@ impl RunningContainer {
         Timestamp::from_second(self.created).ok()
     }
 
-    /// Whether it is between two runs, or its health check has yet to pass for the first time.
+    /// Whether the container is restarting, or has not passed its first health check yet.
     pub(super) fn is_starting(&self) -> bool {
         self.state == "restarting" || self.status.ends_with("(health: starting)")
     }
@@ -82,7 +82,7 @@ impl RunningContainer {
         self.status.ends_with("(unhealthy)")
     }
 
-    /// The TCP ports that other hosts reach it at, each with the port inside.
+    /// Maps the TCP ports that other hosts can reach to the ports inside the container.
     pub(super) fn public_ports(&self) -> BTreeMap<u16, u16> {
         self.tcp_ports(|port| {
             !port
@@ -92,7 +92,7 @@ impl RunningContainer {
         })
     }
 
-    /// Those of them that are bound to every IPv4 address of the host.
+    /// Like [`Self::public_ports`], but only the ports that are bound to every IPv4 address of the host.
     pub(super) fn ports_at_all_addresses(&self) -> BTreeMap<u16, u16> {
         self.tcp_ports(|port| port.addr == "0.0.0.0")
     }
@@ -108,7 +108,7 @@ impl RunningContainer {
             .collect()
     }
 
-    pub(super) fn client(&self) -> Client {
+    pub(super) fn to_client(&self) -> Client {
         Client {
             container: self.id.clone(),
             name: self.name().to_owned(),

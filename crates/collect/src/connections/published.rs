@@ -15,27 +15,25 @@ use swarm_facts::{TaskState, artifact};
 const MAX_PROBES: usize = 192;
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-pub(crate) async fn port_probes(session: &Session) -> Vec<Artifact> {
+struct Target<'a> {
+    /// The position of this node among those that serve the port.
+    rank: usize,
+    workload: &'a str,
+    node: &'a Node,
+    addr: SocketAddr,
+}
+
+pub(crate) async fn collect_port_probes(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::PortProbes>("a connection to each published port");
     let directory = Directory::of(session).await;
     let services = directory.services();
-    let proxies = directory.containers().iter().filter(|container| {
-        container.service().is_none() && Proxy::in_image(&container.image).is_some()
-    });
-    let of_proxies: Vec<_> = proxies
-        .flat_map(|proxy| {
-            proxy
-                .ports_at_all_addresses()
-                .into_keys()
-                .map(|port| (proxy.name(), port))
-        })
-        .collect();
-    if session.elsewhere().is_some()
-        || services.is_empty()
-        || of_proxies.is_empty() && services.iter().all(|service| service.ports.is_empty())
-    {
+    let proxy_ports = plain_proxy_ports(directory);
+    let has_ports =
+        !proxy_ports.is_empty() || services.iter().any(|service| !service.ports.is_empty());
+    if session.off_node_gap().is_some() || services.is_empty() || !has_ports {
         return Vec::new();
     }
+
     let (nodes, tasks, sandboxes) = tokio::join!(
         session.fact::<artifact::Nodes>(),
         session.fact::<artifact::Tasks>(),
@@ -55,45 +53,80 @@ pub(crate) async fn port_probes(session: &Session) -> Vec<Artifact> {
             .iter()
             .find(|node| node.id == info.swarm.node_id)
     {
-        targets.extend(
-            of_proxies
-                .into_iter()
-                .map(|(name, port)| (0, name, here, SocketAddr::new(addr, port))),
-        );
+        for (workload, port) in proxy_ports {
+            targets.push(Target {
+                rank: 0,
+                workload,
+                node: here,
+                addr: SocketAddr::new(addr, port),
+            });
+        }
     }
     for service in services
         .iter()
         .filter(|service| service.replicas != Some(0))
     {
-        let ports = service
-            .ports
-            .iter()
-            .filter(|port| port.protocol == Some(Protocol::Tcp) && port.published != 0);
-        for port in ports.filter(|port| has_mesh || !port.ingress) {
-            for (rank, (node, addr)) in
-                serving_nodes(service, port, nodes.items(), tasks.items()).enumerate()
-            {
-                targets.push((
-                    rank,
-                    service.name.as_str(),
-                    node,
-                    SocketAddr::new(addr, port.published),
-                ));
+        targets.extend(service_targets(
+            service,
+            nodes.items(),
+            tasks.items(),
+            has_mesh,
+        ));
+    }
+
+    // Even in a large swarm, each port is tried on at least one node.
+    targets.sort_by_key(|target| target.rank);
+    let port_count = targets.partition_point(|target| target.rank == 0);
+    targets.truncate(MAX_PROBES.max(port_count));
+
+    let probes = join_at_most(MAX_PROBES, targets.into_iter().map(probe)).await;
+    vec![place.collected_as_json(&probes)]
+}
+
+/// Lists the published ports of the local proxies that are not tasks, each with the container's name.
+fn plain_proxy_ports(directory: &Directory) -> Vec<(&str, u16)> {
+    let mut ports = Vec::new();
+    for container in directory.containers() {
+        if container.service().is_none() && Proxy::in_image(&container.image).is_some() {
+            for port in container.ports_at_all_addresses().into_keys() {
+                ports.push((container.name(), port));
             }
         }
     }
-    // In a large swarm, each port is tried on at least one node.
-    targets.sort_by_key(|(rank, ..)| *rank);
-    targets.truncate(MAX_PROBES.max(targets.partition_point(|(rank, ..)| *rank == 0)));
-    let probes = targets
-        .into_iter()
-        .map(async |(_, service, node, addr)| PortProbe {
-            service: service.to_owned(),
-            node: node.name.clone(),
-            addr,
-            outcome: tcp::connect_despite_loss(addr, CONNECT_TIMEOUT).await,
-        });
-    vec![place.collected_as_json(&join_at_most(MAX_PROBES, probes).await)]
+    ports
+}
+
+fn service_targets<'a>(
+    service: &'a Service,
+    nodes: &'a [Node],
+    tasks: &[Task],
+    has_mesh: bool,
+) -> Vec<Target<'a>> {
+    let mut targets = Vec::new();
+    let ports = service
+        .ports
+        .iter()
+        .filter(|port| port.protocol == Some(Protocol::Tcp) && port.published != 0);
+    for port in ports.filter(|port| has_mesh || !port.ingress) {
+        for (rank, (node, addr)) in serving_nodes(service, port, nodes, tasks).enumerate() {
+            targets.push(Target {
+                rank,
+                workload: &service.name,
+                node,
+                addr: SocketAddr::new(addr, port.published),
+            });
+        }
+    }
+    targets
+}
+
+async fn probe(target: Target<'_>) -> PortProbe {
+    PortProbe {
+        service: target.workload.to_owned(),
+        node: target.node.name.clone(),
+        addr: target.addr,
+        outcome: tcp::connect_despite_loss(target.addr, CONNECT_TIMEOUT).await,
+    }
 }
 
 /// The nodes at which clients should reach a published port, with their addresses.
@@ -107,18 +140,18 @@ pub(super) fn serving_nodes<'a>(
         task.service == service.id && task.state == TaskState::Running && task.desired == task.state
     });
     let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
-    let serves = move |node: &&Node| {
-        node.state == NodeState::Ready && (port.ingress || with_task.contains(&node.id))
-    };
-    nodes.iter().filter(serves).filter_map(|node| {
-        let of_manager = node
-            .manager
-            .as_ref()
-            .and_then(|manager| manager.addr)
-            .map(|addr| addr.ip());
-        let addr = of_manager
-            .or(node.addr)
-            .filter(|addr| !addr.is_unspecified() && !addr.is_loopback())?;
-        Some((node, addr))
-    })
+
+    nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Ready)
+        .filter(move |node| port.ingress || with_task.contains(&node.id))
+        .filter_map(|node| Some((node, node_address(node)?)))
+}
+
+fn node_address(node: &Node) -> Option<IpAddr> {
+    let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
+    raft_addr
+        .map(|addr| addr.ip())
+        .or(node.addr)
+        .filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
 }

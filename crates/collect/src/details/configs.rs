@@ -1,8 +1,8 @@
-//! The configs of a service with what its last update changed in them, and its mounted files of settings.
+//! Reads a service's configs and mounted settings files, and finds the lines that its last update changed.
 
 use crate::connections::Directory;
 use crate::netns::Process;
-use crate::swarm_config::config;
+use crate::swarm_config::read_config;
 use crate::{Session, spawn_detached};
 use similar::{ChangeTag, TextDiff};
 use std::time::Duration;
@@ -15,7 +15,7 @@ const MAX_FILES: usize = 6;
 const MAX_BYTES: usize = 64 << 10;
 const MAX_CHANGED_LINES: usize = 20;
 
-pub(super) async fn files(
+pub(super) async fn read_files(
     session: &Session,
     service: Option<&Service>,
     container: Option<&Container>,
@@ -28,23 +28,59 @@ pub(super) async fn files(
         .flat_map(Service::names)
         .map(str::to_owned);
     let mut harmless = Harmless::new(names, |_| false);
+
+    let mut files = match service {
+        Some(service) => read_configs(session, service, is_asked, &mut harmless).await,
+        None => Vec::new(),
+    };
+    if let Some(container) = container.cloned()
+        && session.off_node_gap().is_none()
+    {
+        let mounted =
+            spawn_detached(move || Ok(read_mounted_settings(&Process::open(&container)?)))
+                .await
+                .unwrap_or_default();
+        for (path, text) in mounted {
+            files.push(File {
+                path,
+                text: harmless.file(&text),
+                ..File::default()
+            });
+        }
+    }
+    files
+}
+
+/// Unless the user has asked about the service, this keeps only the changes in the configs that were replaced.
+async fn read_configs(
+    session: &Session,
+    service: &Service,
+    is_asked: bool,
+    harmless: &mut Harmless,
+) -> Vec<File> {
     let read = async |file| {
-        config(session, file)
+        read_config(session, file)
             .await
             .filter(|(_, text)| text.len() <= MAX_BYTES)
     };
+
     let mut files = Vec::new();
-    for file in service.iter().flat_map(|service| &service.configs) {
+    for file in &service.configs {
+        if files.len() == MAX_FILES {
+            break;
+        }
         let replaced = service
+            .replaced_configs
             .iter()
-            .flat_map(|service| &service.replaced_configs)
             .find(|old| old.path == file.path);
-        if files.len() == MAX_FILES || !is_asked && replaced.is_none() {
+        let is_wanted = is_asked || replaced.is_some();
+        if !is_wanted {
             continue;
         }
         let Some((path, new)) = read(file).await else {
             continue;
         };
+
         let mut file = File {
             path,
             text: harmless.file(&new),
@@ -60,22 +96,10 @@ pub(super) async fn files(
         }
         files.push(file);
     }
-    if let Some(container) = container.cloned()
-        && session.elsewhere().is_none()
-    {
-        let mounted = spawn_detached(move || Ok(mounted(&Process::open(&container)?)))
-            .await
-            .unwrap_or_default();
-        files.extend(mounted.into_iter().map(|(path, text)| File {
-            path,
-            text: harmless.file(&text),
-            ..File::default()
-        }));
-    }
     files
 }
 
-/// Compares the whole texts, and keeps the lines of the harmless ones, which have the same numbers.
+/// Compares the original texts, but quotes the redacted ones. Redaction keeps the line numbers.
 fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
     let difference = TextDiff::configure()
         .timeout(Duration::from_millis(100))
@@ -83,31 +107,36 @@ fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
     let changes = difference
         .iter_all_changes()
         .filter(|change| change.tag() != ChangeTag::Equal && !change.value().trim().is_empty());
-    let line = |text: &str, index: Option<usize>| {
-        Some(
-            text.lines()
-                .nth(index?)?
-                .trim()
-                .chars()
-                .take(160)
-                .collect::<String>(),
-        )
-    };
+
     for change in changes.take(MAX_CHANGED_LINES) {
-        file.removed.extend(line(harmless_old, change.old_index()));
-        file.added.extend(line(&file.text, change.new_index()));
+        file.removed
+            .extend(quote_line(harmless_old, change.old_index()));
+        file.added
+            .extend(quote_line(&file.text, change.new_index()));
     }
 }
 
-/// The files that are mounted from the node. One that the swarm mounts may be a secret.
-fn mounted(process: &Process) -> Vec<(String, String)> {
-    let of_swarm = process.swarm_files();
-    let paths = process.local_mounts().into_iter().map(|(path, _)| path);
+fn quote_line(text: &str, index: Option<usize>) -> Option<String> {
+    const MAX_CHARS: usize = 160;
+    let line = text.lines().nth(index?)?;
+    Some(line.trim().chars().take(MAX_CHARS).collect())
+}
+
+/// Reads the settings files that are mounted from the node. Files that swarm mounts are skipped, because they may be secrets.
+fn read_mounted_settings(process: &Process) -> Vec<(String, String)> {
+    let swarm_files = process.swarm_files();
+    let paths = process.local_mounts().into_iter().map(|mount| mount.point);
     let paths =
-        paths.filter(|path| swarm_facts::app::is_settings(path) && !of_swarm.contains(path));
-    let read = |path: String| {
-        let text = String::from_utf8(process.file(path.trim_start_matches('/')).ok()??).ok()?;
-        (text.len() <= MAX_BYTES).then_some((path, text))
-    };
-    paths.take(MAX_FILES).filter_map(read).collect()
+        paths.filter(|path| swarm_facts::app::is_settings(path) && !swarm_files.contains(path));
+    paths
+        .take(MAX_FILES)
+        .filter_map(|path| read_small_text(process, &path).map(|text| (path, text)))
+        .collect()
+}
+
+fn read_small_text(process: &Process, path: &str) -> Option<String> {
+    let content = process.file(path.trim_start_matches('/')).ok()??;
+    String::from_utf8(content)
+        .ok()
+        .filter(|text| text.len() <= MAX_BYTES)
 }

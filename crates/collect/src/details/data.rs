@@ -1,4 +1,4 @@
-//! Where the data of a service lives: outside any mount, or in a volume that covers newer files of its image.
+//! Finds data that a service writes outside any mount, and volumes that hide newer files of its image.
 
 use crate::netns::Process;
 use crate::{Session, filters, spawn_detached};
@@ -27,10 +27,14 @@ const TRANSIENT: [&str; 12] = [
 const MAX_FOLDERS: usize = 5;
 const MAX_ENTRIES: usize = 2_000;
 
-/// The files that a running task has created, and those of the task before it that none has.
-pub(super) async fn unmounted(session: &Session, running: &[&Container]) -> Option<Vec<Unmounted>> {
+/// Finds the files that a running task has created outside its mounts, and those that were lost with the previous task.
+pub(super) async fn find_unmounted_data(
+    session: &Session,
+    running: &[&Container],
+) -> Option<Vec<Unmounted>> {
     let container = running.first()?;
-    let present = created(session, container.id.as_str()).await?;
+    let present = list_created_files(session, container.id.as_str()).await?;
+
     let label = format!("com.docker.swarm.service.id={}", container.service);
     let query = filters(&[("label", &[&label]), ("status", &["exited"])]);
     let ended: Vec<Value> = session
@@ -40,19 +44,23 @@ pub(super) async fn unmounted(session: &Session, running: &[&Container]) -> Opti
         .read(&format!("/containers/json?limit=1&{query}"))
         .await
         .ok()?;
+
     let mut found = Vec::new();
     if let Some(id) = ended.first().and_then(|ended| ended["Id"].as_str()) {
-        let mounts = mounts(session, container.id.as_str()).await;
-        let mut lost = created(session, id).await.unwrap_or_default();
+        let mounts = inspect_mounts(session, container.id.as_str()).await;
+        let mut lost = list_created_files(session, id).await.unwrap_or_default();
+        lost.retain(|path| !present.contains(path));
         lost.retain(|path| {
-            !present.contains(path)
-                && !mounts
-                    .iter()
-                    .any(|mount| path.starts_with(&mount.destination))
+            !mounts
+                .iter()
+                .any(|mount| path.starts_with(&mount.destination))
         });
-        found.extend(by_folder(&lost, id, true));
+        found = count_by_folder(&lost, id);
+        for folder in &mut found {
+            folder.is_lost = true;
+        }
     }
-    found.extend(by_folder(&present, container.id.as_str(), false));
+    found.extend(count_by_folder(&present, container.id.as_str()));
     Some(found)
 }
 
@@ -66,7 +74,7 @@ struct Mount {
     driver: String,
 }
 
-async fn mounts(session: &Session, container: &str) -> Vec<Mount> {
+async fn inspect_mounts(session: &Session, container: &str) -> Vec<Mount> {
     let inspected = session
         .inspect_as::<Value>(container)
         .await
@@ -74,8 +82,8 @@ async fn mounts(session: &Session, container: &str) -> Vec<Mount> {
     Vec::deserialize(&inspected["Mounts"]).unwrap_or_default()
 }
 
-/// What `docker diff` lists as added, without the folders above it and without mount points.
-async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>> {
+/// Lists the paths that `docker diff` shows as added, without their parent folders and without mount points.
+async fn list_created_files(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>> {
     const ADDED: u8 = 1;
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -83,6 +91,7 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
         path: PathBuf,
         kind: u8,
     }
+
     let changes: Option<Vec<Change>> = session
         .engine()
         .await
@@ -90,31 +99,30 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
         .read(&format!("/containers/{container}/changes"))
         .await
         .ok()?;
-    let (changes, mounts) = (
-        changes.unwrap_or_default(),
-        mounts(session, container).await,
-    );
+    let changes = changes.unwrap_or_default();
+    let mounts = inspect_mounts(session, container).await;
+
     let mut folders: BTreeSet<&Path> = changes
         .iter()
         .filter_map(|change| change.path.parent())
         .collect();
     folders.extend(mounts.iter().map(|mount| mount.destination.as_path()));
-    let lasts = |path: &Path| {
-        !path
-            .iter()
-            .any(|part| TRANSIENT.iter().any(|name| part == *name))
-    };
-    let added = changes.iter().filter(|change| {
-        change.kind == ADDED && !folders.contains(change.path.as_path()) && lasts(&change.path)
-    });
-    Some(
-        added
-            .map(|change| change.path.clone())
-            .collect::<BTreeSet<_>>(),
-    )
+
+    let added = changes
+        .iter()
+        .filter(|change| change.kind == ADDED)
+        .map(|change| change.path.as_path())
+        .filter(|path| !folders.contains(path) && !is_transient(path));
+    Some(added.map(Path::to_owned).collect())
 }
 
-fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<Unmounted> {
+fn is_transient(path: &Path) -> bool {
+    path.iter()
+        .any(|part| TRANSIENT.iter().any(|name| part == *name))
+}
+
+/// Counts the files in each folder except the root, and returns the fullest folders.
+fn count_by_folder(paths: &BTreeSet<PathBuf>, container: &str) -> Vec<Unmounted> {
     let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
     for folder in paths
         .iter()
@@ -123,59 +131,71 @@ fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<U
     {
         *counts.entry(folder).or_default() += 1;
     }
-    let container: String = container.chars().take(12).collect();
-    let unmounted = |(folder, files): (&Path, usize)| Unmounted {
-        folder: folder.display().to_string(),
-        files,
-        container: container.clone(),
-        is_lost,
-    };
-    let mut folders: Vec<Unmounted> = counts.into_iter().map(unmounted).collect();
+
+    let short_id: String = container.chars().take(12).collect();
+    let mut folders: Vec<Unmounted> = counts
+        .into_iter()
+        .map(|(folder, files)| Unmounted {
+            folder: folder.display().to_string(),
+            files,
+            container: short_id.clone(),
+            is_lost: false,
+        })
+        .collect();
     folders.sort_by_key(|folder| std::cmp::Reverse(folder.files));
     folders.truncate(MAX_FOLDERS);
     folders
 }
 
 /// The engine fills a volume from the image only once, so the files of a later image stay hidden below it.
-pub(super) async fn covered(session: &Session, running: &[&Container]) -> Option<Vec<String>> {
-    if session.elsewhere().is_some() {
+pub(super) async fn find_hidden_image_files(
+    session: &Session,
+    running: &[&Container],
+) -> Option<Vec<String>> {
+    if session.off_node_gap().is_some() {
         return None;
     }
+
     let container = (*running.first()?).clone();
-    let mut volumes = mounts(session, container.id.as_str()).await;
-    spawn_detached(move || {
-        let process = Process::open(&container)?;
-        let local = process.local_mounts();
-        volumes.retain(|mount| {
-            mount.r#type == "volume"
-                && mount.driver == "local"
-                && local
-                    .iter()
-                    .any(|(point, _)| mount.destination == Path::new(point))
-        });
-        let table = process.table("mountinfo");
-        let layers = table
-            .split([',', '\n'])
-            .find_map(|option| option.strip_prefix("lowerdir="))
-            .unwrap_or_default();
-        let layers: Vec<PathBuf> = layers
-            .split(':')
-            .filter(|layer| layer.starts_with('/'))
-            .filter_map(|layer| Path::new(layer).canonicalize().ok())
-            .collect();
-        Ok(volumes
-            .iter()
-            .flat_map(|volume| newer_in_image(volume, &layers))
-            .take(MAX_FOLDERS)
-            .collect())
-    })
-    .await
-    .ok()
+    let mounts = inspect_mounts(session, container.id.as_str()).await;
+    spawn_detached(move || Ok(find_covered_files(&Process::open(&container)?, &mounts)))
+        .await
+        .ok()
 }
 
-/// `layers` begins with the top one.
+fn find_covered_files(process: &Process, mounts: &[Mount]) -> Vec<String> {
+    let local_mounts = process.local_mounts();
+    let layers = image_layers(&process.table("mountinfo"));
+
+    mounts
+        .iter()
+        .filter(|mount| mount.r#type == "volume" && mount.driver == "local")
+        .filter(|volume| {
+            local_mounts
+                .iter()
+                .any(|mount| volume.destination == Path::new(&mount.point))
+        })
+        .flat_map(|volume| newer_in_image(volume, &layers))
+        .take(MAX_FOLDERS)
+        .collect()
+}
+
+/// Lists the folders of the image's layers, top layer first, from the options of the overlay mount.
+fn image_layers(mountinfo: &str) -> Vec<PathBuf> {
+    let layers = mountinfo
+        .split([',', '\n'])
+        .find_map(|option| option.strip_prefix("lowerdir="))
+        .unwrap_or_default();
+    layers
+        .split(':')
+        .filter(|layer| layer.starts_with('/'))
+        .filter_map(|layer| Path::new(layer).canonicalize().ok())
+        .collect()
+}
+
 fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
-    let (mut seen, mut newer) = (BTreeSet::new(), Vec::new());
+    let mut seen = BTreeSet::new();
+    let mut newer = Vec::new();
     for layer in layers {
         let folder = layer.join(
             volume
@@ -187,6 +207,7 @@ fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
         if !folder.canonicalize().is_ok_and(|real| real == folder) {
             continue;
         }
+
         for entry in walkdir::WalkDir::new(&folder)
             .into_iter()
             .take(MAX_ENTRIES)
@@ -195,17 +216,17 @@ fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
             let Ok(path) = entry.path().strip_prefix(&folder) else {
                 continue;
             };
-            let (Ok(own), Ok(above)) = (
+            let (Ok(in_image), Ok(in_volume)) = (
                 entry.metadata(),
                 volume.source.join(path).symlink_metadata(),
             ) else {
                 continue;
             };
-            if seen.insert(path.to_owned())
-                && own.is_file()
-                && own.len() != above.len()
-                && own.modified().ok() > above.modified().ok()
-            {
+
+            let is_topmost = seen.insert(path.to_owned());
+            let is_updated = in_image.len() != in_volume.len()
+                && in_image.modified().ok() > in_volume.modified().ok();
+            if is_topmost && in_image.is_file() && is_updated {
                 newer.push(volume.destination.join(path).display().to_string());
             }
         }

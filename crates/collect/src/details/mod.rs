@@ -7,12 +7,14 @@ mod log;
 use crate::connections::Directory;
 use crate::{Artifact, ArtifactLocation, Session, join_all};
 use swarm_facts::artifact;
+use swarm_facts::container::Container;
 use swarm_facts::detail::Detail;
+use swarm_facts::service::Service;
 
 /// The most services that are read.
 const MAX_SERVICES: usize = 8;
 
-pub(super) async fn details(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_details(session: &Session) -> Vec<Artifact> {
     let place =
         ArtifactLocation::of::<artifact::Details>("the logs, configs and files of services");
     let services = Directory::of(session).await.services();
@@ -21,64 +23,90 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
         Some(_) => session.fact::<artifact::Containers>().await.items(),
         None => &[],
     };
-    let is_asked = |name: &str| session.is_in_focus(name);
-    let wanted = services.iter().filter(|service| {
-        is_asked(&service.name)
-            || !service.replaced_configs.is_empty() && service.was_just_updated(session.taken)
-    });
-    let here = containers
-        .iter()
-        .map(|container| container.service_name.as_str())
-        .filter(|name| is_asked(name));
-    let mut names: Vec<&str> = wanted
-        .map(|service| service.name.as_str())
-        .chain(here)
-        .collect();
-    names.sort_by_cached_key(|name| (Some(*name) != focus, !is_asked(name), *name));
-    names.dedup();
-    let read = async |name: &str| {
-        let service = services.iter().find(|service| service.name == name);
-        let own = containers.iter().filter(|container| {
-            container.service_name == name && container.pid != 0 && is_asked(name)
-        });
-        let own: Vec<_> = own.collect();
-        let files = configs::files(session, service, own.first().copied(), is_asked(name));
-        if !is_asked(name) {
-            return Detail {
-                service: name.to_owned(),
-                files: files.await,
-                ..Detail::default()
-            };
-        }
-        let (files, output, unmounted, covered) = tokio::join!(
-            files,
-            log::output(session, service, &own),
-            data::unmounted(session, &own),
-            data::covered(session, &own)
-        );
-        Detail {
-            service: name.to_owned(),
-            output,
-            files,
-            unmounted: unmounted.unwrap_or_default(),
-            covered: covered.unwrap_or_default(),
-        }
-    };
-    let mut details = join_all(names.into_iter().take(MAX_SERVICES).map(read)).await;
+
+    let names = choose_services(session, services, containers);
+    let reads = names
+        .into_iter()
+        .map(|name| read_service(session, name, services, containers));
+    let mut details = join_all(reads).await;
+
     let mut running = Directory::of(session).await.containers().iter();
     if let Some(plain) =
         running.find(|listed| listed.service().is_none() && Some(listed.name()) == focus)
     {
-        let output = log::of_plain_container(session, plain.id.as_str()).await;
+        let output = log::read_container_log(session, plain.id.as_str()).await;
         details.push(Detail {
             service: plain.name().to_owned(),
             output,
             ..Detail::default()
         });
     }
+
     if details.is_empty() {
         Vec::new()
     } else {
         vec![place.collected_as_json(&details)]
+    }
+}
+
+/// The service that the user has named comes first, then the others in focus, then those whose configs were just replaced.
+fn choose_services<'a>(
+    session: &Session,
+    services: &'a [Service],
+    containers: &'a [Container],
+) -> Vec<&'a str> {
+    let mut names = Vec::new();
+    for service in services {
+        let has_new_configs =
+            !service.replaced_configs.is_empty() && service.was_just_updated(session.taken);
+        if session.is_in_focus(&service.name) || has_new_configs {
+            names.push(service.name.as_str());
+        }
+    }
+    for container in containers {
+        if session.is_in_focus(&container.service_name) {
+            names.push(container.service_name.as_str());
+        }
+    }
+
+    let focus = session.options.focus.as_deref();
+    names.sort_by_cached_key(|name| (Some(*name) != focus, !session.is_in_focus(name), *name));
+    names.dedup();
+    names.truncate(MAX_SERVICES);
+    names
+}
+
+async fn read_service(
+    session: &Session,
+    name: &str,
+    services: &[Service],
+    containers: &[Container],
+) -> Detail {
+    let service = services.iter().find(|service| service.name == name);
+    let is_asked = session.is_in_focus(name);
+    if !is_asked {
+        return Detail {
+            service: name.to_owned(),
+            files: configs::read_files(session, service, None, is_asked).await,
+            ..Detail::default()
+        };
+    }
+
+    let running: Vec<_> = containers
+        .iter()
+        .filter(|container| container.service_name == name && container.pid != 0)
+        .collect();
+    let (files, output, unmounted, covered) = tokio::join!(
+        configs::read_files(session, service, running.first().copied(), is_asked),
+        log::read_service_log(session, service, &running),
+        data::find_unmounted_data(session, &running),
+        data::find_hidden_image_files(session, &running)
+    );
+    Detail {
+        service: name.to_owned(),
+        output,
+        files,
+        unmounted: unmounted.unwrap_or_default(),
+        covered: covered.unwrap_or_default(),
     }
 }

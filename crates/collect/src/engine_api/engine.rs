@@ -1,4 +1,4 @@
-//! An engine that answers, and requests to it.
+//! The client for the Docker Engine API.
 
 use super::transport::{EngineResponse, Transport};
 use crate::engine_process::awaits_activation;
@@ -25,14 +25,14 @@ use swarm_facts::GapReason;
 
 /// Timeout of the first request on a host with free CPU time.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(1);
-/// Maximum factor by which CPU load extends the timeout: a working engine needed 2 s on a loaded host, and reporting it as
+/// CPU load extends the timeout by at most this factor. A working engine can need 2 s on a loaded host, and reporting it as
 /// hung would hide the real problem.
 const MAX_LOAD_FACTOR: f64 = 3.0;
 /// Timeout of the client in seconds. Each request has a shorter one.
 const CLIENT_TIMEOUT: u64 = 24 * 60 * 60;
 /// Maximum size of an answer in bytes. A task takes 1 to 2 KiB, so tens of thousands fit.
 const MAX_ANSWER: usize = 128 << 20;
-/// Maximum size of the last lines of a program, in bytes. Of its start an eighth is read, since it may write without a pause.
+/// Maximum size of a log's tail, in bytes. Only an eighth of this is read from its start, because a program may write nonstop.
 const MAX_OUTPUT: usize = 2 << 20;
 /// Maximum size of a file read from a container, in bytes.
 const MAX_FILE: usize = 1 << 20;
@@ -42,10 +42,10 @@ const ARCHIVE_FRAME: usize = 64 << 10;
 /// A version of the API, such as 1.41.
 type ApiVersion = (usize, usize);
 
-/// An engine that answered.
+/// A connection to an engine that has answered a ping.
 ///
-/// Typed requests go through the client. Facts are read from the answer as it was sent, and specifications are sent back that
-/// way: the models of the client drop unknown fields and reject values of newer engines.
+/// Typed requests go through bollard. Facts and service specifications use the raw JSON instead, because bollard's models drop
+/// unknown fields and reject the values of newer engines.
 pub struct Engine {
     transport: Arc<Transport>,
     client: Docker,
@@ -62,10 +62,11 @@ impl Engine {
             let deadline = options
                 .request_deadline
                 .min(CONNECT_DEADLINE.mul_f64(load_factor()));
-            within(deadline, ensure_no_activation(options)).await?;
+            with_timeout(deadline, ensure_no_activation(options)).await?;
             let transport =
-                Arc::new(within(deadline, Transport::to(options.endpoint.clone())).await?);
-            let ping = within(deadline, get(&transport, "", "/_ping")).await?;
+                Arc::new(with_timeout(deadline, Transport::new(options.endpoint.clone())).await?);
+            let ping = with_timeout(deadline, get(&transport, "", "/_ping")).await?;
+
             let newest = match ping.header("Api-Version") {
                 Some(version) => Some(version),
                 None => version_of_old_engine(&transport, deadline).await,
@@ -76,9 +77,10 @@ impl Engine {
             );
             let version = newest
                 .as_deref()
-                .and_then(api_version)
+                .and_then(parse_api_version)
                 .map(|theirs| theirs.min(ours));
-            let client = client(transport.clone(), prefix(version))?;
+
+            let client = build_client(transport.clone(), path_prefix(version))?;
             Ok(Self {
                 transport,
                 client,
@@ -91,13 +93,13 @@ impl Engine {
 
     /// The answer to the ping.
     pub(super) fn ping(&self) -> Result<EngineResponse, GapReason> {
-        self.ping.clone().good()?;
+        self.ping.clone().into_success_body()?;
         Ok(self.ping.clone())
     }
 
     /// Whether the negotiated API version is at least this one.
     pub(super) fn supports(&self, version: ApiVersion) -> bool {
-        self.version.is_some_and(|spoken| spoken >= version)
+        self.version.is_some_and(|negotiated| negotiated >= version)
     }
 
     /// The JSON answer to a GET, unchanged.
@@ -107,15 +109,15 @@ impl Engine {
         Ok(body)
     }
 
-    /// The answer to a GET, whatever it is.
+    /// The body of the answer to a GET, which need not be JSON.
     pub(super) fn body<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Vec<u8>, GapReason>> {
         Box::pin(async move {
-            let answer = within(
+            let answer = with_timeout(
                 self.deadline,
-                get(&self.transport, &prefix(self.version), path),
+                get(&self.transport, &path_prefix(self.version), path),
             )
             .await?;
-            Ok(answer.good()?.to_vec())
+            Ok(answer.into_success_body()?.to_vec())
         })
     }
 
@@ -137,7 +139,10 @@ impl Engine {
     where
         R: Future<Output = Result<T, Error>>,
     {
-        within(limit, async { request(&self.client).await.map_err(reason) }).await
+        with_timeout(limit, async {
+            request(&self.client).await.map_err(client_error_to_gap)
+        })
+        .await
     }
 
     /// The content of a file in a container.
@@ -145,33 +150,33 @@ impl Engine {
         let options = DownloadFromContainerOptionsBuilder::new()
             .path(path)
             .build();
-        let most = MAX_FILE + ARCHIVE_FRAME;
+        let max_bytes = MAX_FILE + ARCHIVE_FRAME;
         let download = self.call(self.deadline, |client| {
-            whole(
+            read_stream(
                 client.download_from_container(container, Some(options)),
-                most,
+                max_bytes,
             )
         });
         let archive = download.await?;
-        only_file(&archive).map_err(|what| GapReason::Malformed {
+        extract_only_file(&archive).map_err(|what| GapReason::Malformed {
             line: 0,
             what: format!("{path}: {what}"),
         })
     }
 
-    /// The last lines that a container wrote, or all.
+    /// Reads a container's log, or only its `last` lines.
     pub async fn container_log(
         &self,
         container: &str,
         last: Option<u32>,
     ) -> Result<String, GapReason> {
         self.call(self.deadline, |client| {
-            text(client.logs(container, Some(log_options(last))), MAX_ANSWER)
+            read_log(client.logs(container, Some(log_options(last))), MAX_ANSWER)
         })
         .await
     }
 
-    /// The last lines that a container wrote, each after its time.
+    /// Reads the `last` lines of a container's log, with timestamps.
     pub(crate) async fn timed_log(
         &self,
         container: &str,
@@ -179,12 +184,12 @@ impl Engine {
         limit: Duration,
     ) -> Result<String, GapReason> {
         self.call(limit, |client| {
-            last_lines(client.logs(container, Some(timed(last))))
+            read_log_tail(client.logs(container, Some(timestamped_tail(last))))
         })
         .await
     }
 
-    /// The same up to a time, in seconds since 1970.
+    /// Reads a container's log from its start up to the Unix time `until`, with timestamps.
     pub(crate) async fn timed_log_until(
         &self,
         container: &str,
@@ -192,18 +197,18 @@ impl Engine {
         limit: Duration,
     ) -> Result<String, GapReason> {
         let until = i32::try_from(until).unwrap_or(i32::MAX);
-        let options = || LogsOptions {
+        let options = LogsOptions {
             until,
             timestamps: true,
             ..log_options(None)
         };
         self.call(limit, |client| {
-            text(client.logs(container, Some(options())), MAX_OUTPUT / 8)
+            read_log(client.logs(container, Some(options)), MAX_OUTPUT / 8)
         })
         .await
     }
 
-    /// The last lines of a task on any node, each after its time.
+    /// Reads the `last` lines of a task on any node, with timestamps.
     pub(crate) async fn timed_task_log(
         &self,
         task: &str,
@@ -211,12 +216,12 @@ impl Engine {
         limit: Duration,
     ) -> Result<String, GapReason> {
         self.call(limit, |client| {
-            last_lines(client.task_logs(task, Some(timed(last))))
+            read_log_tail(client.task_logs(task, Some(timestamped_tail(last))))
         })
         .await
     }
 
-    /// The last lines that the container of a task wrote on any node, or all.
+    /// Reads the log of a task on any node, or only its `last` lines.
     pub async fn task_log(
         &self,
         task: &str,
@@ -224,12 +229,12 @@ impl Engine {
         limit: Duration,
     ) -> Result<String, GapReason> {
         self.call(limit, |client| {
-            text(client.task_logs(task, Some(log_options(last))), MAX_ANSWER)
+            read_log(client.task_logs(task, Some(log_options(last))), MAX_ANSWER)
         })
         .await
     }
 
-    /// A request of a fix, with the body as it stands in the journal.
+    /// Sends a request of a fix, with the body exactly as the fix's journal has it.
     pub async fn change(
         &self,
         method: Method,
@@ -242,13 +247,16 @@ impl Engine {
         } else {
             body.to_string()
         };
-        let prefix = prefix(self.version);
-        let answer = ask(&self.transport, &prefix, method, path, text);
-        Ok(within(deadline, answer).await?.good()?.to_vec())
+        let prefix = path_prefix(self.version);
+        let answer = send_request(&self.transport, &prefix, method, path, text);
+        Ok(with_timeout(deadline, answer)
+            .await?
+            .into_success_body()?
+            .to_vec())
     }
 }
 
-/// Fails where a connection would start a stopped engine.
+/// Fails if a connection would start a stopped engine.
 async fn ensure_no_activation(options: &Options) -> Result<(), GapReason> {
     let Some(socket) = options.endpoint.local_socket().map(Path::to_owned) else {
         return Ok(());
@@ -256,6 +264,7 @@ async fn ensure_no_activation(options: &Options) -> Result<(), GapReason> {
     if !spawn_detached(move || Ok(awaits_activation(Path::new("/"), &socket))).await? {
         return Ok(());
     }
+
     let what = "dockerd is not running, and a connection to docker.socket would start it".into();
     Err(GapReason::Unreachable { what })
 }
@@ -275,33 +284,34 @@ async fn version_of_old_engine(transport: &Transport, deadline: Duration) -> Opt
     struct Version {
         api_version: String,
     }
-    let answer = within(deadline, get(transport, "", "/version"))
+
+    let answer = with_timeout(deadline, get(transport, "", "/version"))
         .await
         .ok()?;
-    serde_json::from_slice(&answer.good().ok()?)
+    serde_json::from_slice(&answer.into_success_body().ok()?)
         .ok()
         .map(|Version { api_version }| api_version)
 }
 
 /// The beginning of each path. Without a version in the path, an engine uses its own.
-fn prefix(version: Option<ApiVersion>) -> String {
+fn path_prefix(version: Option<ApiVersion>) -> String {
     version
         .map(|(major, minor)| format!("/v{major}.{minor}"))
         .unwrap_or_default()
 }
 
 async fn get(transport: &Transport, prefix: &str, path: &str) -> Result<EngineResponse, GapReason> {
-    ask(transport, prefix, Method::GET, path, String::new()).await
+    send_request(transport, prefix, Method::GET, path, String::new()).await
 }
 
-async fn ask(
+async fn send_request(
     transport: &Transport,
     prefix: &str,
     method: Method,
     path: &str,
     body: String,
 ) -> Result<EngineResponse, GapReason> {
-    let asked = format!("{method} {path}");
+    let request_line = format!("{method} {path}");
     let request = hyper::Request::builder()
         .method(method)
         .uri(path)
@@ -311,18 +321,24 @@ async fn ask(
             line: 0,
             what: format!("{path}: {error}"),
         })?;
-    EngineResponse::read(asked, transport.send(request, prefix).await?, MAX_ANSWER).await
+    EngineResponse::read(
+        request_line,
+        transport.send(request, prefix).await?,
+        MAX_ANSWER,
+    )
+    .await
 }
 
-/// A gap on its way through the client.
+/// Carries a transport error through bollard, so that [`client_error_to_gap`] can unwrap it.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 struct Unanswered(GapReason);
 
-/// A client that sends its requests through the transport. It leaves the version out of the path.
-fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, GapReason> {
+/// Builds a bollard client that uses our transport. bollard leaves the API version out of the path, so `prefix` adds it.
+fn build_client(transport: Arc<Transport>, prefix: String) -> Result<Docker, GapReason> {
     let send = move |request: BollardRequest| {
-        let (transport, prefix) = (transport.clone(), prefix.clone());
+        let transport = transport.clone();
+        let prefix = prefix.clone();
         async move {
             let answer = transport.send(request, &prefix).await;
             answer.map_err(|why| io::Error::other(Unanswered(why)).into())
@@ -334,11 +350,10 @@ fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, GapReason
         CLIENT_TIMEOUT,
         API_DEFAULT_VERSION,
     )
-    .map_err(reason)
+    .map_err(client_error_to_gap)
 }
 
-/// The gap that an error of the client leaves.
-fn reason(error: Error) -> GapReason {
+fn client_error_to_gap(error: Error) -> GapReason {
     match error {
         Error::DockerResponseServerError {
             status_code: 401 | 403,
@@ -375,40 +390,46 @@ fn log_options(last: Option<u32>) -> LogsOptions {
     }
 }
 
-fn timed(last: u32) -> LogsOptions {
+fn timestamped_tail(last: u32) -> LogsOptions {
     LogsOptions {
         timestamps: true,
         ..log_options(Some(last))
     }
 }
 
-/// What a program wrote, up to an error of the engine.
-async fn text(
+/// Reads a log until it ends, or until the engine reports an error.
+async fn read_log(
     log: impl Stream<Item = Result<LogOutput, Error>>,
-    most: usize,
+    max_bytes: usize,
 ) -> Result<String, Error> {
     let output = log.try_take_while(|piece| ready(Ok(!is_engine_error(piece))));
-    let log = whole(output.map_ok(LogOutput::into_bytes), most).await?;
+    let log = read_stream(output.map_ok(LogOutput::into_bytes), max_bytes).await?;
     Ok(swarm_facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
 }
 
-/// The end of what a program wrote. If the engine breaks off, the newest lines are missing, so that is an error.
-async fn last_lines(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result<String, Error> {
+/// Reads the tail of a log. An engine error fails the read, because the newest lines would be missing.
+async fn read_log_tail(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result<String, Error> {
+    read_log(
+        log.map(|piece| piece.and_then(reject_engine_error)),
+        MAX_OUTPUT,
+    )
+    .await
+}
+
+fn reject_engine_error(piece: LogOutput) -> Result<LogOutput, Error> {
     const HEADER_BYTES: usize = 8;
-    let checked = |piece: LogOutput| {
-        if !is_engine_error(&piece) {
-            return Ok(piece);
-        }
-        let frame = piece.into_bytes();
-        let message = String::from_utf8_lossy(frame.get(HEADER_BYTES..).unwrap_or_default())
-            .trim()
-            .to_owned();
-        Err(Error::DockerResponseServerError {
-            status_code: 500,
-            message,
-        })
-    };
-    text(log.map(|piece| piece.and_then(checked)), MAX_OUTPUT).await
+    if !is_engine_error(&piece) {
+        return Ok(piece);
+    }
+
+    let frame = piece.into_bytes();
+    let message = String::from_utf8_lossy(frame.get(HEADER_BYTES..).unwrap_or_default())
+        .trim()
+        .to_owned();
+    Err(Error::DockerResponseServerError {
+        status_code: 500,
+        message,
+    })
 }
 
 /// Whether the piece is the frame with which the engine ends a log that it cannot read (`Error grabbing logs`). It has the
@@ -417,33 +438,31 @@ fn is_engine_error(piece: &LogOutput) -> bool {
     matches!(piece, LogOutput::Console { message } if message.starts_with(&[3, 0, 0, 0]))
 }
 
-/// The bytes of a stream. Beyond `most` bytes the rest is left out.
-async fn whole(
+/// Reads a stream until it ends, or until at least `max_bytes` have arrived.
+async fn read_stream(
     pieces: impl Stream<Item = Result<Bytes, Error>>,
-    most: usize,
+    max_bytes: usize,
 ) -> Result<Vec<u8>, Error> {
     let mut pieces = pin!(pieces);
-    let mut all = Vec::new();
-    while all.len() < most
+    let mut content = Vec::new();
+    while content.len() < max_bytes
         && let Some(piece) = pieces.next().await
     {
-        all.extend_from_slice(&piece?);
+        content.extend_from_slice(&piece?);
     }
-    Ok(all)
+    Ok(content)
 }
 
-async fn within<T>(
+async fn with_timeout<T>(
     deadline: Duration,
     work: impl Future<Output = Result<T, GapReason>>,
 ) -> Result<T, GapReason> {
-    let timed_out = |_| {
-        Err(GapReason::TimedOut {
+    match tokio::time::timeout(deadline, work).await {
+        Ok(result) => result,
+        Err(_) => Err(GapReason::TimedOut {
             after_ms: millis(deadline),
-        })
-    };
-    tokio::time::timeout(deadline, work)
-        .await
-        .unwrap_or_else(timed_out)
+        }),
+    }
 }
 
 fn malformed(error: &serde_json::Error) -> GapReason {
@@ -453,13 +472,13 @@ fn malformed(error: &serde_json::Error) -> GapReason {
     }
 }
 
-fn api_version(text: &str) -> Option<ApiVersion> {
+fn parse_api_version(text: &str) -> Option<ApiVersion> {
     let (major, minor) = text.trim().split_once('.')?;
     Some((major.parse().ok()?, minor.parse().ok()?))
 }
 
 /// The content of the only file in a tar archive.
-fn only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
+fn extract_only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
     let mut archive = tar::Archive::new(archive);
     let mut entries = archive.entries().map_err(|error| error.to_string())?;
     let mut file = entries
@@ -469,6 +488,7 @@ fn only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
     if !file.header().entry_type().is_file() {
         return Err("it is not a regular file".into());
     }
+
     let mut content = Vec::new();
     file.by_ref()
         .take(MAX_FILE as u64 + 1)
@@ -499,23 +519,26 @@ mod tests {
     #[test]
     fn unpacks_one_file() {
         assert_eq!(
-            only_file(&archive(5, tar::EntryType::Regular)),
+            extract_only_file(&archive(5, tar::EntryType::Regular)),
             Ok(b"aaaaa".to_vec())
         );
         assert_eq!(
-            only_file(&archive(0, tar::EntryType::Directory)),
+            extract_only_file(&archive(0, tar::EntryType::Directory)),
             Err("it is not a regular file".into())
         );
         let large = archive(MAX_FILE + 1, tar::EntryType::Regular);
-        assert_eq!(only_file(&large), Err("it is larger than 1 MiB".into()));
-        assert!(only_file(&[7; 512]).is_err());
+        assert_eq!(
+            extract_only_file(&large),
+            Err("it is larger than 1 MiB".into())
+        );
+        assert!(extract_only_file(&[7; 512]).is_err());
     }
 
     #[test]
     fn reads_versions() {
-        assert_eq!(api_version("1.41"), Some((1, 41)));
-        assert_eq!(api_version("1"), None);
-        assert!(api_version("1.9") < api_version("1.41"));
+        assert_eq!(parse_api_version("1.41"), Some((1, 41)));
+        assert_eq!(parse_api_version("1"), None);
+        assert!(parse_api_version("1.9") < parse_api_version("1.41"));
     }
 
     #[tokio::test]
@@ -531,7 +554,7 @@ mod tests {
                 message: "\x03\0\0\0\0\0\0\x24Error grabbing logs: not available\n".into(),
             },
         ];
-        let text = text(futures_util::stream::iter(log.map(Ok)), MAX_ANSWER)
+        let text = read_log(futures_util::stream::iter(log.map(Ok)), MAX_ANSWER)
             .await
             .unwrap();
         assert_eq!(text, "starting\non a terminal\n");

@@ -28,12 +28,13 @@ struct Actor {
 }
 
 /// `docker events`, up to the start of this run.
-pub(crate) async fn events(session: &Session) -> Vec<Artifact> {
+pub(crate) async fn collect_events(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Events>("GET /events");
-    // An engine answers once its own clock has reached `until`.
-    if let Some(why) = session.remote() {
+    // An engine answers only once its own clock has reached `until`, so a remote engine could keep us waiting.
+    if let Some(why) = session.api_only_gap() {
         return vec![place.unavailable(why)];
     }
+
     let path = format!(
         "/events?since=1&until={}.{:09}",
         session.taken.as_second(),
@@ -41,50 +42,59 @@ pub(crate) async fn events(session: &Session) -> Vec<Artifact> {
     );
     let answer = async { session.engine().await?.body(&path).await };
     vec![match answer.await {
-        Ok(body) => place.collected_as_json(&kept(&body)),
-        // No check reads them, so they leave nothing open.
+        Ok(body) => place.collected_as_json(&parse_events(&body)),
+        // No check reads the events, so a failure must not count as inconclusive.
         Err(why) => place.unavailable(GapReason::NotAsked {
             reason: why.to_string(),
         }),
     }]
 }
 
-fn kept(body: &[u8]) -> Events {
+fn parse_events(body: &[u8]) -> Events {
     let messages: Vec<Message> = serde_json::Deserializer::from_slice(body)
         .into_iter()
         .map_while(Result::ok)
         .collect();
-    let time = |message: &Message| Timestamp::from_nanosecond(message.nanoseconds.into()).ok();
-    // The doctor's own requests may have pushed some out.
+
+    // The engine keeps a limited number of events. If the list is nearly full, older ones are gone, perhaps because of our own requests.
     let from = if messages.len() >= KEPT - 16 {
-        messages.first().and_then(time)
+        messages.first().and_then(time_of)
     } else {
         None
     };
-    let event = |message: Message| {
-        let at = time(&message)?;
-        let mut changes = message.actor.attributes.unwrap_or_default();
-        let id = match (message.r#type.as_str(), message.action.as_str()) {
-            ("node" | "service", _) => message.actor.id,
-            ("container", "oom") => changes.remove("com.docker.swarm.task.id")?,
-            _ => return None,
-        };
-        let is_change = |name: &str| {
-            name.strip_suffix(".new")
-                .or(name.strip_suffix(".old"))
-                .is_some_and(|it| CHANGES.contains(&it))
-        };
-        changes.retain(|name, _| message.r#type != "container" && is_change(name));
-        Some(Event {
-            at,
-            kind: message.r#type,
-            action: message.action,
-            id,
-            changes,
-        })
-    };
     Events {
         from,
-        events: messages.into_iter().filter_map(event).collect(),
+        events: messages.into_iter().filter_map(to_event).collect(),
+    }
+}
+
+fn time_of(message: &Message) -> Option<Timestamp> {
+    Timestamp::from_nanosecond(message.nanoseconds.into()).ok()
+}
+
+/// Keeps only the events of nodes and services, and the OOM kills of tasks.
+fn to_event(message: Message) -> Option<Event> {
+    let at = time_of(&message)?;
+    let mut changes = message.actor.attributes.unwrap_or_default();
+    let id = match (message.r#type.as_str(), message.action.as_str()) {
+        ("node" | "service", _) => message.actor.id,
+        ("container", "oom") => changes.remove("com.docker.swarm.task.id")?,
+        _ => return None,
+    };
+
+    changes.retain(|name, _| message.r#type != "container" && is_change(name));
+    Some(Event {
+        at,
+        kind: message.r#type,
+        action: message.action,
+        id,
+        changes,
+    })
+}
+
+fn is_change(attribute: &str) -> bool {
+    match attribute.rsplit_once('.') {
+        Some((name, "old" | "new")) => CHANGES.contains(&name),
+        _ => false,
     }
 }

@@ -9,8 +9,10 @@ use swarm_facts::GapReason;
 const PATH: &str = "/containers/json";
 const TASK_LABEL: &str = "com.docker.swarm.task.id";
 
-/// All of them, read with a type that has only the fields in use.
-pub(crate) async fn all<T: DeserializeOwned>(session: &Session) -> Result<Vec<T>, GapReason> {
+/// Lists all running containers. `T` needs only the fields that the caller uses.
+pub(crate) async fn list_containers<T: DeserializeOwned>(
+    session: &Session,
+) -> Result<Vec<T>, GapReason> {
     let answer = session
         .running
         .get_or_init(|| async { session.engine().await?.json(PATH).await })
@@ -23,9 +25,9 @@ pub(crate) async fn all<T: DeserializeOwned>(session: &Session) -> Result<Vec<T>
     })
 }
 
-/// Those that run tasks, as JSON.
-pub(super) async fn of_tasks(session: &Session) -> Result<Vec<u8>, GapReason> {
-    // With hundreds of plain containers, only the shorter list may come in time.
+/// Lists the containers of tasks, as JSON.
+pub(super) async fn list_task_containers(session: &Session) -> Result<Vec<u8>, GapReason> {
+    // With hundreds of plain containers the full list may time out, so ask for a filtered one halfway to the deadline.
     let filtered = async {
         tokio::time::sleep(session.options.request_deadline / 2).await;
         session
@@ -35,9 +37,10 @@ pub(super) async fn of_tasks(session: &Session) -> Result<Vec<u8>, GapReason> {
             .await
     };
     let mut listed = tokio::select! {
-        listed = all::<Value>(session) => listed?,
+        listed = list_containers::<Value>(session) => listed?,
         answer = filtered => return answer,
     };
+
     listed.retain(|container| container["Labels"].get(TASK_LABEL).is_some());
     Ok(Value::Array(listed).to_string().into_bytes())
 }

@@ -4,7 +4,7 @@ use crate::Session;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// What a manager lists. A list that could not be read is `None`.
+/// The secrets and configs of a swarm. A list that could not be read is `None`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct StoredObjects {
     pub(crate) secrets: Option<Vec<String>>,
@@ -29,8 +29,10 @@ struct Spec {
 impl StoredObjects {
     /// Asks the session's engine.
     pub async fn list(session: &Session) -> Self {
-        let (secrets, configs) =
-            tokio::join!(contents(session, "/secrets"), contents(session, "/configs"));
+        let (secrets, configs) = tokio::join!(
+            list_contents(session, "/secrets"),
+            list_contents(session, "/configs")
+        );
         Self {
             secrets: secrets.map(|secrets| secrets.into_keys().collect()),
             configs,
@@ -38,8 +40,8 @@ impl StoredObjects {
     }
 }
 
-async fn contents(session: &Session, path: &str) -> Option<BTreeMap<String, String>> {
-    super::manages(session, "managers list secrets and configs")
+async fn list_contents(session: &Session, path: &str) -> Option<BTreeMap<String, String>> {
+    super::ensure_manager(session, "managers list secrets and configs")
         .await
         .ok()?;
     let listed: Vec<Listed> = session.engine().await.ok()?.read(path).await.ok()?;

@@ -316,7 +316,7 @@ async fn inspects_what_this_node_is_attached_to() {
 async fn the_gap_has_the_number_of_networks_over_the_limit() {
     let rest = ArtifactLocation::new(FactGroup::Containers, "engine/containers/rest.json", "");
     let inspect = async |id: String| ArtifactLocation::new(FactGroup::Containers, id, "").absent();
-    let artifacts = each((0..7).map(|n| n.to_string()), 5, rest, inspect).await;
+    let artifacts = inspect_each((0..7).map(|n| n.to_string()), 5, rest, inspect).await;
     assert_eq!(artifacts.len(), 6);
     let ArtifactStatus::Failed { why } = &artifacts[5].entry.status else {
         panic!("{artifacts:?}")

@@ -2,7 +2,7 @@
 
 use crate::endpoint::{Address, Endpoint, Tcp, Tls};
 use crate::tls::Unverified;
-use crate::{spawn_detached, why};
+use crate::{io_gap, spawn_detached};
 use bollard::BollardRequest;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -75,31 +75,19 @@ impl EngineResponse {
     ///
     /// # Errors
     /// The engine's error message for any other status.
-    pub(super) fn good(self) -> Result<Bytes, GapReason> {
-        #[derive(Deserialize)]
-        struct Message {
-            message: String,
-        }
+    pub(super) fn into_success_body(self) -> Result<Bytes, GapReason> {
         if self.status.is_success() {
             return Ok(self.body);
         }
-        let what = match serde_json::from_slice(&self.body) {
-            Ok(Message { message }) => message,
-            // A proxy answered, for example with an HTML page; its first 500 characters are enough.
-            Err(_) => String::from_utf8_lossy(&self.body)
-                .trim()
-                .chars()
-                .take(500)
-                .collect(),
-        };
-        let what = match what.as_str() {
-            "" => self
+
+        let mut what = self.error_message();
+        if what.is_empty() {
+            what = self
                 .status
                 .canonical_reason()
                 .unwrap_or("no reason is given")
-                .to_owned(),
-            _ => what,
-        };
+                .to_owned();
+        }
         Err(match self.status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => GapReason::Denied {
                 what: format!("{}: {what}", self.asked),
@@ -109,6 +97,23 @@ impl EngineResponse {
                 what,
             },
         })
+    }
+
+    fn error_message(&self) -> String {
+        #[derive(Deserialize)]
+        struct Message {
+            message: String,
+        }
+
+        match serde_json::from_slice(&self.body) {
+            Ok(Message { message }) => message,
+            // A proxy may have answered with a whole HTML page, of which the start is enough.
+            Err(_) => String::from_utf8_lossy(&self.body)
+                .trim()
+                .chars()
+                .take(500)
+                .collect(),
+        }
     }
 
     /// A non-empty header in ASCII.
@@ -124,12 +129,12 @@ impl EngineResponse {
 
 impl Transport {
     /// Reads certificates and key for TLS. Does not connect.
-    pub(super) async fn to(endpoint: Endpoint) -> Result<Self, GapReason> {
+    pub(super) async fn new(endpoint: Endpoint) -> Result<Self, GapReason> {
         let tls = match &endpoint.address {
             Address::Tcp(Tcp { tls: Some(tls), .. }) => {
                 let tls = tls.clone();
                 Some(TlsConnector::from(Arc::new(
-                    spawn_detached(move || configuration(&tls)).await?,
+                    spawn_detached(move || build_tls_config(&tls)).await?,
                 )))
             }
             Address::Tcp(_) | Address::Unix(_) => None,
@@ -146,31 +151,41 @@ impl Transport {
         Box::pin(async move {
             match &self.endpoint.address {
                 Address::Unix(path) => {
-                    let stream = unix(path).await.map_err(|error| self.unconnected(&error))?;
+                    let stream = connect_unix(path)
+                        .await
+                        .map_err(|error| self.connect_gap(&error))?;
                     exchange(stream, request, prefix, HeaderValue::from_static("docker")).await
                 }
-                Address::Tcp(tcp) => {
-                    let stream = TcpStream::connect((tcp.host.as_str(), tcp.port)).await;
-                    let stream = stream.map_err(|error| self.unconnected(&error))?;
-                    let prefix = format!("{}{prefix}", tcp.base);
-                    let host = HeaderValue::try_from(tcp.authority())
-                        .unwrap_or(HeaderValue::from_static("docker"));
-                    let Some(tls) = &self.tls else {
-                        return exchange(stream, request, &prefix, host).await;
-                    };
-                    let name = ServerName::try_from(tcp.host.clone());
-                    let name = name.map_err(|error| self.unconnected(&io::Error::other(error)))?;
-                    let stream = tls
-                        .connect(name, stream)
-                        .await
-                        .map_err(|error| self.unconnected(&error))?;
-                    exchange(stream, request, &prefix, host).await
-                }
+                Address::Tcp(tcp) => self.send_over_tcp(tcp, request, prefix).await,
             }
         })
     }
 
-    fn unconnected(&self, error: &io::Error) -> GapReason {
+    async fn send_over_tcp(
+        &self,
+        tcp: &Tcp,
+        request: BollardRequest,
+        prefix: &str,
+    ) -> Result<Response<Incoming>, GapReason> {
+        let stream = TcpStream::connect((tcp.host.as_str(), tcp.port)).await;
+        let stream = stream.map_err(|error| self.connect_gap(&error))?;
+        let prefix = format!("{}{prefix}", tcp.base);
+        let host =
+            HeaderValue::try_from(tcp.authority()).unwrap_or(HeaderValue::from_static("docker"));
+        let Some(tls) = &self.tls else {
+            return exchange(stream, request, &prefix, host).await;
+        };
+
+        let name = ServerName::try_from(tcp.host.clone());
+        let name = name.map_err(|error| self.connect_gap(&io::Error::other(error)))?;
+        let stream = tls
+            .connect(name, stream)
+            .await
+            .map_err(|error| self.connect_gap(&error))?;
+        exchange(stream, request, &prefix, host).await
+    }
+
+    fn connect_gap(&self, error: &io::Error) -> GapReason {
         let doing = format!("connect {}", self.endpoint);
         match error.raw_os_error() {
             // The system's message without the error number that std appends.
@@ -179,14 +194,13 @@ impl Transport {
                     what: format!("{doing}: {}", nix::Error::from_raw(code).desc()),
                 }
             }
-            _ => why(error, &doing),
+            _ => io_gap(error, &doing),
         }
     }
 }
 
-/// Connects to a socket. A full accept queue returns EAGAIN at once, so this retries until the caller's deadline: an engine
-/// that accepts no connection hangs.
-async fn unix(path: &Path) -> io::Result<UnixStream> {
+/// A full accept queue returns EAGAIN at once. That means a hung engine, so this retries until the caller times out.
+async fn connect_unix(path: &Path) -> io::Result<UnixStream> {
     loop {
         match UnixStream::connect(path).await {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -213,17 +227,18 @@ async fn exchange(
     *request.uri_mut() = format!("{prefix}{path}")
         .parse()
         .map_err(|error| malformed(&asked, &error))?;
+
     let handshake = http1::handshake(TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(|error| unanswered(&asked, &error))?;
-    // It ends with the answer, or once nothing waits for the answer any more.
-    drop(tokio::spawn(connection));
+    let (mut sender, connection) = handshake.map_err(|error| request_gap(&asked, &error))?;
+    // The task ends with the response, or as soon as the response is no longer awaited.
+    tokio::spawn(connection);
     sender
         .send_request(request)
         .await
-        .map_err(|error| unanswered(&asked, &error))
+        .map_err(|error| request_gap(&asked, &error))
 }
 
-fn unanswered(asked: &str, error: &hyper::Error) -> GapReason {
+fn request_gap(asked: &str, error: &hyper::Error) -> GapReason {
     if error.is_parse() {
         return malformed(asked, error);
     }
@@ -240,40 +255,43 @@ fn malformed(asked: &str, error: &dyn std::fmt::Display) -> GapReason {
     }
 }
 
-fn configuration(tls: &Tls) -> Result<ClientConfig, GapReason> {
+fn build_tls_config(tls: &Tls) -> Result<ClientConfig, GapReason> {
     let provider = Arc::new(ring::default_provider());
-    let wrong = |error: rustls::Error| GapReason::Unreachable {
+    let setup_gap = |error: rustls::Error| GapReason::Unreachable {
         what: format!("set up TLS: {error}"),
     };
+
     let builder = ClientConfig::builder_with_provider(provider.clone());
     let builder = builder
         .with_safe_default_protocol_versions()
-        .map_err(wrong)?;
+        .map_err(setup_gap)?;
     let builder = if tls.unverified {
         builder
             .dangerous()
             .with_custom_certificate_verifier(Unverified::with(provider))
     } else {
-        builder.with_root_certificates(roots(tls.authority.as_deref())?)
+        builder.with_root_certificates(load_root_certificates(tls.authority.as_deref())?)
     };
+
     match &tls.identity {
         None => Ok(builder.with_no_client_auth()),
         Some((certificates, key)) => {
-            let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unread(key, error))?;
+            let key = PrivateKeyDer::from_pem_file(key).map_err(|error| pem_gap(key, error))?;
             builder
-                .with_client_auth_cert(chain(certificates)?, key)
-                .map_err(wrong)
+                .with_client_auth_cert(read_certificates(certificates)?, key)
+                .map_err(setup_gap)
         }
     }
 }
 
-fn roots(authority: Option<&Path>) -> Result<RootCertStore, GapReason> {
+fn load_root_certificates(authority: Option<&Path>) -> Result<RootCertStore, GapReason> {
     let mut roots = RootCertStore::empty();
     let certificates = match authority {
-        Some(path) => chain(path)?,
+        Some(path) => read_certificates(path)?,
         None => rustls_native_certs::load_native_certs().certs,
     };
     roots.add_parsable_certificates(certificates);
+
     if roots.is_empty() {
         let file = authority.map_or_else(|| PathBuf::from("the system's store"), Path::to_owned);
         Err(GapReason::Unreachable {
@@ -284,16 +302,16 @@ fn roots(authority: Option<&Path>) -> Result<RootCertStore, GapReason> {
     }
 }
 
-fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, GapReason> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, GapReason> {
     CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect)
-        .map_err(|error| unread(path, error))
+        .map_err(|error| pem_gap(path, error))
 }
 
-fn unread(path: &Path, error: pem::Error) -> GapReason {
+fn pem_gap(path: &Path, error: pem::Error) -> GapReason {
     let doing = format!("read {}", path.display());
     match error {
-        pem::Error::Io(error) => why(&error, &doing),
+        pem::Error::Io(error) => io_gap(&error, &doing),
         error => GapReason::Malformed {
             line: 0,
             what: format!("{doing}: {error}"),

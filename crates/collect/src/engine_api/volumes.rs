@@ -27,9 +27,9 @@ struct VolumeSummary {
 }
 
 /// `docker volume ls`, if a task logs errors or waits for a node. It only adds detail to a finding, so a failure leaves no gap.
-pub(crate) async fn volumes(session: &Session, clients: &[Client]) -> Option<Artifact> {
+pub(crate) async fn collect_volumes(session: &Session, clients: &[Client]) -> Option<Artifact> {
     let volumes = tokio::time::timeout(
-        session.patience(LIST_TIMEOUT),
+        session.detail_timeout(LIST_TIMEOUT),
         list_if_needed(session, clients),
     )
     .await
@@ -37,21 +37,25 @@ pub(crate) async fn volumes(session: &Session, clients: &[Client]) -> Option<Art
     Some(ArtifactLocation::of::<artifact::Volumes>("GET /volumes").collected_as_json(&volumes))
 }
 
+fn has_errors(client: &Client) -> bool {
+    let stalled_after_error = client.silent_since.is_some() && !client.errors.is_empty();
+    client.present_errors().next().is_some() || stalled_after_error
+}
+
+async fn has_pending_task(session: &Session) -> bool {
+    let tasks = session.fact::<artifact::Tasks>().await;
+    tasks
+        .items()
+        .iter()
+        .any(|task| task.state == TaskState::Pending)
+}
+
 async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Volume>> {
-    let has_errors = clients.iter().any(|client| {
-        client.present_errors().next().is_some()
-            || client.silent_since.is_some() && !client.errors.is_empty()
-    });
-    if !has_errors
-        && session
-            .fact::<artifact::Tasks>()
-            .await
-            .items()
-            .iter()
-            .all(|task| task.state != TaskState::Pending)
-    {
+    let is_needed = clients.iter().any(has_errors) || has_pending_task(session).await;
+    if !is_needed {
         return None;
     }
+
     let list: List = session.engine().await.ok()?.read("/volumes").await.ok()?;
     let mut volumes = Vec::new();
     for VolumeSummary {

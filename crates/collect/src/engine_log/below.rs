@@ -1,4 +1,4 @@
-//! Files of a machine whose file system begins at some directory.
+//! Opens the files of a machine whose root file system may be mounted at another directory.
 
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
@@ -13,18 +13,18 @@ use std::path::{Path, PathBuf};
 pub(super) struct Root(pub(super) PathBuf);
 
 impl Root {
-    /// Opens a file to read. A FIFO without a writer and a device that is not ready do not hold it up.
+    /// Opens a file without blocking on a FIFO that has no writer, or on a device that is not ready.
     fn open(&self, path: &Path) -> io::Result<File> {
         let flags = OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY | OFlag::O_CLOEXEC;
         let below = self.0.join(path.strip_prefix("/").unwrap_or(path));
         if self.0 == Path::new("/") {
             return Ok(open(&below, flags, Mode::empty())?.into());
         }
-        // Absolute links have to stay below the root: without this they would lead to this machine's own files.
+
+        // Resolve absolute links inside the root, or they would lead to this machine's own files.
         Ok(crate::in_root::open(File::open(&self.0)?, path, flags)?.into())
     }
 
-    /// Opens what has to be a regular file.
     pub(super) fn open_regular(&self, path: &Path) -> io::Result<File> {
         let file = self.open(path)?;
         match file.metadata()?.file_type() {
@@ -37,13 +37,14 @@ impl Root {
         }
     }
 
-    /// The names in a directory, in order. One that is not there has none.
+    /// Lists a directory in sorted order. A missing directory counts as empty.
     pub(super) fn names(&self, directory: &Path) -> io::Result<Vec<OsString>> {
         let directory = match self.open(directory) {
             Ok(directory) => directory,
             Err(error) if is_absent(&error) => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
+
         let listing = std::fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
         let mut names = listing
             .map(|entry| Ok(entry?.file_name()))

@@ -1,19 +1,19 @@
-//! The log of the engine: the files that syslog writes, and the journal where these hold no line of the engine.
+//! Collects the engine's log from the syslog files, or from the journal if those have no line of the engine.
 //!
-//! Only relevant lines are stored. They are numbered as in the artifact, not as in the file, because the beginning of the
-//! file is not read; the origin mentions it.
+//! Only relevant lines are stored, as the artifact's origin says. Line numbers refer to the artifact, because the beginning of
+//! the file is not read.
 //!
-//! Where the files are those of a machine that does not run here, the time to look back counts from where its logs
-//! end: what was copied last year is still all there is.
+//! If the files were copied from another machine, the time span ends with their last line, so that an old copy is still useful.
 
 mod below;
 mod files;
 mod journal;
 mod tail;
 
-use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
+use super::{Artifact, ArtifactLocation, Session, io_gap, spawn_detached};
 use below::Root;
 use jiff::SignedDuration;
+use std::ffi::OsString;
 use std::io;
 use std::path::Path;
 use std::time::Instant;
@@ -28,56 +28,51 @@ use swarm_facts::{FactGroup, GapReason, Timestamp};
 struct Span {
     /// Older lines are left out.
     since: Timestamp,
-    /// The clock of the logs, for stamps without a zone.
+    /// The UTC offset for timestamps without a zone.
     offset_seconds: i32,
     /// No file was written after this, whatever its modification time is.
     latest: Timestamp,
-    /// When there is no time left to begin anything more.
+    /// No further read begins after this deadline.
     until: Instant,
 }
 
-/// The lines that bear on the engine, from wherever the machine keeps them.
-pub(super) async fn engine_log(session: &Session) -> Vec<Artifact> {
-    let place = whole();
-    if let Some(why) = session.remote() {
+pub(super) async fn collect_engine_log(session: &Session) -> Vec<Artifact> {
+    let place = whole_log_location();
+    if let Some(why) = session.api_only_gap() {
         return vec![place.unavailable(why)];
     }
-    let back = SignedDuration::try_from(session.options.since).unwrap_or(SignedDuration::MAX);
+
+    let look_back = SignedDuration::try_from(session.options.since).unwrap_or(SignedDuration::MAX);
     let taken = session.taken;
-    let is_copy = session.is_elsewhere();
+    let is_copy = session.examines_copy();
     // Stop well before the deadline of the artifact, which would discard the lines read so far.
     let until = Instant::now() + session.options.deadline / 2;
     let root = Root(session.options.root.clone());
     let offset_seconds = session.utc_offset_seconds;
+
     let collect = move || {
-        let latest = if is_copy {
-            files::latest(&root)
-        } else {
-            Timestamp::MAX
+        let mut latest = Timestamp::MAX;
+        let mut span_end = taken;
+        if is_copy {
+            latest = files::latest_write_time(&root);
+            span_end = last_log_time(&root, offset_seconds, latest).unwrap_or(taken);
+        }
+        let since = span_end.saturating_sub(look_back).unwrap_or(Timestamp::MIN);
+        let span = Span {
+            since,
+            offset_seconds,
+            latest,
+            until,
         };
-        let end = if is_copy {
-            end(&root, offset_seconds, latest).unwrap_or(taken)
-        } else {
-            taken
-        };
-        let since = end.saturating_sub(back).unwrap_or(Timestamp::MIN);
-        Ok(collected(
-            &root,
-            &Span {
-                since,
-                offset_seconds,
-                latest,
-                until,
-            },
-        ))
+        Ok(collect_logs(&root, &span))
     };
     spawn_detached(collect)
         .await
         .unwrap_or_else(|why| vec![place.unavailable(why)])
 }
 
-/// What syslog calls the machine, where nothing but its logs is there.
-pub(super) fn host(bundle: &Bundle) -> Option<String> {
+/// Finds the machine's name in its log lines, for a bundle that has nothing else.
+pub(super) fn find_hostname(bundle: &Bundle) -> Option<String> {
     let reading = Reading {
         written: bundle.manifest.taken,
         offset_seconds: 0,
@@ -93,21 +88,22 @@ pub(super) fn host(bundle: &Bundle) -> Option<String> {
 }
 
 /// When the engine below the root last wrote anything.
-fn end(root: &Root, offset_seconds: i32, latest: Timestamp) -> Option<Timestamp> {
-    files::end(root, offset_seconds, latest).or_else(|| journal::end(root))
+fn last_log_time(root: &Root, offset_seconds: i32, latest: Timestamp) -> Option<Timestamp> {
+    files::last_timestamp(root, offset_seconds, latest).or_else(|| journal::last_timestamp(root))
 }
 
-/// The log as a whole.
-fn whole() -> ArtifactLocation {
+/// The location for a gap that concerns the whole log.
+fn whole_log_location() -> ArtifactLocation {
     ArtifactLocation::new(FactGroup::EngineLog, "unseen/log", "the log of the engine")
 }
 
-fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
-    let mut artifacts = files::logs(root, span);
+fn collect_logs(root: &Root, span: &Span) -> Vec<Artifact> {
+    let mut artifacts = files::read_logs(root, span);
     if artifacts.iter().any(has_engine_lines) {
         return artifacts;
     }
-    let journal = journal::logs(root, span);
+
+    let journal = journal::read_logs(root, span);
     let is_in_journal = journal
         .iter()
         .any(|artifact| artifact.entry.status == ArtifactStatus::Collected);
@@ -115,16 +111,18 @@ fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
     if is_in_journal {
         return artifacts;
     }
-    // What the kernel wrote to the files is kept all the same.
+
+    // The engine has no lines, but the kernel's lines from the files are still kept.
     let what = format!(
         "no log file and no journal has a line of the engine that is recent enough: looked at {} and in {}",
         files::NAMES,
         journal::DIRECTORIES.join(" and "),
     );
     if !ends_with_crash(&artifacts) {
-        artifacts.push(whole().unavailable(GapReason::Unreachable { what }));
+        artifacts.push(whole_log_location().unavailable(GapReason::Unreachable { what }));
     }
-    // The first of the gaps is taken for the reason.
+
+    // The report shows the first gap as the reason, so put the most useful one first.
     artifacts.sort_by_cached_key(|artifact| match &artifact.entry.status {
         ArtifactStatus::Failed {
             why: GapReason::Denied { .. },
@@ -160,48 +158,55 @@ fn has_engine_lines(artifact: &Artifact) -> bool {
         offset_seconds: 0,
         since: None,
     };
-    let is_of_engine = |line: &[u8]| {
-        let log = read("", &String::from_utf8_lossy(line), &reading);
-        log.lines.iter().any(|line| line.program == Program::Engine)
-    };
-    artifact
-        .content
-        .as_deref()
-        .unwrap_or_default()
-        .rsplit(|b| *b == b'\n')
-        .any(is_of_engine)
+    let content = artifact.content.as_deref().unwrap_or_default();
+    content
+        .rsplit(|byte| *byte == b'\n')
+        .flat_map(|line| read("", &String::from_utf8_lossy(line), &reading).lines)
+        .any(|line| line.program == Program::Engine)
 }
 
-/// A gap for what is wrong with a file, beside what was kept of it.
-fn gap(path: &Path, why: GapReason) -> Artifact {
-    let artifact = format!("unseen/{}", artifact(path));
+/// Lists a directory, or adds a gap if that fails.
+fn list_directory(root: &Root, directory: &Path, gaps: &mut Vec<Artifact>) -> Vec<OsString> {
+    match root.names(directory) {
+        Ok(names) => names,
+        Err(error) => {
+            gaps.push(gap_artifact(
+                directory,
+                io_gap(&error, &format!("list {}", directory.display())),
+            ));
+            Vec::new()
+        }
+    }
+}
+
+/// A file's gap has a path of its own, because a part of the file may have been collected.
+fn gap_artifact(path: &Path, why: GapReason) -> Artifact {
+    let artifact = format!("unseen/{}", artifact_path(path));
     ArtifactLocation::new(FactGroup::EngineLog, artifact, path.display().to_string())
         .unavailable(why)
 }
 
-/// The artifact of a file. `/var/log/upstart/docker.log` has to stay apart from `/var/log/docker.log`.
-fn artifact(path: &Path) -> String {
+/// The path of a file in the bundle. It keeps `/var/log/upstart/docker.log` apart from `/var/log/docker.log`.
+fn artifact_path(path: &Path) -> String {
     let below = path
         .strip_prefix("/var/log")
         .or_else(|_| path.strip_prefix("/"));
     format!("log/{}", below.unwrap_or(path).display())
 }
 
-/// What is wrong with a file that cannot be opened, or not read to its end.
-fn broken(error: &io::Error, path: &Path) -> GapReason {
+fn read_error_gap(error: &io::Error, path: &Path) -> GapReason {
     use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
     match error.kind() {
-        // No system call ends like this: it is what we and the unpackers say of a file that is not as it should be.
+        // These kinds come from our own checks and from the decompressors, not from system calls, so the file is damaged.
         InvalidData | InvalidInput | Other | UnexpectedEof => GapReason::Malformed {
             line: 0,
             what: format!("{}: {error}", path.display()),
         },
-        _ => why(error, &format!("read {}", path.display())),
+        _ => io_gap(error, &format!("read {}", path.display())),
     }
 }
 
-/// A size in words.
-fn mebibytes(bytes: usize) -> String {
+fn format_mebibytes(bytes: usize) -> String {
     format!("{} MiB", bytes.div_ceil(1 << 20))
 }
 

@@ -1,6 +1,9 @@
-//! The end of a log file: as many of its last lines as are wanted, at a cost that grows with the time span and not with the file.
+//! Reads the recent lines of a log file, at a cost that grows with the time span and not with the size of the file.
+//!
+//! A plain file is read backwards, in batches of pieces that several threads share. A compressed file can only be read forwards.
+//! The newest lines are kept verbatim. Older lines are folded, which merges similar lines.
 
-use super::mebibytes;
+use super::format_mebibytes;
 use jiff::SignedDuration;
 use std::fs::File;
 use std::io::{self, Read};
@@ -12,12 +15,11 @@ use std::time::Instant;
 use swarm_facts::Timestamp;
 use swarm_facts::parse::log::{Folder, Reading, fold, read, select, written};
 
-/// The most that is kept of one file.
+/// The most bytes that are kept of one file.
 pub(super) const MAX_KEPT: usize = 8 << 20;
 
-/// How much of the end is kept as it is, at least. Before that, lines that are alike are folded: a busy day has far more than
-/// [`MAX_KEPT`].
-const WHOLE: usize = 1 << 20;
+/// At least this much of the end is not folded. The rest must be, because a busy day has far more than [`MAX_KEPT`].
+const VERBATIM_BYTES: usize = 1 << 20;
 
 /// Maximum uncompressed size of one compressed file, which can only be read from its beginning.
 const MAX_UNPACKED: u64 = 256 << 20;
@@ -25,22 +27,23 @@ const MAX_UNPACKED: u64 = 256 << 20;
 /// How much is read at a time. It should fit in the cache of a core.
 const PIECE: usize = 1 << 20;
 
-/// How many pieces are read before it is asked whether that is enough: at first, and at most.
-const AT_ONCE: (usize, usize) = (2, 16);
+/// Batch sizes, in pieces. After each batch, the reader checks whether it has enough.
+const FIRST_BATCH: usize = 2;
+const MAX_BATCH: usize = 16;
 
-/// The same at most for pieces that are folded, of which little is stored.
-const FOLDED_AT_ONCE: usize = 64;
+/// Folded pieces take little memory, so their batches can be larger.
+const MAX_FOLDED_BATCH: usize = 64;
 
 /// The most threads that read. Each folds its share by itself, so more of them keep more lines.
 const THREADS: usize = 4;
 
-/// How much is read to find a line with a time. The longest line of rsyslog has half of it.
-const GLANCE: usize = 16 << 10;
+/// How much is read to find a line with a timestamp. This is twice the longest line of rsyslog.
+const LOOKAHEAD_BYTES: usize = 16 << 10;
 
-/// How much too early a piece of a file has to end before it is left out: the zone of its clock may have changed since.
+/// A piece is skipped only if it is too old by this margin, because the machine's time zone may have changed.
 const TIME_ZONE_MARGIN: SignedDuration = SignedDuration::from_hours(1);
 
-/// What is needed to decide whether a line of a file is too old.
+/// The start of the time span, and the context for parsing a file's timestamps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Dates {
     pub(super) since: Timestamp,
@@ -48,51 +51,49 @@ pub(super) struct Dates {
     pub(super) offset_seconds: i32,
 }
 
-/// What was kept of a file.
+/// The result of reading one file.
 #[derive(Debug, Default)]
 pub(super) struct Kept {
-    /// The lines that can be used, as they stand in the file.
+    /// The relevant lines, in the order of the file.
     pub(super) lines: Vec<u8>,
-    /// What a limit left out.
     pub(super) left_out: Option<LeftOut>,
-    /// What ended the reading early.
+    /// The error that ended the reading early.
     pub(super) error: Option<io::Error>,
     /// How many bytes of the lines are folded.
     folded: usize,
 }
 
-/// What a limit left out.
+/// The part of a file that was dropped because of a limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum LeftOut {
-    /// What stands before the last so many bytes, which is all that there was time for.
+    /// Time ran out after this many bytes from the end.
     Beginning(u64),
-    /// What would stand behind the part that was unpacked.
+    /// Everything after the first [`MAX_UNPACKED`] bytes.
     End,
-    /// The older of the lines that can be used.
+    /// The older lines, for which there was no room.
     OlderLines,
 }
 
 impl LeftOut {
-    /// It in words.
-    pub(super) fn of(self, path: &Path, most_kept: usize) -> String {
+    pub(super) fn describe(self, path: &Path, most_kept: usize) -> String {
         let name = path.display();
         match self {
             Self::Beginning(read) => {
                 format!(
                     "there was time to read only the last {} of {name}",
-                    mebibytes(read as usize)
+                    format_mebibytes(read as usize)
                 )
             }
             Self::End => {
                 format!(
                     "only the first {} of {name} were unpacked",
-                    mebibytes(MAX_UNPACKED as usize)
+                    format_mebibytes(MAX_UNPACKED as usize)
                 )
             }
             Self::OlderLines => {
                 format!(
                     "only the last {} of engine lines in {name} were kept",
-                    mebibytes(most_kept)
+                    format_mebibytes(most_kept)
                 )
             }
         }
@@ -105,7 +106,6 @@ impl Kept {
         dates.last(&self.lines)
     }
 
-    /// Nothing, for an error.
     pub(super) fn failed(error: io::Error) -> Self {
         Self {
             error: Some(error),
@@ -113,19 +113,16 @@ impl Kept {
         }
     }
 
-    /// Folds what stands before the part that is kept as it is, once that is worth it.
+    /// Folds the lines before the verbatim end, once enough of them have accumulated.
     fn fold_older(&mut self) {
-        let Some(old) = self
-            .lines
-            .len()
-            .checked_sub(WHOLE)
-            .filter(|old| *old >= self.folded + WHOLE)
-        else {
+        let old = self.lines.len().saturating_sub(VERBATIM_BYTES);
+        if old < self.folded + VERBATIM_BYTES {
             return;
-        };
+        }
         let Some(end) = self.lines[..old].iter().rposition(|b| *b == b'\n') else {
             return;
         };
+
         let rest = self.lines.split_off(end + 1);
         let old = self.lines.split_off(self.folded.min(end + 1));
         fold(&old, &mut self.lines);
@@ -134,39 +131,71 @@ impl Kept {
     }
 
     /// Drops the oldest lines that there is no room for.
-    fn keep_last(&mut self, most: usize) {
-        let Some(excess) = self
-            .lines
-            .len()
-            .checked_sub(most)
-            .filter(|excess| *excess > 0)
-        else {
+    fn keep_last(&mut self, max_bytes: usize) {
+        let excess = self.lines.len().saturating_sub(max_bytes);
+        if excess == 0 {
             return;
-        };
-        // A line that ends just where the excess does is all of the excess.
+        }
+
+        // Cut after the line that contains the last excess byte.
         let end = self.lines.iter().skip(excess - 1).position(|b| *b == b'\n');
         let end = end.map_or(self.lines.len(), |end| excess + end);
         self.lines.drain(..end);
         self.folded = self.folded.saturating_sub(end);
         self.left_out = Some(LeftOut::OlderLines);
     }
+
+    /// Drops the leading old lines among those that were appended at `start`, and returns the new age.
+    fn drop_old_lines(&mut self, start: usize, age: Age, dates: &Dates) -> Age {
+        let mut appended = self.lines.split_off(start);
+        let length_before = appended.len();
+        let age = age.drop_old(&mut appended, dates);
+        if appended.len() < length_before {
+            // Everything before an old line is old too.
+            self.lines.clear();
+            self.folded = 0;
+        }
+        self.lines.append(&mut appended);
+        age
+    }
 }
 
-/// What is wanted of a file that can be read from anywhere. No more of it is read after `until`.
-pub(super) fn end_of(file: &File, dates: &Dates, most: usize, until: Instant) -> io::Result<Kept> {
+/// Reads an uncompressed file backwards. No further batch begins after `until`.
+pub(super) fn read_from_end(
+    file: &File,
+    dates: &Dates,
+    max_bytes: usize,
+    until: Instant,
+) -> io::Result<Kept> {
     let size = file.metadata()?.len();
-    read_back(Back::new(file, size, dates), most, until)
+    read_back(ReversePieces::new(file, size, dates), max_bytes, until)
 }
 
-fn read_back(mut back: Back<'_>, most: usize, until: Instant) -> io::Result<Kept> {
-    let (file, size, dates) = (back.file, back.end, back.dates);
+fn read_back(
+    mut remaining: ReversePieces<'_>,
+    max_bytes: usize,
+    until: Instant,
+) -> io::Result<Kept> {
+    let ReversePieces {
+        file,
+        dates,
+        end: size,
+        ..
+    } = remaining;
     let mut kept = Kept::default();
-    let (mut newest_first, mut length) = (Vec::new(), 0);
-    let (mut number, mut read) = (AT_ONCE.0, 0);
-    while length <= most && kept.error.is_none() {
-        let pieces = back.by_ref().take(number).collect::<io::Result<Vec<_>>>()?;
+    let mut newest_first = Vec::new();
+    let mut length = 0;
+    let mut batch_size = FIRST_BATCH;
+    let mut pieces_read = 0;
+
+    while length <= max_bytes && kept.error.is_none() {
+        let pieces = remaining
+            .by_ref()
+            .take(batch_size)
+            .collect::<io::Result<Vec<_>>>()?;
         let Some(oldest) = pieces.last() else { break };
-        for lines in selected(file, &pieces, length >= WHOLE) {
+        let should_fold = length >= VERBATIM_BYTES;
+        for lines in read_batch(file, &pieces, should_fold) {
             match lines {
                 Ok(lines) => {
                     length += lines.len();
@@ -178,36 +207,42 @@ fn read_back(mut back: Back<'_>, most: usize, until: Instant) -> io::Result<Kept
                 }
             }
         }
+
         if oldest.start > 0 && Instant::now() >= until {
             kept.left_out = Some(LeftOut::Beginning(size - oldest.start));
             break;
         }
-        read += pieces.len();
-        number = match WHOLE.checked_sub(length).filter(|missing| *missing > 0) {
-            // Each line that is not folded is redacted, parsed and judged, so no more of them are read than are likely to be missing.
-            Some(missing) => (missing * read)
-                .div_ceil(length.max(1))
-                .min(2 * number)
-                .min(AT_ONCE.1),
-            None => (2 * number).clamp(AT_ONCE.1, FOLDED_AT_ONCE),
-        };
+        pieces_read += pieces.len();
+        batch_size = next_batch_size(batch_size, pieces_read, length);
     }
+
     newest_first.reverse();
     kept.lines = newest_first.concat();
     Age::Unknown.drop_old(&mut kept.lines, dates);
-    kept.keep_last(most);
+    kept.keep_last(max_bytes);
     Ok(kept)
 }
 
-/// The lines that can be used, those of the newest pieces first.
-fn selected(file: &File, pieces: &[Range<u64>], folded: bool) -> Vec<io::Result<Vec<u8>>> {
+fn next_batch_size(last_size: usize, pieces_read: usize, kept_bytes: usize) -> usize {
+    if kept_bytes >= VERBATIM_BYTES {
+        return (2 * last_size).clamp(MAX_BATCH, MAX_FOLDED_BATCH);
+    }
+
+    // Each verbatim line is later redacted, parsed and checked, so read only as many pieces as are likely to be needed.
+    let missing_bytes = VERBATIM_BYTES - kept_bytes;
+    let estimate = (missing_bytes * pieces_read).div_ceil(kept_bytes.max(1));
+    estimate.min(2 * last_size).min(MAX_BATCH)
+}
+
+/// Reads the relevant lines of the pieces in parallel. The results of the newest pieces come first.
+fn read_batch(file: &File, pieces: &[Range<u64>], should_fold: bool) -> Vec<io::Result<Vec<u8>>> {
     let threads = thread::available_parallelism()
         .map_or(1, usize::from)
         .min(THREADS);
     thread::scope(|scope| {
         let shares = pieces.chunks(pieces.len().div_ceil(threads));
         let workers: Vec<_> = shares
-            .map(|share| scope.spawn(move || together(file, share, folded)))
+            .map(|share| scope.spawn(move || read_share(file, share, should_fold)))
             .collect();
         let died = |_| vec![Err(io::Error::other("the reader failed"))];
         workers
@@ -217,21 +252,32 @@ fn selected(file: &File, pieces: &[Range<u64>], folded: bool) -> Vec<io::Result<
     })
 }
 
-/// The lines back to the newest piece that could not be read, and then its error.
-fn together(file: &File, newest_first: &[Range<u64>], folded: bool) -> Vec<io::Result<Vec<u8>>> {
-    let (mut bytes, mut kept, mut folder) = (vec![0; PIECE], Kept::default(), Folder::default());
+/// Reads one thread's pieces. If a piece fails, this returns the lines of the newer pieces, followed by the error.
+fn read_share(
+    file: &File,
+    newest_first: &[Range<u64>],
+    should_fold: bool,
+) -> Vec<io::Result<Vec<u8>>> {
+    let mut bytes = vec![0; PIECE];
+    let mut kept = Kept::default();
+    let mut folder = Folder::default();
     for piece in newest_first.iter().rev() {
         match read_piece(file, piece, &mut bytes) {
-            Ok(piece) if folded => folder.add(piece),
+            Ok(piece) if should_fold => folder.add(piece),
             Ok(piece) => select(piece, &mut kept.lines),
-            Err(error) => (kept, folder) = (Kept::failed(error), Folder::default()),
+            Err(error) => {
+                kept = Kept::failed(error);
+                folder = Folder::default();
+            }
         }
-        // Lines that are not alike stay, and of them only the newest are wanted.
+
+        // Dissimilar lines cannot be folded, so limit the memory by keeping only the newest.
         if folder.held() > 2 * PIECE {
             std::mem::take(&mut folder).finish(&mut kept.lines);
             kept.keep_last(MAX_KEPT + PIECE);
         }
     }
+
     folder.finish(&mut kept.lines);
     std::iter::once(Ok(kept.lines))
         .chain(kept.error.map(Err))
@@ -248,15 +294,16 @@ fn read_piece<'a>(file: &File, piece: &Range<u64>, bytes: &'a mut [u8]) -> io::R
 /// In a text without any line feed, carriage returns end the lines. Elsewhere they are part of a message.
 fn replace_carriage_returns(bytes: &mut [u8]) {
     if !bytes.contains(&b'\n') {
-        bytes
-            .iter_mut()
-            .filter(|byte| **byte == b'\r')
-            .for_each(|byte| *byte = b'\n');
+        for byte in bytes {
+            if *byte == b'\r' {
+                *byte = b'\n';
+            }
+        }
     }
 }
 
-/// What is wanted of a file that can only be read from its beginning.
-pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
+/// Reads a decompressed stream, which can only be read forwards.
+pub(super) fn read_from_start(file: impl Read, dates: &Dates, max_bytes: usize) -> Kept {
     let mut from = file.take(MAX_UNPACKED);
     let mut kept = Kept::default();
     let mut age = Age::Unknown;
@@ -269,6 +316,8 @@ pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
         let is_end = result.as_ref().is_ok_and(|read| *read == 0 && room > 0);
         kept.error = result.err();
         let is_last = is_end || kept.error.is_some();
+
+        // The last record may continue in the next piece, so hold it back.
         let cut = if is_last {
             piece.len()
         } else {
@@ -277,26 +326,20 @@ pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
         let start = kept.lines.len();
         select(&piece[..cut], &mut kept.lines);
         if age != Age::Wanted {
-            let mut lines = kept.lines.split_off(start);
-            let all = lines.len();
-            age = age.drop_old(&mut lines, dates);
-            if lines.len() < all {
-                // Nor was anything before it younger.
-                kept.lines.clear();
-                kept.folded = 0;
-            }
-            kept.lines.append(&mut lines);
+            age = kept.drop_old_lines(start, age, dates);
         }
         piece.drain(..cut);
+
         kept.fold_older();
-        // Not at every piece: each time moves all that is kept.
-        if is_last || kept.lines.len() >= most.saturating_mul(2) {
-            kept.keep_last(most);
+        // Trimming moves all kept lines, so do it rarely.
+        if is_last || kept.lines.len() >= max_bytes.saturating_mul(2) {
+            kept.keep_last(max_bytes);
         }
         if is_last {
             break;
         }
     }
+
     if from.limit() == 0 {
         kept.left_out = Some(LeftOut::End);
     }
@@ -306,7 +349,7 @@ pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
 /// The timestamp of the last relevant line.
 pub(super) fn last_time(file: &File, dates: &Dates) -> io::Result<Option<Timestamp>> {
     let mut bytes = vec![0; PIECE];
-    for piece in Back::new(file, file.metadata()?.len(), dates) {
+    for piece in ReversePieces::new(file, file.metadata()?.len(), dates) {
         let mut lines = Vec::new();
         select(read_piece(file, &piece?, &mut bytes)?, &mut lines);
         if let Some(at) = dates.last(&lines) {
@@ -319,8 +362,8 @@ pub(super) fn last_time(file: &File, dates: &Dates) -> io::Result<Option<Timesta
 /// The last timestamp that the engine itself wrote near the end of a file. It has a year, unlike most stamps of syslog.
 pub(super) fn last_engine_time(file: &File, dates: &Dates) -> Option<Timestamp> {
     let mut bytes = vec![0; PIECE];
-    Back::new(file, file.metadata().ok()?.len(), dates)
-        .take(AT_ONCE.1)
+    ReversePieces::new(file, file.metadata().ok()?.len(), dates)
+        .take(MAX_BATCH)
         .find_map(|piece| {
             let mut lines = Vec::new();
             select(read_piece(file, &piece.ok()?, &mut bytes).ok()?, &mut lines);
@@ -328,80 +371,78 @@ pub(super) fn last_engine_time(file: &File, dates: &Dates) -> Option<Timestamp> 
             text.lines()
                 .rev()
                 .filter(|line| line.contains("time=\""))
-                .find_map(|line| dates.of(line))
+                .find_map(|line| dates.time_of(line))
         })
 }
 
-/// The pieces of a file from its end on. Each begins with a line that has a time, if there is one near.
+/// Yields the pieces of a file from its end backwards. Each piece begins at a line with a timestamp, if there is one nearby.
 ///
-/// They end where a piece is too old, which it is if both its beginning and its end are. One is not enough: a host without an
-/// RTC starts each boot with a time in the past.
-struct Back<'a> {
+/// The iteration stops at a piece whose beginning and end are both too old. One of the two is not enough, because a host without
+/// an RTC starts each boot with a time in the past.
+struct ReversePieces<'a> {
     file: &'a File,
     dates: &'a Dates,
-    /// Where the last piece begins.
+    /// The offset at which the next piece ends.
     end: u64,
-    /// When its first line was written.
-    next: Option<Timestamp>,
+    /// The timestamp of the line at `end`.
+    time_at_end: Option<Timestamp>,
     /// How long a piece is; [`PIECE`] at most.
     length: u64,
 }
 
-impl Iterator for Back<'_> {
+impl Iterator for ReversePieces<'_> {
     type Item = io::Result<Range<u64>>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.end == 0 {
             return None;
         }
-        let (start, at) = match self.start() {
+        let (start, at) = match self.find_piece_start() {
             Ok(found) => found,
             Err(error) => {
                 self.end = 0;
                 return Some(Err(error));
             }
         };
-        let is_old = |at: Option<Timestamp>| {
-            at.is_some_and(|at| {
-                at.checked_add(TIME_ZONE_MARGIN)
-                    .is_ok_and(|at| at < self.dates.since)
-            })
-        };
-        if is_old(at) && is_old(self.next) {
+        if self.dates.is_too_old(at) && self.dates.is_too_old(self.time_at_end) {
             return None;
         }
+
         let piece = start..self.end;
-        (self.end, self.next) = (start, at);
+        self.end = start;
+        self.time_at_end = at;
         Some(Ok(piece))
     }
 }
 
-impl<'a> Back<'a> {
+impl<'a> ReversePieces<'a> {
     fn new(file: &'a File, size: u64, dates: &'a Dates) -> Self {
         Self {
             file,
             dates,
             end: size,
-            next: None,
+            time_at_end: None,
             length: PIECE as u64,
         }
     }
 
-    /// Where the piece before begins, and when its first line was written.
-    fn start(&self) -> io::Result<(u64, Option<Timestamp>)> {
+    /// Finds the offset at which the next piece begins, and the timestamp of its first line.
+    fn find_piece_start(&self) -> io::Result<(u64, Option<Timestamp>)> {
         let from = self.end.saturating_sub(self.length);
-        let mut glance = vec![0; GLANCE.min((self.end - from) as usize)];
-        self.file.read_exact_at(&mut glance, from)?;
-        replace_carriage_returns(&mut glance);
-        let starts = |first: usize| self.dates.starts(&glance[first..]).next();
+        let mut lookahead = vec![0; LOOKAHEAD_BYTES.min((self.end - from) as usize)];
+        self.file.read_exact_at(&mut lookahead, from)?;
+        replace_carriage_returns(&mut lookahead);
+
+        let starts = |first: usize| self.dates.timestamped_lines(&lookahead[first..]).next();
         if from == 0 {
             return Ok((0, starts(0).map(|(_, at)| at)));
         }
-        // First comes the rest of a line; without an end it is longer than any line of use.
-        let end = glance
+
+        // Skip the rest of a partial line. If it has no end in sight, it is too long to be relevant.
+        let end = lookahead
             .iter()
             .position(|b| *b == b'\n')
-            .filter(|end| end + 1 < glance.len());
+            .filter(|end| end + 1 < lookahead.len());
         let first = end.map_or(0, |end| end + 1);
         Ok(match starts(first) {
             Some((start, at)) => (from + (first + start) as u64, Some(at)),
@@ -410,7 +451,7 @@ impl<'a> Back<'a> {
     }
 }
 
-/// Whether the last line was too old. Once one was not, the order of the file decides and no clock.
+/// The age of the last line that was seen. After the first recent line, all later lines are kept whatever their timestamps.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Age {
     Unknown,
@@ -419,12 +460,13 @@ enum Age {
 }
 
 impl Age {
-    /// Drops the lines up to the last one before the first that is wanted. One without a time is as old as the one before.
+    /// Drops the old lines before the first recent one. A line without a timestamp is as old as the line before it.
     fn drop_old(mut self, lines: &mut Vec<u8>, dates: &Dates) -> Self {
-        let (mut at, mut old) = (0, 0);
+        let mut line_end = 0;
+        let mut old = 0;
         for line in lines.split_inclusive(|b| *b == b'\n') {
-            at += line.len();
-            match dates.of(&String::from_utf8_lossy(line)) {
+            line_end += line.len();
+            match dates.time_of(&String::from_utf8_lossy(line)) {
                 Some(time) if time >= dates.since => {
                     self = Self::Wanted;
                     break;
@@ -433,7 +475,7 @@ impl Age {
                 None => {}
             }
             if self == Self::Old {
-                old = at;
+                old = line_end;
             }
         }
         lines.drain(..old);
@@ -442,25 +484,32 @@ impl Age {
 }
 
 impl Dates {
+    fn is_too_old(&self, time: Option<Timestamp>) -> bool {
+        let Some(time) = time else {
+            return false;
+        };
+        time.checked_add(TIME_ZONE_MARGIN)
+            .is_ok_and(|time| time < self.since)
+    }
+
     /// The timestamp of the last line that has one.
     fn last(&self, lines: &[u8]) -> Option<Timestamp> {
         lines
             .rsplit(|b| *b == b'\n')
-            .find_map(|line| self.of(&String::from_utf8_lossy(line)))
+            .find_map(|line| self.time_of(&String::from_utf8_lossy(line)))
     }
 
     /// The timestamp of a line; `None` if the line is irrelevant or has none.
-    fn of(&self, line: &str) -> Option<Timestamp> {
+    fn time_of(&self, line: &str) -> Option<Timestamp> {
         let log = read("", line, &self.reading());
-        log.lines
-            .first()
-            .map(|line| line.at)
-            .or_else(|| log.lost.first().map(|lost| lost.at))
-            .flatten()
+        match log.lines.first() {
+            Some(line) => line.at,
+            None => log.lost.first()?.at,
+        }
     }
 
-    /// The lines of any program that have a time: where they start, and the time.
-    fn starts(&self, lines: &[u8]) -> impl Iterator<Item = (usize, Timestamp)> {
+    /// Yields the offset and the timestamp of each line that has one, whichever program wrote it.
+    fn timestamped_lines(&self, lines: &[u8]) -> impl Iterator<Item = (usize, Timestamp)> {
         let reading = self.reading();
         let mut end = 0;
         lines
@@ -472,16 +521,12 @@ impl Dates {
             })
     }
 
-    /// Where the last line starts that has a time, but for the first one.
+    /// Finds the offset of the last line with a timestamp. The very first line does not count.
     fn last_start(&self, lines: &[u8]) -> Option<usize> {
         let mut end = lines.len();
         while let Some(before) = lines[..end].iter().rposition(|b| *b == b'\n') {
-            if written(
-                &String::from_utf8_lossy(&lines[before + 1..end]),
-                &self.reading(),
-            )
-            .is_some()
-            {
+            let line = String::from_utf8_lossy(&lines[before + 1..end]);
+            if written(&line, &self.reading()).is_some() {
                 return Some(before + 1);
             }
             end = before;

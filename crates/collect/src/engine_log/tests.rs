@@ -29,8 +29,8 @@ impl Machine {
             .unwrap();
     }
 
-    fn collected(&self) -> Vec<Artifact> {
-        collected(&Root(self.0.path().to_owned()), &span())
+    fn collect_logs(&self) -> Vec<Artifact> {
+        collect_logs(&Root(self.0.path().to_owned()), &span())
     }
 }
 
@@ -95,7 +95,7 @@ fn keeps_the_lines_of_use_of_every_file_the_newest_first() {
     machine.file("var/log/messages-20260731", 25, NEW.as_bytes());
     machine.file("var/log/auth.log", 1, NEW.as_bytes());
     std::fs::create_dir(machine.path("var/log/docker")).unwrap();
-    let artifacts = machine.collected();
+    let artifacts = machine.collect_logs();
     let expected = [
         ("log/messages", [NEW, KERNEL].concat()),
         ("log/syslog.1", NEW.to_owned()),
@@ -131,7 +131,7 @@ fn says_what_it_could_not_read_beside_what_it_kept() {
         nix::sys::stat::Mode::S_IRWXU,
     )
     .unwrap();
-    let artifacts = machine.collected();
+    let artifacts = machine.collect_logs();
     let expected = [
         (
             "unseen/log/syslog",
@@ -169,18 +169,18 @@ fn gives_one_reason_where_there_is_no_log() {
                     messages, syslog, docker.log, daemon.log and kern.log in /var/log and /var/log/upstart and in \
                     /var/log/journal and /run/log/journal";
     assert_eq!(
-        shown(&machine.collected()),
+        shown(&machine.collect_logs()),
         [("unseen/log", expected.to_owned())]
     );
     machine.file("var/log/syslog", 1, OTHER.as_bytes());
     machine.file("var/log/messages", 25, NEW.as_bytes());
     assert_eq!(
-        shown(&machine.collected()),
+        shown(&machine.collect_logs()),
         [("unseen/log", expected.to_owned())]
     );
     machine.file("var/log/kern.log", 1, KERNEL.as_bytes());
     assert_eq!(
-        shown(&machine.collected()),
+        shown(&machine.collect_logs()),
         [
             ("unseen/log", expected.to_owned()),
             ("log/kern.log", KERNEL.to_owned())
@@ -188,7 +188,7 @@ fn gives_one_reason_where_there_is_no_log() {
     );
     std::fs::remove_dir_all(machine.path("var")).unwrap();
     assert_eq!(
-        shown(&machine.collected()),
+        shown(&machine.collect_logs()),
         [("unseen/log", expected.to_owned())]
     );
 }
@@ -200,7 +200,7 @@ fn puts_what_is_forbidden_before_what_is_not_there() {
         machine.file("var/log/syslog", 1, NEW.as_bytes());
         let closed = std::os::unix::fs::PermissionsExt::from_mode(0o000);
         std::fs::set_permissions(machine.path("var/log/syslog"), closed).unwrap();
-        let artifacts = machine.collected();
+        let artifacts = machine.collect_logs();
         assert_eq!(
             shown(&artifacts)[0],
             (
@@ -233,9 +233,15 @@ fn looks_into_the_journal_where_the_files_hold_nothing_of_the_engine() {
             .map(|artifact| artifact.entry.artifact)
             .collect::<Vec<_>>()
     };
-    assert_eq!(paths(machine.collected()), ["log/kern.log", "log/journal"]);
+    assert_eq!(
+        paths(machine.collect_logs()),
+        ["log/kern.log", "log/journal"]
+    );
     machine.file("var/log/syslog", 1, [NEW, KERNEL].concat().as_bytes());
-    assert_eq!(paths(machine.collected()), ["log/kern.log", "log/syslog"]);
+    assert_eq!(
+        paths(machine.collect_logs()),
+        ["log/kern.log", "log/syslog"]
+    );
 }
 
 #[test]
@@ -247,7 +253,7 @@ fn follows_links_as_the_machine_would() {
     std::os::unix::fs::symlink("/data/today", machine.path("data/log/messages")).unwrap();
     machine.file("data/today", 1, NEW.as_bytes());
     assert_eq!(
-        shown(&machine.collected()),
+        shown(&machine.collect_logs()),
         [("log/messages", NEW.to_owned())]
     );
 }
@@ -259,10 +265,13 @@ fn an_old_copy_gets_its_year_from_the_lines_of_the_engine() {
     let old = NEW.replace("2026", "2019") + KERNEL;
     machine.file("var/log/syslog", 1, old.as_bytes());
     machine.file("var/log/kern.log", 2, KERNEL.as_bytes());
-    let latest = files::latest(&root);
-    assert_eq!(end(&root, 0, latest), "2019-08-02T10:11:14Z".parse().ok());
+    let latest = files::latest_write_time(&root);
+    assert_eq!(
+        last_log_time(&root, 0, latest),
+        "2019-08-02T10:11:14Z".parse().ok()
+    );
     let since = "2019-08-01T12:00:00Z".parse().unwrap();
-    let artifacts = collected(
+    let artifacts = collect_logs(
         &root,
         &Span {
             since,
@@ -276,7 +285,7 @@ fn an_old_copy_gets_its_year_from_the_lines_of_the_engine() {
     );
     assert_eq!(artifacts[1].entry.written, Some(latest));
     machine.file("var/log/messages", 1, NEW.as_bytes());
-    assert_eq!(files::latest(&root), Timestamp::MAX);
+    assert_eq!(files::latest_write_time(&root), Timestamp::MAX);
 }
 
 #[test]
@@ -286,9 +295,9 @@ fn a_crash_before_the_first_line_is_no_missing_log() {
     let machine = Machine::new();
     machine.file("var/log/syslog", 1, crash.as_bytes());
     assert_eq!(
-        shown(&machine.collected()),
+        shown(&machine.collect_logs()),
         [("log/syslog", crash.to_owned())]
     );
     machine.file("var/log/syslog", 1, [crash, started].concat().as_bytes());
-    assert_eq!(shown(&machine.collected())[0].0, "unseen/log");
+    assert_eq!(shown(&machine.collect_logs())[0].0, "unseen/log");
 }

@@ -4,7 +4,7 @@ use netlink_packet_core::{NLA_ALIGNTO, NLA_HEADER_SIZE, NlasIterator};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Masks the two flag bits of an attribute type (`NLA_F_NESTED`, `NLA_F_NET_BYTEORDER`).
-const NUMBER: u16 = 0x3fff;
+const TYPE_MASK: u16 = 0x3fff;
 
 /// The attributes of a message, or of a nested attribute.
 #[derive(Clone, Copy)]
@@ -17,7 +17,7 @@ impl<'a> Attributes<'a> {
             let length = nla.value_length();
             let whole: &'a [u8] = nla.into_inner();
             (
-                u16::from_ne_bytes([whole[2], whole[3]]) & NUMBER,
+                u16::from_ne_bytes([whole[2], whole[3]]) & TYPE_MASK,
                 &whole[4..4 + length],
             )
         })
@@ -41,7 +41,7 @@ impl<'a> Attributes<'a> {
     }
 
     pub(crate) fn text(self, number: u16) -> Option<String> {
-        self.get(number).map(text)
+        self.get(number).map(decode_text)
     }
 
     /// A number in network byte order.
@@ -69,7 +69,7 @@ pub(super) fn encode_text(number: u16, text: &str) -> Vec<u8> {
 }
 
 /// Text up to the terminating zero.
-pub(super) fn text(bytes: &[u8]) -> String {
+pub(super) fn decode_text(bytes: &[u8]) -> String {
     let end = bytes
         .iter()
         .position(|byte| *byte == 0)
@@ -78,7 +78,7 @@ pub(super) fn text(bytes: &[u8]) -> String {
 }
 
 /// An address of 4 or 16 bytes.
-pub(super) fn ip(bytes: &[u8]) -> Option<IpAddr> {
+pub(super) fn decode_ip(bytes: &[u8]) -> Option<IpAddr> {
     if let Ok(octets) = <[u8; 4]>::try_from(bytes) {
         return Some(Ipv4Addr::from(octets).into());
     }

@@ -6,43 +6,43 @@ use super::xt;
 use swarm_facts::firewall::{Bytes, Expr, Fib, Load, Op, Verdict};
 
 /// The expressions of a rule. An iptables match becomes one expression for each of its tests.
-pub(super) fn expressions(list: Attributes<'_>, v6: bool) -> Vec<Expr> {
+pub(super) fn decode_expressions(list: Attributes<'_>, v6: bool) -> Vec<Expr> {
     list.all()
-        .flat_map(|(_, one)| expression(Attributes(one), v6))
+        .flat_map(|(_, attributes)| decode_expression(Attributes(attributes), v6))
         .collect()
 }
 
-fn expression(one: Attributes<'_>, v6: bool) -> Vec<Expr> {
-    let name = one.text(NFTA_EXPR_NAME).unwrap_or_default();
-    let data = one.nested(NFTA_EXPR_DATA).unwrap_or(Attributes(&[]));
+fn decode_expression(attributes: Attributes<'_>, v6: bool) -> Vec<Expr> {
+    let name = attributes.text(NFTA_EXPR_NAME).unwrap_or_default();
+    let data = attributes.nested(NFTA_EXPR_DATA).unwrap_or(Attributes(&[]));
     match name.as_str() {
         "match" => {
             let revision = data.u32(NFTA_MATCH_REV).unwrap_or(0);
-            xt::matched(
+            xt::decode_match(
                 &data.text(NFTA_MATCH_NAME).unwrap_or_default(),
                 revision,
                 data.get(NFTA_MATCH_INFO).unwrap_or_default(),
                 v6,
             )
         }
-        "target" => xt::target(
+        "target" => xt::decode_target(
             &data.text(NFTA_TARGET_NAME).unwrap_or_default(),
             data.u32(NFTA_TARGET_REV).unwrap_or_default(),
             data.get(NFTA_TARGET_INFO).unwrap_or_default(),
             v6,
         ),
-        name => vec![native(name, data).unwrap_or_else(|| unknown(name, data))],
+        name => vec![decode_native(name, data).unwrap_or_else(|| decode_unknown(name, data))],
     }
 }
 
-fn unknown(name: &str, data: Attributes<'_>) -> Expr {
+fn decode_unknown(name: &str, data: Attributes<'_>) -> Expr {
     // Most expressions that write a register name it in their first attribute.
     const FIRST_ATTRIBUTE: u16 = 1;
-    let writes = [
+    let register_writers = [
         "exthdr", "hash", "numgen", "osf", "payload", "meta", "ct", "rt", "socket", "tunnel",
         "xfrm", "fib",
     ];
-    let to = if writes.contains(&name) {
+    let to = if register_writers.contains(&name) {
         data.u32(FIRST_ATTRIBUTE)
     } else {
         None
@@ -53,16 +53,13 @@ fn unknown(name: &str, data: Attributes<'_>) -> Expr {
     }
 }
 
-fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
-    let constant = |number| {
-        data.nested(number)
-            .and_then(|value| value.get(NFTA_DATA_VALUE))
-            .map(|bytes| Bytes(bytes.to_vec()))
-    };
+/// Decodes an expression of nftables itself. Returns `None` if it is unknown or incomplete.
+fn decode_native(name: &str, data: Attributes<'_>) -> Option<Expr> {
+    let constant = |number| decode_constant(data, number);
     Some(match name {
         "immediate" => match data.nested(NFTA_IMMEDIATE_DATA)?.nested(NFTA_DATA_VERDICT) {
             Some(attributes) => Expr::Verdict {
-                verdict: verdict(attributes)?,
+                verdict: decode_verdict(attributes)?,
             },
             None => Expr::Constant {
                 to: data.u32(NFTA_IMMEDIATE_DREG)?,
@@ -102,21 +99,9 @@ fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
             to: data.u32(NFTA_LOOKUP_DREG),
             negated: data.u32(NFTA_LOOKUP_FLAGS).unwrap_or(0) & NFT_LOOKUP_F_INV != 0,
         },
-        "payload" if data.get(NFTA_PAYLOAD_SREG).is_none() => {
-            let (offset, length) = (data.u32(NFTA_PAYLOAD_OFFSET)?, data.u32(NFTA_PAYLOAD_LEN)?);
-            let what = match data.u32(NFTA_PAYLOAD_BASE)? {
-                NFT_PAYLOAD_LL_HEADER if (offset, length) == (6, 6) => Load::SourceMac,
-                NFT_PAYLOAD_NETWORK_HEADER => Load::Network { offset, length },
-                NFT_PAYLOAD_TRANSPORT_HEADER => Load::Transport { offset, length },
-                _ => return None,
-            };
-            Expr::Load {
-                what,
-                to: data.u32(NFTA_PAYLOAD_DREG)?,
-            }
-        }
-        "meta" => return meta(data),
-        "ct" => return ct(data),
+        "payload" if data.get(NFTA_PAYLOAD_SREG).is_none() => decode_payload(data)?,
+        "meta" => decode_meta(data)?,
+        "ct" => decode_conntrack(data)?,
         "dynset"
             if data.get(NFTA_DYNSET_EXPR).is_none()
                 && data.get(NFTA_DYNSET_EXPRESSIONS).is_none() =>
@@ -125,49 +110,19 @@ fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
                 set: data.text(NFTA_DYNSET_SET_NAME)?,
             }
         }
-        "fib" => {
-            match (
-                data.u32(NFTA_FIB_RESULT)?,
-                data.u32(NFTA_FIB_FLAGS)? & !NFTA_FIB_F_MARK,
-            ) {
-                (NFT_FIB_RESULT_OIF, flags)
-                    if flags == NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF | NFTA_FIB_F_PRESENT =>
-                {
-                    return Some(Expr::Load {
-                        what: Load::ComesBack,
-                        to: data.u32(NFTA_FIB_DREG)?,
-                    });
-                }
-                (NFT_FIB_RESULT_OIF, flags) if flags & !NFTA_FIB_F_IIF == NFTA_FIB_F_SADDR => {
-                    return Some(Expr::Load {
-                        what: Load::WayBack,
-                        to: data.u32(NFTA_FIB_DREG)?,
-                    });
-                }
-                _ => {}
-            }
-            let which = match data.u32(NFTA_FIB_FLAGS)? {
-                NFTA_FIB_F_SADDR => Fib::Source,
-                NFTA_FIB_F_DADDR => Fib::Destination,
-                _ => return None,
-            };
-            (data.u32(NFTA_FIB_RESULT)? == NFT_FIB_RESULT_ADDRTYPE).then_some(())?;
-            Expr::Load {
-                what: Load::AddressType(which),
-                to: data.u32(NFTA_FIB_DREG)?,
-            }
-        }
+        "fib" => decode_fib(data)?,
         "reject" => Expr::Reject {
-            with: reject(data.u32(NFTA_REJECT_TYPE)?, data.get(NFTA_REJECT_ICMP_CODE)),
+            with: describe_rejection(data.u32(NFTA_REJECT_TYPE)?, data.get(NFTA_REJECT_ICMP_CODE)),
         },
         "counter" | "log" | "last" | "flow_offload" | "dup" => Expr::Aside {
             name: name.to_owned(),
         },
-        "objref" => [NFT_OBJECT_COUNTER, NFT_OBJECT_CT_HELPER]
-            .contains(&data.u32(NFTA_OBJREF_IMM_TYPE)?)
-            .then(|| Expr::Aside {
+        "objref" => match data.u32(NFTA_OBJREF_IMM_TYPE)? {
+            NFT_OBJECT_COUNTER | NFT_OBJECT_CT_HELPER => Expr::Aside {
                 name: "object".to_owned(),
-            })?,
+            },
+            _ => return None,
+        },
         "notrack" => Expr::Notrack,
         "masq" => Expr::Masquerade {
             name: "masquerade".to_owned(),
@@ -191,19 +146,58 @@ fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
     })
 }
 
-fn meta(data: Attributes<'_>) -> Option<Expr> {
+fn decode_constant(data: Attributes<'_>, number: u16) -> Option<Bytes> {
+    let value = data.nested(number)?.get(NFTA_DATA_VALUE)?;
+    Some(Bytes(value.to_vec()))
+}
+
+fn decode_payload(data: Attributes<'_>) -> Option<Expr> {
+    let offset = data.u32(NFTA_PAYLOAD_OFFSET)?;
+    let length = data.u32(NFTA_PAYLOAD_LEN)?;
+    let what = match data.u32(NFTA_PAYLOAD_BASE)? {
+        NFT_PAYLOAD_LL_HEADER if offset == 6 && length == 6 => Load::SourceMac,
+        NFT_PAYLOAD_NETWORK_HEADER => Load::Network { offset, length },
+        NFT_PAYLOAD_TRANSPORT_HEADER => Load::Transport { offset, length },
+        _ => return None,
+    };
+    Some(Expr::Load {
+        what,
+        to: data.u32(NFTA_PAYLOAD_DREG)?,
+    })
+}
+
+fn decode_fib(data: Attributes<'_>) -> Option<Expr> {
+    let flags = data.u32(NFTA_FIB_FLAGS)?;
+    let without_mark = flags & !NFTA_FIB_F_MARK;
+    let tests_reverse_path =
+        without_mark == (NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF | NFTA_FIB_F_PRESENT);
+    let loads_reverse_path = (without_mark & !NFTA_FIB_F_IIF) == NFTA_FIB_F_SADDR;
+
+    let what = match data.u32(NFTA_FIB_RESULT)? {
+        NFT_FIB_RESULT_OIF if tests_reverse_path => Load::ComesBack,
+        NFT_FIB_RESULT_OIF if loads_reverse_path => Load::WayBack,
+        NFT_FIB_RESULT_ADDRTYPE if flags == NFTA_FIB_F_SADDR => Load::AddressType(Fib::Source),
+        NFT_FIB_RESULT_ADDRTYPE if flags == NFTA_FIB_F_DADDR => Load::AddressType(Fib::Destination),
+        _ => return None,
+    };
+    Some(Expr::Load {
+        what,
+        to: data.u32(NFTA_FIB_DREG)?,
+    })
+}
+
+fn decode_meta(data: Attributes<'_>) -> Option<Expr> {
     let key = data.u32(NFTA_META_KEY)?;
     if let Some(from) = data.u32(NFTA_META_SREG) {
-        // Priorities and traces have no effect on verdicts.
-        let aside = || Expr::Aside {
+        if key == NFT_META_MARK {
+            return Some(Expr::SetMark { from: Some(from) });
+        }
+        // Setting a priority or a trace has no effect on verdicts.
+        return Some(Expr::Aside {
             name: "meta".to_owned(),
-        };
-        return Some(if key == NFT_META_MARK {
-            Expr::SetMark { from: Some(from) }
-        } else {
-            aside()
         });
     }
+
     let what = match key {
         NFT_META_PROTOCOL => Load::EtherType,
         NFT_META_MARK => Load::Mark,
@@ -224,10 +218,11 @@ fn meta(data: Attributes<'_>) -> Option<Expr> {
     })
 }
 
-fn ct(data: Attributes<'_>) -> Option<Expr> {
+fn decode_conntrack(data: Attributes<'_>) -> Option<Expr> {
     if data.get(NFTA_CT_SREG).is_some() {
         return Some(Expr::SetCtMark);
     }
+
     let what = match data.u32(NFTA_CT_KEY)? {
         NFT_CT_STATE => Load::CtState,
         NFT_CT_DIRECTION => Load::CtDirection,
@@ -241,8 +236,7 @@ fn ct(data: Attributes<'_>) -> Option<Expr> {
     })
 }
 
-/// Decodes a verdict.
-pub(super) fn verdict(attributes: Attributes<'_>) -> Option<Verdict> {
+pub(super) fn decode_verdict(attributes: Attributes<'_>) -> Option<Verdict> {
     Some(match attributes.u32(NFTA_VERDICT_CODE)?.cast_signed() {
         libc::NF_DROP => Verdict::Drop,
         libc::NF_ACCEPT => Verdict::Accept,
@@ -256,41 +250,33 @@ pub(super) fn verdict(attributes: Attributes<'_>) -> Option<Verdict> {
 }
 
 /// The kind of rejection, in nft syntax.
-fn reject(kind: u32, code: Option<&[u8]>) -> String {
+fn describe_rejection(kind: u32, code: Option<&[u8]>) -> String {
     let code = code.and_then(|code| code.first()).copied().unwrap_or(0);
-    match (kind, code) {
-        (NFT_REJECT_TCP_RST, _) => "tcp reset".to_owned(),
-        (NFT_REJECT_ICMPX_UNREACH, code) => {
-            let names = [
-                "no-route",
-                "port-unreachable",
-                "host-unreachable",
-                "admin-prohibited",
-            ];
-            format!(
-                "icmpx {}",
-                names
-                    .get(usize::from(code))
-                    .copied()
-                    .unwrap_or("unreachable")
-            )
-        }
-        (_, code) => {
-            let names = [
-                "net-unreachable",
-                "host-unreachable",
-                "prot-unreachable",
-                "port-unreachable",
-            ];
-            let name = names.get(usize::from(code)).copied();
-            format!(
-                "icmp {}",
-                name.unwrap_or(match code {
-                    9 => "net-prohibited",
-                    10 => "host-prohibited",
-                    _ => "admin-prohibited",
-                })
-            )
-        }
+    match kind {
+        NFT_REJECT_TCP_RST => "tcp reset".to_owned(),
+        NFT_REJECT_ICMPX_UNREACH => format!("icmpx {}", icmpx_code_name(code)),
+        _ => format!("icmp {}", icmp_code_name(code)),
+    }
+}
+
+fn icmpx_code_name(code: u8) -> &'static str {
+    match code {
+        0 => "no-route",
+        1 => "port-unreachable",
+        2 => "host-unreachable",
+        3 => "admin-prohibited",
+        _ => "unreachable",
+    }
+}
+
+fn icmp_code_name(code: u8) -> &'static str {
+    match code {
+        0 => "net-unreachable",
+        1 => "host-unreachable",
+        2 => "prot-unreachable",
+        3 => "port-unreachable",
+        9 => "net-prohibited",
+        10 => "host-prohibited",
+        _ => "admin-prohibited",
     }
 }

@@ -1,4 +1,4 @@
-//! Asks firewalld for its zones. With its iptables backend, nothing else tells its rules from an administrator's.
+//! Asks firewalld for its zones. With its iptables backend, that is the only way to distinguish its rules from an administrator's.
 
 use crate::artifact::ArtifactLocation;
 use crate::{Artifact, Session};
@@ -12,14 +12,14 @@ const NAME: &str = "org.fedoraproject.FirewallD1";
 const OBJECT: &str = "/org/fedoraproject/FirewallD1";
 const ZONE_INTERFACE: &str = "org.fedoraproject.FirewallD1.zone";
 
-pub(crate) async fn firewalld(session: &Session) -> Vec<Artifact> {
+pub(crate) async fn collect_firewalld(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Firewalld>("D-Bus: getZones of firewalld");
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
 
     // Only the choice of a remedy depends on the answer, so its absence leaves no check incomplete.
-    let answer = tokio::time::timeout(session.options.probe_deadline, zones()).await;
+    let answer = tokio::time::timeout(session.options.probe_deadline, query_zones()).await;
     vec![match answer {
         Ok(Ok(zones)) => place.collected_as_json(&Firewalld { zones }),
         Ok(Err(_)) | Err(_) => place.unavailable(GapReason::NotApplicable {
@@ -28,7 +28,7 @@ pub(crate) async fn firewalld(session: &Session) -> Vec<Artifact> {
     }]
 }
 
-async fn zones() -> zbus::Result<Vec<String>> {
+async fn query_zones() -> zbus::Result<Vec<String>> {
     let bus = connection::Builder::address(SYSTEM_BUS)?.build().await?;
     let firewalld: Proxy<'_> = proxy::Builder::new(&bus)
         .destination(NAME)?

@@ -2,7 +2,7 @@
 //!
 //! Layouts: `struct ipt_entry` and `struct ip6t_entry` of the kernel's `ip_tables.h` and `ip6_tables.h`.
 
-use super::attributes::{ip, text};
+use super::attributes::{decode_ip, decode_text};
 use super::xt;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
@@ -14,96 +14,110 @@ use swarm_facts::firewall::{Base, Chain, Expr, Family, Hook, Net, Rule, Table, V
 const GET_INFO: libc::c_int = 64;
 const GET_ENTRIES: libc::c_int = 65;
 /// The length of the table name at the start of an answer.
-const NAME: usize = 32;
-/// The offset of the entries, behind the name and the size.
-const ENTRIES: usize = 40;
+const NAME_BYTES: usize = 32;
+/// The offset of the entries in an answer, after the name and the size.
+const ENTRIES_OFFSET: usize = 40;
 /// The maximum size of a table.
-const LARGEST: usize = 1 << 26;
+const MAX_TABLE_BYTES: usize = 1 << 26;
+/// The size of `struct ipt_getinfo`, and the offsets of its fields.
+const INFO_BYTES: usize = 84;
+const INFO_VALID_HOOKS: usize = 32;
+const INFO_HOOK_ENTRIES: usize = 36;
+const INFO_TABLE_SIZE: usize = 80;
 
 /// The layout for IPv4 or IPv6, which differ in the header of an entry.
-struct Version {
+struct Layout {
     family: Family,
     domain: Domain,
     level: libc::c_int,
     names: &'static str,
     /// The length of the part with addresses and interfaces.
-    head: usize,
+    header_bytes: usize,
     /// The offset of the matches, behind counters that are aligned to eight bytes.
     matches: usize,
     /// The length of an address.
     addr: usize,
 }
 
-const VERSIONS: [Version; 2] = [
-    Version {
+const LAYOUTS: [Layout; 2] = [
+    Layout {
         family: Family::Ip,
         domain: Domain::IPV4,
         level: libc::IPPROTO_IP,
         names: "/proc/thread-self/net/ip_tables_names",
-        head: 84,
+        header_bytes: 84,
         matches: 112,
         addr: 4,
     },
-    Version {
+    Layout {
         family: Family::Ip6,
         domain: Domain::IPV6,
         level: libc::IPPROTO_IPV6,
         names: "/proc/thread-self/net/ip6_tables_names",
-        head: 136,
+        header_bytes: 136,
         matches: 168,
         addr: 16,
     },
 ];
 
-/// The tables in use. Without tables the kernel has no such files, or empty ones, and is not queried, because a query
-/// creates a table.
-pub(super) fn tables() -> io::Result<Vec<Table>> {
+/// Reads the tables that `/proc` lists. No other table is queried, because a query would create it.
+pub(super) fn read_tables() -> io::Result<Vec<Table>> {
     let mut tables = Vec::new();
-    for version in &VERSIONS {
-        let names = match fs::read_to_string(version.names) {
+    for layout in &LAYOUTS {
+        let names = match fs::read_to_string(layout.names) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             names => names?,
         };
         let mut names: Vec<_> = names.lines().collect();
         names.sort();
         for name in names {
-            tables.push(table(version, name)?);
+            tables.push(read_table(layout, name)?);
         }
     }
     Ok(tables)
 }
 
-fn table(version: &Version, name: &str) -> io::Result<Table> {
-    let (level, domain) = (version.level, version.domain);
-    let socket = Socket::new(domain, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
-    let mut info = vec![0; 84];
-    info[..name.len().min(NAME - 1)].copy_from_slice(&name.as_bytes()[..name.len().min(NAME - 1)]);
-    let mut entries = info[..NAME].to_vec();
-    get(&socket, level, GET_INFO, &mut info)?;
-    let number = |at: usize| u32_at(&info, at).ok_or_else(malformed);
-    let size = number(80)? as usize;
-    if size > LARGEST {
+fn read_table(layout: &Layout, name: &str) -> io::Result<Table> {
+    let socket = Socket::new(
+        layout.domain,
+        Type::RAW,
+        Some(Protocol::from(libc::IPPROTO_RAW)),
+    )?;
+    let mut padded_name = name.as_bytes().to_vec();
+    padded_name.truncate(NAME_BYTES - 1);
+    padded_name.resize(NAME_BYTES, 0);
+
+    let mut info = padded_name.clone();
+    info.resize(INFO_BYTES, 0);
+    get_socket_option(&socket, layout.level, GET_INFO, &mut info)?;
+    let info_field = |offset: usize| u32_at(&info, offset).ok_or_else(malformed);
+    let size = info_field(INFO_TABLE_SIZE)?;
+    if size as usize > MAX_TABLE_BYTES {
         return Err(malformed());
     }
-    entries.extend(number(80)?.to_ne_bytes());
-    entries.resize(ENTRIES + size, 0);
-    get(&socket, level, GET_ENTRIES, &mut entries)?;
-    let hooks = number(32)?;
-    let starts = (0..5).filter(|hook| hooks & (1 << hook) != 0);
-    let starts = starts
-        .map(|hook| Ok((number(36 + 4 * hook)? as usize, hook)))
-        .collect::<io::Result<Vec<_>>>()?;
-    let chains = Reading {
-        version,
+
+    let mut entries = padded_name;
+    entries.extend(size.to_ne_bytes());
+    entries.resize(ENTRIES_OFFSET + size as usize, 0);
+    get_socket_option(&socket, layout.level, GET_ENTRIES, &mut entries)?;
+
+    let valid_hooks = info_field(INFO_VALID_HOOKS)?;
+    let mut starts = Vec::new();
+    for hook in (0..5).filter(|hook| valid_hooks & (1 << hook) != 0) {
+        starts.push((info_field(INFO_HOOK_ENTRIES + 4 * hook)? as usize, hook));
+    }
+
+    let chains = TableParser {
+        layout,
         name,
-        entries: &entries[ENTRIES..],
+        entries: &entries[ENTRIES_OFFSET..],
         starts,
     }
-    .chains()
+    .parse_chains()
     .ok_or_else(malformed)?;
     let name = name.to_owned();
     Ok(Table {
-        family: version.family,
+        family: layout.family,
         name,
         legacy: true,
         dormant: false,
@@ -119,9 +133,9 @@ fn malformed() -> io::Error {
     )
 }
 
-/// Reads a table; the answer overwrites the request.
+/// Calls `getsockopt`. The answer overwrites the request in `buffer`.
 #[expect(unsafe_code, reason = "no crate asks for options of this shape")]
-fn get(
+fn get_socket_option(
     socket: &Socket,
     level: libc::c_int,
     option: libc::c_int,
@@ -143,65 +157,84 @@ fn get(
     }
 }
 
-fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
-    Some(u32::from_ne_bytes(bytes.get(at..at + 4)?.try_into().ok()?))
+fn u32_at(bytes: &[u8], offset: usize) -> Option<u32> {
+    Some(u32::from_ne_bytes(
+        bytes.get(offset..offset + 4)?.try_into().ok()?,
+    ))
 }
 
-fn u16_at(bytes: &[u8], at: usize) -> Option<usize> {
+fn u16_at(bytes: &[u8], offset: usize) -> Option<usize> {
     Some(usize::from(u16::from_ne_bytes(
-        bytes.get(at..at + 2)?.try_into().ok()?,
+        bytes.get(offset..offset + 2)?.try_into().ok()?,
     )))
 }
 
-/// One table's entries.
-struct Reading<'a> {
-    version: &'a Version,
+struct TableParser<'a> {
+    layout: &'a Layout,
     name: &'a str,
     entries: &'a [u8],
-    /// The offsets of the base chains, by hook number.
+    /// The offset and the hook number of each base chain.
     starts: Vec<(usize, usize)>,
 }
 
-/// An entry: its offset, its matches, and its target with data.
+/// A rule as the kernel stores it.
 struct Entry<'a> {
-    at: usize,
-    asked: Vec<Expr>,
-    target: String,
-    /// The revision of the target.
-    revision: u32,
-    info: &'a [u8],
-    goes: bool,
+    offset: usize,
+    length: usize,
+    matches: Vec<Expr>,
+    target: Extension<'a>,
+    is_goto: bool,
 }
 
-impl Reading<'_> {
-    fn chains(&self) -> Option<Vec<Chain>> {
+/// A match or a target: `struct xt_entry_match` or `struct xt_entry_target`.
+struct Extension<'a> {
+    size: usize,
+    name: String,
+    revision: u32,
+    info: &'a [u8],
+}
+
+impl<'a> Extension<'a> {
+    fn parse(entry: &'a [u8], offset: usize) -> Option<Self> {
+        const HEADER_BYTES: usize = 32;
+        let size = u16_at(entry, offset)?;
+        let (header, info) = entry
+            .get(offset..offset + size)?
+            .split_at_checked(HEADER_BYTES)?;
+        Some(Self {
+            size,
+            name: decode_text(&header[2..31]),
+            revision: header[31].into(),
+            info,
+        })
+    }
+}
+
+impl Entry<'_> {
+    /// An `ERROR` entry is not a rule. It names the user-defined chain that follows, or ends the table.
+    fn is_marker(&self) -> bool {
+        self.target.name == "ERROR"
+    }
+}
+
+impl TableParser<'_> {
+    fn parse_chains(&self) -> Option<Vec<Chain>> {
         let mut entries = Vec::new();
-        let mut at = 0;
-        while at < self.entries.len() {
-            let (entry, length) = self.entry(at)?;
-            at += length;
+        let mut offset = 0;
+        while offset < self.entries.len() {
+            let entry = self.parse_entry(offset)?;
+            offset += entry.length;
             entries.push(entry);
         }
-        // A user-defined chain starts with an entry that has its name, and the last such entry ends the table.
-        let mut names: BTreeMap<usize, String> = self
-            .starts
-            .iter()
-            .map(|(at, hook)| (*at, hook_of(*hook).1.to_owned()))
-            .collect::<BTreeMap<_, _>>();
-        for pair in entries.windows(2) {
-            if let [head, first] = pair
-                && head.target == "ERROR"
-            {
-                names.insert(first.at, text(head.info));
-            }
-        }
+
+        let names = self.chain_names(&entries);
         let mut chains: Vec<Chain> = Vec::new();
         for entry in &entries {
-            if let Some(name) = names.get(&entry.at) {
+            if let Some(name) = names.get(&entry.offset) {
                 let hook = self
                     .starts
                     .iter()
-                    .find(|(at, _)| *at == entry.at)
+                    .find(|(offset, _)| *offset == entry.offset)
                     .map(|(_, hook)| *hook);
                 chains.push(Chain {
                     name: name.clone(),
@@ -209,11 +242,11 @@ impl Reading<'_> {
                     rules: Vec::new(),
                 });
             }
-            if entry.target == "ERROR" {
-                continue;
+            if !entry.is_marker() {
+                chains.last_mut()?.rules.push(self.to_rule(entry, &names)?);
             }
-            chains.last_mut()?.rules.push(self.rule(entry, &names)?);
         }
+
         // Each chain ends with an implicit rule: the policy, or a return.
         for chain in &mut chains {
             let last = chain.rules.pop()?;
@@ -227,18 +260,36 @@ impl Reading<'_> {
         Some(chains)
     }
 
+    /// Maps the offset of each chain's first entry to the chain's name.
+    fn chain_names(&self, entries: &[Entry<'_>]) -> BTreeMap<usize, String> {
+        let mut names = BTreeMap::new();
+        for &(offset, hook) in &self.starts {
+            let (_, name) = hook_of(hook);
+            names.insert(offset, name.to_owned());
+        }
+        for pair in entries.windows(2) {
+            if let [marker, first] = pair
+                && marker.is_marker()
+            {
+                names.insert(first.offset, decode_text(marker.target.info));
+            }
+        }
+        names
+    }
+
     fn base(&self, hook: usize) -> Base {
         let nat = self.name == "nat";
+        let (hook, _) = hook_of(hook);
         let priority = match (self.name, hook) {
             ("raw", _) => -300,
             ("mangle", _) => -150,
             ("security", _) => 50,
-            ("nat", 0 | 3) => -100,
+            ("nat", Hook::Prerouting | Hook::Output) => -100,
             ("nat", _) => 100,
             _ => 0,
         };
         Base {
-            hook: hook_of(hook).0,
+            hook,
             priority,
             nat,
             drops: false,
@@ -246,109 +297,122 @@ impl Reading<'_> {
         }
     }
 
-    fn entry(&self, at: usize) -> Option<(Entry<'_>, usize)> {
-        let head = self.version.head;
-        let (addr, names) = (self.version.addr, 4 * self.version.addr);
-        let whole = self.entries.get(at..)?;
-        let (target, length) = (u16_at(whole, head + 4)?, u16_at(whole, head + 6)?);
-        if length <= head {
-            return None;
-        }
-        let whole = whole.get(..length)?;
-        let v6 = addr == 16;
-        let net = |from: usize, mask: usize| {
-            Some(Net {
-                addr: ip(whole.get(from..from + addr)?)?,
-                mask: ip(whole.get(mask..mask + addr)?)?,
-            })
-        };
-        let interface = |at: usize| xt::interface(&whole[at..at + 16], &whole[at + 32..at + 48]);
-        let protocol = *whole.get(names + 64)?;
-        let flags = *whole.get(if v6 { names + 67 } else { names + 66 })?;
-        let negated = *whole.get(if v6 { names + 68 } else { names + 67 })?;
-        let mut asked = Vec::new();
-        let mut ask = |question: Xt, bit: u8| {
-            asked.push(Expr::Match {
-                ask: question,
-                negated: negated & bit != 0,
-            })
-        };
-        for (net, bit) in [(net(0, 2 * addr)?, 0x08), (net(addr, 3 * addr)?, 0x10)] {
-            let all = net.mask.is_unspecified() && negated & bit == 0;
-            match bit {
-                _ if all => {}
-                0x08 => ask(Xt::Source(net), bit),
-                _ => ask(Xt::Destination(net), bit),
-            }
-        }
-        if let Some(name) = interface(names) {
-            ask(Xt::InInterface(name), 0x01);
-        }
-        if let Some(name) = interface(names + 16) {
-            ask(Xt::OutInterface(name), 0x02);
-        }
-        if protocol != 0 {
-            ask(Xt::Protocol(protocol), 0x40);
-        }
-        if !v6 && flags & 1 != 0 {
-            ask(Xt::Fragment, 0x20);
-        }
-        let mut at_match = self.version.matches;
-        while at_match < target {
-            let size = u16_at(whole, at_match)?;
-            if size < NAME {
-                return None;
-            }
-            let one = whole.get(at_match..at_match + size)?;
-            asked.extend(xt::matched(
-                &text(&one[2..31]),
-                one[31].into(),
-                &one[NAME..],
-                v6,
-            ));
-            at_match += size;
-        }
-        let size = u16_at(whole, target)?;
-        if size < NAME {
-            return None;
-        }
-        let target = whole.get(target..target + size)?;
-        let goes = flags & if v6 { 4 } else { 2 } != 0;
-        Some((
-            Entry {
-                at,
-                asked,
-                target: text(&target[2..31]),
-                revision: target[31].into(),
-                info: &target[NAME..],
-                goes,
-            },
-            length,
-        ))
+    fn is_v6(&self) -> bool {
+        self.layout.family == Family::Ip6
     }
 
-    fn rule(&self, entry: &Entry<'_>, names: &BTreeMap<usize, String>) -> Option<Rule> {
-        let mut exprs = entry.asked.clone();
-        if !entry.target.is_empty() {
-            exprs.extend(xt::target(
-                &entry.target,
-                entry.revision,
-                entry.info,
-                self.version.addr == 16,
+    fn parse_entry(&self, offset: usize) -> Option<Entry<'_>> {
+        let bytes = self.entries.get(offset..)?;
+        let target_offset = u16_at(bytes, self.layout.header_bytes + 4)?;
+        let length = u16_at(bytes, self.layout.header_bytes + 6)?;
+        if length <= self.layout.header_bytes {
+            return None;
+        }
+        let bytes = bytes.get(..length)?;
+
+        let (mut matches, flags) = self.parse_header(bytes)?;
+        let mut match_offset = self.layout.matches;
+        while match_offset < target_offset {
+            let extension = Extension::parse(bytes, match_offset)?;
+            matches.extend(xt::decode_match(
+                &extension.name,
+                extension.revision,
+                extension.info,
+                self.is_v6(),
+            ));
+            match_offset += extension.size;
+        }
+
+        let goto_flag = if self.is_v6() { 4 } else { 2 };
+        Some(Entry {
+            offset,
+            length,
+            matches,
+            target: Extension::parse(bytes, target_offset)?,
+            is_goto: flags & goto_flag != 0,
+        })
+    }
+
+    /// Parses `struct ipt_ip` or `struct ip6t_ip6` into matches, and also returns its flags.
+    ///
+    /// It has two addresses and their masks, two interface names and their masks of 16 bytes each, the protocol and the flags.
+    fn parse_header(&self, bytes: &[u8]) -> Option<(Vec<Expr>, u8)> {
+        const IPT_F_FRAG: u8 = 1;
+        const IPT_INV_VIA_IN: u8 = 0x01;
+        const IPT_INV_VIA_OUT: u8 = 0x02;
+        const IPT_INV_SRCIP: u8 = 0x08;
+        const IPT_INV_DSTIP: u8 = 0x10;
+        const IPT_INV_FRAG: u8 = 0x20;
+        const IPT_INV_PROTO: u8 = 0x40;
+
+        let (addresses, rest) = bytes.split_at_checked(4 * self.layout.addr)?;
+        let address = |index: usize| decode_ip(addresses.chunks(self.layout.addr).nth(index)?);
+        let source = Net {
+            addr: address(0)?,
+            mask: address(2)?,
+        };
+        let destination = Net {
+            addr: address(1)?,
+            mask: address(3)?,
+        };
+        let protocol = *rest.get(64)?;
+        // IPv6 has a TOS byte before the flags.
+        let flags_offset = if self.is_v6() { 67 } else { 66 };
+        let flags = *rest.get(flags_offset)?;
+        let inverted = *rest.get(flags_offset + 1)?;
+        let is_inverted = |bit: u8| inverted & bit != 0;
+
+        let mut tests = Vec::new();
+        if !source.mask.is_unspecified() || is_inverted(IPT_INV_SRCIP) {
+            tests.push((Xt::Source(source), IPT_INV_SRCIP));
+        }
+        if !destination.mask.is_unspecified() || is_inverted(IPT_INV_DSTIP) {
+            tests.push((Xt::Destination(destination), IPT_INV_DSTIP));
+        }
+        if let Some(name) = xt::decode_interface(&rest[..16], &rest[32..48]) {
+            tests.push((Xt::InInterface(name), IPT_INV_VIA_IN));
+        }
+        if let Some(name) = xt::decode_interface(&rest[16..32], &rest[48..64]) {
+            tests.push((Xt::OutInterface(name), IPT_INV_VIA_OUT));
+        }
+        if protocol != 0 {
+            tests.push((Xt::Protocol(protocol), IPT_INV_PROTO));
+        }
+        if !self.is_v6() && flags & IPT_F_FRAG != 0 {
+            tests.push((Xt::Fragment, IPT_INV_FRAG));
+        }
+
+        let matches = tests.into_iter().map(|(ask, bit)| Expr::Match {
+            ask,
+            negated: is_inverted(bit),
+        });
+        Some((matches.collect(), flags))
+    }
+
+    fn to_rule(&self, entry: &Entry<'_>, names: &BTreeMap<usize, String>) -> Option<Rule> {
+        let mut exprs = entry.matches.clone();
+        let target = &entry.target;
+        if !target.name.is_empty() {
+            exprs.extend(xt::decode_target(
+                &target.name,
+                target.revision,
+                target.info,
+                self.is_v6(),
             ));
             return Some(Rule {
                 exprs,
                 ..Rule::default()
             });
         }
+
         // A negative number is a verdict; any other is the offset to jump to, which may be the next rule.
-        let verdict = match u32_at(entry.info, 0)?.cast_signed() {
+        let verdict = match u32_at(target.info, 0)?.cast_signed() {
             -1 => Verdict::Drop,
             -2 => Verdict::Accept,
             -4 => Verdict::Queue,
             -5 => Verdict::Return,
             to => match names.get(&usize::try_from(to).ok()?) {
-                Some(name) if entry.goes => Verdict::Goto(name.clone()),
+                Some(name) if entry.is_goto => Verdict::Goto(name.clone()),
                 Some(name) => Verdict::Jump(name.clone()),
                 None => Verdict::Continue,
             },

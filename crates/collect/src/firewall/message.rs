@@ -24,6 +24,7 @@ impl std::error::Error for TooShort {}
 
 impl NetlinkDeserializable for Message {
     type Error = TooShort;
+
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, TooShort> {
         let [family, _, high, low, attributes @ ..] = payload else {
             return Err(TooShort);
@@ -42,9 +43,11 @@ impl NetlinkSerializable for Message {
     fn message_type(&self) -> u16 {
         self.kind
     }
+
     fn buffer_len(&self) -> usize {
         4 + self.attributes.len()
     }
+
     fn serialize(&self, buffer: &mut [u8]) {
         buffer[..4].copy_from_slice(&[self.family, 0, 0, 0]);
         buffer[4..].copy_from_slice(&self.attributes);

@@ -1,7 +1,7 @@
 //! Decodes the sets and maps of nftables.
 
 use super::attributes::Attributes;
-use super::expressions::verdict;
+use super::expressions::decode_verdict;
 use super::message::Message;
 use super::uapi::*;
 use swarm_facts::firewall::{Bytes, Element, Set};
@@ -69,7 +69,7 @@ fn decode_element(attributes: Attributes<'_>) -> ListedElement {
         data: value(NFTA_SET_ELEM_DATA),
         verdict: attributes
             .nested(NFTA_SET_ELEM_DATA)
-            .and_then(|data| verdict(data.nested(NFTA_DATA_VERDICT)?)),
+            .and_then(|data| decode_verdict(data.nested(NFTA_DATA_VERDICT)?)),
         conditional: has_condition(attributes),
     };
     let flags = attributes.u32(NFTA_SET_ELEM_FLAGS).unwrap_or(0);

@@ -1,7 +1,7 @@
 //! Reads the tables, chains and rules of nftables over netlink.
 
-use super::attributes::{Attributes, encode_text, text};
-use super::expressions::expressions;
+use super::attributes::{Attributes, decode_text, encode_text};
+use super::expressions::decode_expressions;
 use super::message::Message;
 use super::sets::decode_set;
 use super::uapi::*;
@@ -16,7 +16,7 @@ const MAX_ATTEMPTS: u32 = 4;
 const NFTNL_UDATA_RULE_COMMENT: u8 = 0;
 
 /// Reads all tables of the families that see packets of this host.
-pub(super) fn tables() -> io::Result<Vec<Table>> {
+pub(super) fn read_tables() -> io::Result<Vec<Table>> {
     for _ in 0..MAX_ATTEMPTS {
         let mut reader = Reader::default();
         match reader.read_tables() {
@@ -45,12 +45,14 @@ impl Reader {
             .iter()
             .filter_map(decode_table)
             .collect();
+
         for message in self.list(NFT_MSG_GETCHAIN)? {
             let Some(table) = owning_table(&mut tables, &message, NFTA_CHAIN_TABLE) else {
                 continue;
             };
             table.chains.extend(decode_chain(&message));
         }
+
         for message in self.list(NFT_MSG_GETRULE)? {
             let Some(table) = owning_table(&mut tables, &message, NFTA_RULE_TABLE) else {
                 continue;
@@ -66,6 +68,7 @@ impl Reader {
                 chain.rules.push(decode_rule(&message));
             }
         }
+
         for message in self.list(NFT_MSG_GETSET)? {
             let Some(table) = owning_table(&mut tables, &message, NFTA_SET_TABLE) else {
                 continue;
@@ -161,7 +164,7 @@ fn decode_base(family: u8, chain: Attributes<'_>) -> Option<Base> {
     let hook = chain.nested(NFTA_CHAIN_HOOK)?;
     let mut devices = Vec::from_iter(hook.text(NFTA_HOOK_DEV));
     for Attributes(name) in hook.list(NFTA_HOOK_DEVS) {
-        devices.push(text(name));
+        devices.push(decode_text(name));
     }
     Some(Base {
         hook: decode_hook(family, hook.u32(NFTA_HOOK_HOOKNUM)?),
@@ -190,7 +193,7 @@ fn decode_hook(family: u8, number: u32) -> Hook {
 fn decode_rule(message: &Message) -> Rule {
     let attributes = Attributes(&message.attributes);
     let exprs = match attributes.nested(NFTA_RULE_EXPRESSIONS) {
-        Some(list) => expressions(list, message.family == NFPROTO_IPV6),
+        Some(list) => decode_expressions(list, message.family == NFPROTO_IPV6),
         None => Vec::new(),
     };
     Rule {
@@ -205,7 +208,7 @@ fn find_comment(mut user_data: &[u8]) -> Option<String> {
     while let [kind, length, rest @ ..] = user_data {
         let (value, later_entries) = rest.split_at_checked(usize::from(*length))?;
         if *kind == NFTNL_UDATA_RULE_COMMENT {
-            return Some(text(value));
+            return Some(decode_text(value));
         }
         user_data = later_entries;
     }

@@ -165,7 +165,7 @@ fn packet(direction: Direction, protocol: Protocol, port: u16, link: &Link) -> P
 
 /// The interface that `two_hosts` gives the first host.
 fn link_to_other_host() -> Link {
-    let links = crate::netlink::links().unwrap();
+    let links = crate::netlink::list_interfaces().unwrap();
     let link = links.into_iter().find(|link| link.name == "eth0").unwrap();
     Link {
         name: link.name,
@@ -184,7 +184,7 @@ fn compare(rulesets: &'static [(&'static str, bool)]) {
         let theirs = kept.recv().unwrap();
         for (script, open) in rulesets {
             sh(&format!("{script}\n"));
-            let rules = ruleset(true).unwrap();
+            let rules = read_ruleset(true).unwrap();
             let mut undecided = 0;
             for (at, port) in PORTS.iter().copied().enumerate() {
                 for (direction, protocol) in [
@@ -371,7 +371,7 @@ fn a_port_of_each_protocol_is_redirected_to_the_address_of_its_rule() {
                     format!("-p {protocol} --dport 53 -j DNAT --to-destination 172.18.0.{host}:53");
                 sh(&format!("{program} -t nat -A PREROUTING {rule}"));
             }
-            let (rules, link) = (ruleset(true).unwrap(), link_to_other_host());
+            let (rules, link) = (read_ruleset(true).unwrap(), link_to_other_host());
             for (protocol, host) in published {
                 let meets = |port| {
                     evaluate_before_routing(&rules, &packet(Direction::In, protocol, port, &link))
@@ -392,14 +392,14 @@ fn a_port_of_each_protocol_is_redirected_to_the_address_of_its_rule() {
 
 #[test]
 fn no_rules_are_no_tables() {
-    two_hosts(|_| assert_eq!(ruleset(true).unwrap(), Ruleset::default()));
+    two_hosts(|_| assert_eq!(read_ruleset(true).unwrap(), Ruleset::default()));
 }
 
 #[test]
 fn an_unknown_expression_keeps_its_name() {
     two_hosts(|_| {
         sh("iptables -A INPUT -m string --string x --algo bm -j ACCEPT");
-        let rules = ruleset(true).unwrap();
+        let rules = read_ruleset(true).unwrap();
         let unknown = Expr::Unknown {
             name: "-m string".into(),
             to: None,
@@ -502,7 +502,7 @@ fn fuzz_netlink() {
     );
     swarm_fuzz::fuzz("netlink", 10_000, &seeds, |bytes| {
         for v6 in [false, true] {
-            let exprs = expressions::expressions(attributes::Attributes(bytes), v6);
+            let exprs = expressions::decode_expressions(attributes::Attributes(bytes), v6);
             let base = Base {
                 hook: Hook::Input,
                 priority: 0,

@@ -1,56 +1,53 @@
 //! Decodes iptables matches and targets (`xt_*.h` of the kernel).
 
-use super::attributes::{ip, text};
+use super::attributes::{decode_ip, decode_text};
 use swarm_facts::firewall::{
     Bytes, Expr, Fib, Instruction, Number, Ports, Range16, Side, Step, Verdict, Xt,
 };
 
-/// The tests of a match, for IPv6 or IPv4.
-pub(super) fn matched(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
-    let questions = match (name, revision) {
-        ("tcp", _) => tcp(info),
-        ("udp", _) => udp(info),
-        ("sctp", 0) => sctp(info),
-        ("multiport", 1) => multiport(info),
-        ("conntrack", 2 | 3) => conntrack(info, revision),
-        ("state", 0) => u32_at(info, 0).map(|mask| vec![(Xt::State(mask & 0x4f), false)]),
-        ("mark", 1) => mark(info).map(|(value, mask, not)| vec![(Xt::Mark { value, mask }, not)]),
-        ("connmark", 1) => {
-            mark(info).map(|(value, mask, not)| vec![(Xt::ConnectionMark { value, mask }, not)])
-        }
-        ("mac", 0) => source_mac(info),
-        ("pkttype", 0) => packet_type(info),
-        ("physdev", 0) => bridged(info),
-        ("addrtype", 1) => address_types(info),
-        ("iprange", 1) => ranges(info, v6),
-        ("u32", 0) => numbers(info),
-        ("bpf", 0 | 1) => program(info, revision),
-        ("policy", 0) => policy(info),
-        ("owner", 1) => owner(info),
-        ("set", 1..=4) => ipset(info, revision),
+/// Decodes a match into one expression for each of its tests.
+pub(super) fn decode_match(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
+    decode_known_match(name, revision, info, v6).unwrap_or_else(|| {
+        vec![Expr::Unknown {
+            name: format!("-m {name}"),
+            to: None,
+        }]
+    })
+}
+
+/// Returns `None` if the match is unknown or truncated, or uses an option that cannot be evaluated.
+fn decode_known_match(name: &str, revision: u32, info: &[u8], v6: bool) -> Option<Vec<Expr>> {
+    match (name, revision) {
+        ("tcp", _) => decode_tcp(info),
+        ("udp", _) => decode_udp(info),
+        ("sctp", 0) => decode_sctp(info),
+        ("multiport", 1) => decode_multiport(info),
+        ("conntrack", 2 | 3) => decode_conntrack(info, revision),
+        ("state", 0) => Some(vec![positive(Xt::State(u32_at(info, 0)? & 0x4f))]),
+        ("mark", 1) => decode_mark(info, |value, mask| Xt::Mark { value, mask }),
+        ("connmark", 1) => decode_mark(info, |value, mask| Xt::ConnectionMark { value, mask }),
+        ("mac", 0) => decode_source_mac(info),
+        ("pkttype", 0) => decode_packet_type(info),
+        ("physdev", 0) => decode_physdev(info),
+        ("addrtype", 1) => decode_address_types(info),
+        ("iprange", 1) => decode_address_ranges(info, v6),
+        ("u32", 0) => decode_u32(info),
+        ("bpf", 0 | 1) => decode_bpf(info, revision),
+        ("policy", 0) => decode_policy(info),
+        ("owner", 1) => decode_owner(info),
+        ("set", 1..=4) => decode_ipset(info, revision),
         ("rt" | "frag" | "hbh" | "dst", 0) if v6 => {
-            Some(vec![(Xt::ExtensionHeader(name.to_owned()), false)])
+            Some(vec![positive(Xt::ExtensionHeader(name.to_owned()))])
         }
         ("comment", _) => Some(Vec::new()),
         _ => None,
-    };
-    match questions {
-        Some(questions) => questions
-            .into_iter()
-            .map(|(ask, negated)| Expr::Match { ask, negated })
-            .collect(),
-        None => vec![Expr::Unknown {
-            name: format!("-m {name}"),
-            to: None,
-        }],
     }
 }
 
-/// The expressions of a target.
-pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
-    let one = match name {
+pub(super) fn decode_target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {
+    let expr = match name {
         "REJECT" => Expr::Reject {
-            with: reject(info, v6),
+            with: describe_rejection(info, v6),
         },
         "LOG" | "NFLOG" | "AUDIT" | "TRACE" | "TCPMSS" | "CLASSIFY" | "CHECKSUM" | "DSCP"
         | "TOS" | "SET" => Expr::Aside {
@@ -68,17 +65,18 @@ pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Ex
             name: name.to_lowercase(),
         },
         "DNAT" if !v6 => {
-            // As in nftables, the address is in a register.
-            let addr = nat_address(info, revision).map(|addr| Expr::Constant {
-                to: 1,
-                data: Bytes(addr.to_vec()),
+            // As in nftables, the address is loaded into a register first.
+            let mut exprs = Vec::new();
+            if let Some(addr) = nat_address(info, revision) {
+                exprs.push(Expr::Constant {
+                    to: 1,
+                    data: Bytes(addr.to_vec()),
+                });
+            }
+            exprs.push(Expr::Redirect {
+                name: name.to_lowercase(),
             });
-            return addr
-                .into_iter()
-                .chain([Expr::Redirect {
-                    name: name.to_lowercase(),
-                }])
-                .collect();
+            return exprs;
         }
         "DNAT" | "REDIRECT" | "NETMAP" | "TPROXY" | "SYNPROXY" => Expr::Redirect {
             name: name.to_lowercase(),
@@ -91,7 +89,7 @@ pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Ex
             to: None,
         },
     };
-    vec![one]
+    vec![expr]
 }
 
 /// The IPv4 address of a NAT target, unless it has none or a range. Revision 0 is `struct nf_nat_ipv4_multi_range_compat`, and the
@@ -99,16 +97,16 @@ pub(super) fn target(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Ex
 fn nat_address(info: &[u8], revision: u32) -> Option<&[u8]> {
     const NF_NAT_RANGE_MAP_IPS: u32 = 1;
     let (flags, first, last) = if revision == 0 {
-        (4, 8, 12)
+        (u32_at(info, 4)?, info.get(8..12)?, info.get(12..16)?)
     } else {
-        (0, 4, 20)
+        (u32_at(info, 0)?, info.get(4..8)?, info.get(20..24)?)
     };
-    let (first, last) = (info.get(first..first + 4)?, info.get(last..last + 4)?);
-    (u32_at(info, flags)? & NF_NAT_RANGE_MAP_IPS != 0 && first == last).then_some(first)
+    let maps_addresses = flags & NF_NAT_RANGE_MAP_IPS != 0;
+    (maps_addresses && first == last).then_some(first)
 }
 
 /// `enum ipt_reject_with` and `enum ip6t_reject_with`.
-fn reject(info: &[u8], v6: bool) -> String {
+fn describe_rejection(info: &[u8], v6: bool) -> String {
     const V4: [&str; 9] = [
         "icmp net-unreachable",
         "icmp host-unreachable",
@@ -134,74 +132,106 @@ fn reject(info: &[u8], v6: bool) -> String {
     (*code.unwrap_or(&"icmp unreachable")).to_owned()
 }
 
-type Questions = Option<Vec<(Xt, bool)>>;
-
-fn u16_at(info: &[u8], at: usize) -> Option<u16> {
-    Some(u16::from_ne_bytes(info.get(at..at + 2)?.try_into().ok()?))
+fn positive(ask: Xt) -> Expr {
+    Expr::Match {
+        ask,
+        negated: false,
+    }
 }
 
-fn u32_at(info: &[u8], at: usize) -> Option<u32> {
-    Some(u32::from_ne_bytes(info.get(at..at + 4)?.try_into().ok()?))
+fn negated_if(negated: bool, ask: Xt) -> Expr {
+    Expr::Match { ask, negated }
+}
+
+fn port_range_at(info: &[u8], offset: usize) -> Option<Range16> {
+    Some(Range16(u16_at(info, offset)?, u16_at(info, offset + 2)?))
+}
+
+fn u16_at(info: &[u8], offset: usize) -> Option<u16> {
+    Some(u16::from_ne_bytes(
+        info.get(offset..offset + 2)?.try_into().ok()?,
+    ))
+}
+
+fn u32_at(info: &[u8], offset: usize) -> Option<u32> {
+    Some(u32::from_ne_bytes(
+        info.get(offset..offset + 4)?.try_into().ok()?,
+    ))
 }
 
 /// `struct xt_tcp`: ports, option, mask and value of the flags, inversion bits.
-fn tcp(info: &[u8]) -> Questions {
+fn decode_tcp(info: &[u8]) -> Option<Vec<Expr>> {
+    const XT_TCP_INV_FLAGS: u8 = 4;
     let [option, mask, value, negated] = *info.get(8..12)? else {
         return None;
     };
-    let mut questions = ports(info, negated)?;
+    let mut tests = decode_ports(info, negated)?;
     if option != 0 {
         return None;
     }
     if mask != 0 {
-        questions.push((Xt::TcpFlags { mask, value }, negated & 4 != 0));
+        tests.push(negated_if(
+            negated & XT_TCP_INV_FLAGS != 0,
+            Xt::TcpFlags { mask, value },
+        ));
     }
-    Some(questions)
+    Some(tests)
 }
 
 /// `struct xt_udp`.
-fn udp(info: &[u8]) -> Questions {
-    ports(info, *info.get(8)?)
+fn decode_udp(info: &[u8]) -> Option<Vec<Expr>> {
+    decode_ports(info, *info.get(8)?)
 }
 
 /// `struct xt_sctp_info`: destination and source ports, chunk types, and at its end which of them are tested and negated.
-fn sctp(info: &[u8]) -> Questions {
+fn decode_sctp(info: &[u8]) -> Option<Vec<Expr>> {
     const SOURCE: u32 = 1;
     const DESTINATION: u32 = 2;
-    let (tested, negated) = (u32_at(info, 284)?, u32_at(info, 288)?);
+    let tested = u32_at(info, 284)?;
+    let negated = u32_at(info, 288)?;
     if tested & !(SOURCE | DESTINATION) != 0 {
         return None;
     }
-    let range = |at| Some(Range16(u16_at(info, at)?, u16_at(info, at + 2)?));
-    let sides = [
-        (SOURCE, Xt::SourcePorts(range(4)?)),
-        (DESTINATION, Xt::DestinationPorts(range(0)?)),
-    ];
-    let asked = sides.into_iter().filter(|(side, _)| tested & side != 0);
-    Some(
-        asked
-            .map(|(side, ask)| (ask, negated & side != 0))
-            .collect(),
-    )
+
+    let mut tests = Vec::new();
+    if tested & SOURCE != 0 {
+        tests.push(negated_if(
+            negated & SOURCE != 0,
+            Xt::SourcePorts(port_range_at(info, 4)?),
+        ));
+    }
+    if tested & DESTINATION != 0 {
+        tests.push(negated_if(
+            negated & DESTINATION != 0,
+            Xt::DestinationPorts(port_range_at(info, 0)?),
+        ));
+    }
+    Some(tests)
 }
 
 /// The port ranges that `struct xt_tcp` and `struct xt_udp` start with.
-fn ports(info: &[u8], negated: u8) -> Questions {
-    let at = |at| u16_at(info, at);
-    let (source, destination) = (Range16(at(0)?, at(2)?), Range16(at(4)?, at(6)?));
-    let asks = |range: Range16, negated| range != Range16(0, u16::MAX) || negated;
-    let mut questions = Vec::new();
-    if asks(source, negated & 1 != 0) {
-        questions.push((Xt::SourcePorts(source), negated & 1 != 0));
+fn decode_ports(info: &[u8], negated: u8) -> Option<Vec<Expr>> {
+    const ALL_PORTS: Range16 = Range16(0, u16::MAX);
+    let source = port_range_at(info, 0)?;
+    let destination = port_range_at(info, 4)?;
+    let negates_source = negated & 1 != 0;
+    let negates_destination = negated & 2 != 0;
+
+    let mut tests = Vec::new();
+    if source != ALL_PORTS || negates_source {
+        tests.push(negated_if(negates_source, Xt::SourcePorts(source)));
     }
-    if asks(destination, negated & 2 != 0) {
-        questions.push((Xt::DestinationPorts(destination), negated & 2 != 0));
+    if destination != ALL_PORTS || negates_destination {
+        tests.push(negated_if(
+            negates_destination,
+            Xt::DestinationPorts(destination),
+        ));
     }
-    Some(questions)
+    Some(tests)
 }
 
 /// `struct xt_multiport_v1`: port side, count, 15 numbers, and for each whether the next one ends a range.
-fn multiport(info: &[u8]) -> Questions {
+fn decode_multiport(info: &[u8]) -> Option<Vec<Expr>> {
     let [side, count] = *info.get(..2)? else {
         return None;
     };
@@ -210,23 +240,29 @@ fn multiport(info: &[u8]) -> Questions {
         1 => Side::Destination,
         _ => Side::Either,
     };
+
     let mut ranges = Vec::new();
-    let mut at = 0;
-    while at < usize::from(count) {
-        let from = u16_at(info, 2 + 2 * at)?;
-        let ranged = *info.get(32 + at)? != 0;
-        at += usize::from(ranged);
-        ranges.push(Range16(from, u16_at(info, 2 + 2 * at)?));
-        at += 1;
+    let port = |index: usize| u16_at(info, 2 + 2 * index);
+    let mut index = 0;
+    while index < usize::from(count) {
+        let first = port(index)?;
+        let starts_range = *info.get(32 + index)? != 0;
+        if starts_range {
+            index += 1;
+        }
+        ranges.push(Range16(first, port(index)?));
+        index += 1;
     }
-    Some(vec![(
+
+    let negated = *info.get(47)? != 0;
+    Some(vec![negated_if(
+        negated,
         Xt::Multiport(Ports { side, ranges }),
-        *info.get(47)? != 0,
     )])
 }
 
 /// `struct xt_conntrack_mtinfo{2,3}`, without addresses and times.
-fn conntrack(info: &[u8], revision: u32) -> Questions {
+fn decode_conntrack(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
     const STATE: u16 = 1;
     const PROTOCOL: u16 = 1 << 1;
     const STATUS: u16 = 1 << 6;
@@ -234,248 +270,288 @@ fn conntrack(info: &[u8], revision: u32) -> Questions {
     const DESTINATION_PORT: u16 = 1 << 9;
     const DIRECTION: u16 = 1 << 12;
     const WRITTEN_AS_STATE: u16 = 1 << 13;
+
+    // The fields begin at offset 136, after eight addresses and two times.
+    let tested = u16_at(info, 146)? & !WRITTEN_AS_STATE;
+    let negated = u16_at(info, 148)?;
+    let mut tests = Vec::new();
+    for bit in (0..16)
+        .map(|bit| 1_u16 << bit)
+        .filter(|bit| tested & bit != 0)
+    {
+        let ask = match bit {
+            STATE => decode_states(u16_at(info, 150)?),
+            PROTOCOL => Xt::Protocol(u8::try_from(u16_at(info, 136)?).ok()?),
+            STATUS => Xt::Status(u16_at(info, 152)?.into()),
+            SOURCE_PORT => Xt::FirstPorts {
+                which: Fib::Source,
+                ports: conntrack_ports(info, revision, 138, 154)?,
+            },
+            DESTINATION_PORT => Xt::FirstPorts {
+                which: Fib::Destination,
+                ports: conntrack_ports(info, revision, 140, 156)?,
+            },
+            DIRECTION => Xt::Reply,
+            _ => return None,
+        };
+        let is_inverted = negated & bit != 0;
+        // The kernel tests for the original direction, which is the opposite of `Xt::Reply`.
+        let is_negated = if bit == DIRECTION {
+            !is_inverted
+        } else {
+            is_inverted
+        };
+        tests.push(negated_if(is_negated, ask));
+    }
+    Some(tests)
+}
+
+/// Translates conntrack's state mask. Its lowest four bits are the same as in [`Xt::State`].
+fn decode_states(mask: u16) -> Xt {
     const SNAT: u16 = 1 << 6;
     const DNAT: u16 = 1 << 7;
     const UNTRACKED: u16 = 1 << 8;
-    // Behind eight addresses and two times.
-    let at = |at| u16_at(info, at);
-    let (asked, negated) = (at(146)? & !WRITTEN_AS_STATE, at(148)?);
-    let mut questions = Vec::new();
-    for bit in (0..16)
-        .map(|bit| 1_u16 << bit)
-        .filter(|bit| asked & bit != 0)
-    {
-        let not = negated & bit != 0;
-        let ports = |which, low: usize, high: usize| {
-            // The older has one port, as it is on the wire.
-            let wire = u16::from_be(at(low)?);
-            let range = if revision > 2 {
-                Range16(at(low)?, at(high)?)
-            } else {
-                Range16(wire, wire)
-            };
-            Some(Xt::FirstPorts {
-                which,
-                ports: range,
-            })
-        };
-        questions.push(match bit {
-            STATE => {
-                let mask = at(150)?;
-                let others = [(UNTRACKED, 64), (SNAT, Xt::SNAT), (DNAT, Xt::DNAT)];
-                let others = others
-                    .into_iter()
-                    .filter(|(bit, _)| mask & bit != 0)
-                    .map(|(_, state)| state);
-                (Xt::State(u32::from(mask & 0x0f) + others.sum::<u32>()), not)
-            }
-            PROTOCOL => (Xt::Protocol(u8::try_from(at(136)?).ok()?), not),
-            STATUS => (Xt::Status(at(152)?.into()), not),
-            SOURCE_PORT => (ports(Fib::Source, 138, 154)?, not),
-            DESTINATION_PORT => (ports(Fib::Destination, 140, 156)?, not),
-            // Not turned over, it asks for the way the connection began.
-            DIRECTION => (Xt::Reply, !not),
-            _ => return None,
-        });
+
+    let mut states = u32::from(mask & 0x0f);
+    for (bit, state) in [(UNTRACKED, 64), (SNAT, Xt::SNAT), (DNAT, Xt::DNAT)] {
+        if mask & bit != 0 {
+            states += state;
+        }
     }
-    Some(questions)
+    Xt::State(states)
+}
+
+fn conntrack_ports(
+    info: &[u8],
+    revision: u32,
+    low_offset: usize,
+    high_offset: usize,
+) -> Option<Range16> {
+    let low = u16_at(info, low_offset)?;
+    if revision > 2 {
+        return Some(Range16(low, u16_at(info, high_offset)?));
+    }
+    // Revision 2 has a single port, in network byte order.
+    let port = u16::from_be(low);
+    Some(Range16(port, port))
 }
 
 /// `struct xt_mac_info`.
-fn source_mac(info: &[u8]) -> Option<Vec<(Xt, bool)>> {
+fn decode_source_mac(info: &[u8]) -> Option<Vec<Expr>> {
     let mac = Bytes(info.get(..6)?.to_vec());
-    Some(vec![(Xt::SourceMac(mac), u32_at(info, 8)? != 0)])
+    Some(vec![negated_if(u32_at(info, 8)? != 0, Xt::SourceMac(mac))])
 }
 
 /// `struct xt_pkttype_info`.
-fn packet_type(info: &[u8]) -> Questions {
+fn decode_packet_type(info: &[u8]) -> Option<Vec<Expr>> {
     let kind = u8::try_from(u32_at(info, 0)?).ok()?;
-    Some(vec![(Xt::PacketType(kind), u32_at(info, 4)? != 0)])
+    Some(vec![negated_if(
+        u32_at(info, 4)? != 0,
+        Xt::PacketType(kind),
+    )])
 }
 
 /// `struct xt_physdev_info`, if it tests only whether the packet is bridged.
-fn bridged(info: &[u8]) -> Questions {
+fn decode_physdev(info: &[u8]) -> Option<Vec<Expr>> {
     const BRIDGED: u8 = 4;
-    // The fields behind two names with their masks.
-    let [negated, asked] = *info.get(64..66)? else {
+    // These fields follow two interface names and their masks.
+    let [negated, tested] = *info.get(64..66)? else {
         return None;
     };
-    (asked == BRIDGED).then(|| vec![(Xt::Bridged, negated & BRIDGED != 0)])
+    (tested == BRIDGED).then(|| vec![negated_if(negated & BRIDGED != 0, Xt::Bridged)])
 }
 
 /// `struct xt_mark_mtinfo1` and `struct xt_connmark_mtinfo1`.
-fn mark(info: &[u8]) -> Option<(u32, u32, bool)> {
-    Some((u32_at(info, 0)?, u32_at(info, 4)?, *info.get(8)? != 0))
+fn decode_mark(info: &[u8], to_test: fn(u32, u32) -> Xt) -> Option<Vec<Expr>> {
+    let value = u32_at(info, 0)?;
+    let mask = u32_at(info, 4)?;
+    Some(vec![negated_if(*info.get(8)? != 0, to_test(value, mask))])
 }
 
 /// `struct xt_addrtype_info_v1`.
-fn address_types(info: &[u8]) -> Questions {
-    const NEGATED: [u32; 2] = [1, 2];
-    let (source, destination, flags) = (u16_at(info, 0)?, u16_at(info, 2)?, u32_at(info, 4)?);
-    if flags & !3 != 0 {
+fn decode_address_types(info: &[u8]) -> Option<Vec<Expr>> {
+    const INVERT_SOURCE: u32 = 1;
+    const INVERT_DESTINATION: u32 = 2;
+    let flags = u32_at(info, 4)?;
+    if flags & !(INVERT_SOURCE | INVERT_DESTINATION) != 0 {
         return None;
     }
-    let asked = [
-        (Fib::Source, source, NEGATED[0]),
-        (Fib::Destination, destination, NEGATED[1]),
-    ];
-    let asked = asked.into_iter().filter(|(_, kinds, _)| *kinds != 0);
-    Some(
-        asked
-            .map(|(which, kinds, bit)| (Xt::AddressTypes { which, kinds }, flags & bit != 0))
-            .collect(),
-    )
+
+    let mut tests = Vec::new();
+    for (which, offset, invert_bit) in [
+        (Fib::Source, 0, INVERT_SOURCE),
+        (Fib::Destination, 2, INVERT_DESTINATION),
+    ] {
+        let kinds = u16_at(info, offset)?;
+        if kinds != 0 {
+            tests.push(negated_if(
+                flags & invert_bit != 0,
+                Xt::AddressTypes { which, kinds },
+            ));
+        }
+    }
+    Some(tests)
 }
 
 /// `struct xt_iprange_mtinfo`.
-fn ranges(info: &[u8], v6: bool) -> Questions {
+fn decode_address_ranges(info: &[u8], v6: bool) -> Option<Vec<Expr>> {
     let flags = *info.get(64)?;
-    let addr = |at: usize| ip(info.get(at..at + if v6 { 16 } else { 4 })?);
-    let asked = [
+    let length = if v6 { 16 } else { 4 };
+    let address_at = |offset: usize| decode_ip(info.get(offset..offset + length)?);
+
+    let mut tests = Vec::new();
+    for (which, offset, test_bit, invert_bit) in [
         (Fib::Source, 0, 0x01, 0x10),
         (Fib::Destination, 32, 0x02, 0x20),
-    ];
-    let asked = asked.into_iter().filter(|(_, _, bit, _)| flags & bit != 0);
-    asked
-        .map(|(which, at, _, not)| {
-            Some((
-                Xt::AddressRange {
-                    which,
-                    from: addr(at)?,
-                    to: addr(at + 16)?,
-                },
-                flags & not != 0,
-            ))
-        })
-        .collect()
+    ] {
+        if flags & test_bit != 0 {
+            let range = Xt::AddressRange {
+                which,
+                from: address_at(offset)?,
+                to: address_at(offset + 16)?,
+            };
+            tests.push(negated_if(flags & invert_bit != 0, range));
+        }
+    }
+    Some(tests)
 }
 
 /// The name of an interface with its mask: a mask shorter than the name means a prefix.
-pub(super) fn interface(name: &[u8], mask: &[u8]) -> Option<String> {
-    let looked_at = mask.iter().take_while(|byte| **byte != 0).count();
-    let full = text(name);
-    match full.get(..looked_at) {
-        _ if looked_at == 0 => None,
+pub(super) fn decode_interface(name: &[u8], mask: &[u8]) -> Option<String> {
+    let mask_length = mask.iter().take_while(|byte| **byte != 0).count();
+    if mask_length == 0 {
+        return None;
+    }
+    let full = decode_text(name);
+    match full.get(..mask_length) {
         Some(start) => Some(format!("{start}+")),
         None => Some(full),
     }
 }
 
 /// `struct xt_u32`: eleven tests of 180 bytes each, the number of tests in use, and the inversion flag.
-fn numbers(info: &[u8]) -> Questions {
-    const TEST: usize = 180;
-    let [tests, negated] = *info.get(11 * TEST..11 * TEST + 2)? else {
+fn decode_u32(info: &[u8]) -> Option<Vec<Expr>> {
+    const TEST_BYTES: usize = 180;
+    let [tests, negated] = *info.get(11 * TEST_BYTES..11 * TEST_BYTES + 2)? else {
         return None;
     };
-    let test = |at: usize| {
-        let one = info.get(at * TEST..(at + 1) * TEST)?;
-        let [steps, values] = *one.get(176..178)? else {
-            return None;
-        };
-        let step = |at: usize| {
-            let step = match one.get(8 * at + 4)? {
-                0 => Step::And,
-                1 => Step::Up,
-                2 => Step::Down,
-                _ => Step::At,
-            };
-            Some((step, u32_at(one, 8 * at)?))
-        };
-        let range = |at: usize| Some((u32_at(one, 88 + 8 * at)?, u32_at(one, 92 + 8 * at)?));
-        Some(Number {
-            way: (0..steps.into()).map(step).collect::<Option<_>>()?,
-            ranges: (0..values.into()).map(range).collect::<Option<_>>()?,
-        })
+
+    let mut numbers = Vec::new();
+    for index in 0..usize::from(tests) {
+        numbers.push(decode_u32_test(
+            info.get(index * TEST_BYTES..(index + 1) * TEST_BYTES)?,
+        )?);
+    }
+    Some(vec![negated_if(negated != 0, Xt::Numbers(numbers))])
+}
+
+/// `struct xt_u32_test`: eleven steps and eleven value ranges of 8 bytes each, and how many of each are in use.
+fn decode_u32_test(test: &[u8]) -> Option<Number> {
+    let [step_count, range_count] = *test.get(176..178)? else {
+        return None;
     };
-    let tests = (0..tests.into()).map(test).collect::<Option<_>>()?;
-    Some(vec![(Xt::Numbers(tests), negated != 0)])
+
+    let mut way = Vec::new();
+    for index in 0..usize::from(step_count) {
+        let step = match test.get(8 * index + 4)? {
+            0 => Step::And,
+            1 => Step::Up,
+            2 => Step::Down,
+            _ => Step::At,
+        };
+        way.push((step, u32_at(test, 8 * index)?));
+    }
+
+    let mut ranges = Vec::new();
+    for index in 0..usize::from(range_count) {
+        ranges.push((u32_at(test, 88 + 8 * index)?, u32_at(test, 92 + 8 * index)?));
+    }
+    Some(Number { way, ranges })
 }
 
 /// `struct xt_bpf_info` and `struct xt_bpf_info_v1`, if they contain the program.
-fn program(info: &[u8], revision: u32) -> Questions {
+fn decode_bpf(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
     let (count, begins) = match revision {
         0 => (u16_at(info, 0)?, 4),
         _ if u16_at(info, 0)? == 0 => (u16_at(info, 2)?, 8),
         _ => return None,
     };
-    let instruction = |at: usize| {
-        let one = info.get(begins + 8 * at..begins + 8 * at + 8)?;
-        Some(Instruction {
-            code: u16_at(one, 0)?,
-            holds: *one.get(2)?,
-            fails: *one.get(3)?,
-            k: u32_at(one, 4)?,
-        })
-    };
-    let program = (0..count.into()).map(instruction).collect::<Option<_>>()?;
-    Some(vec![(Xt::Program(program), false)])
+
+    let mut program = Vec::new();
+    for index in 0..usize::from(count) {
+        let offset = begins + 8 * index;
+        let bytes = info.get(offset..offset + 8)?;
+        program.push(Instruction {
+            code: u16_at(bytes, 0)?,
+            holds: bytes[2],
+            fails: bytes[3],
+            k: u32_at(bytes, 4)?,
+        });
+    }
+    Some(vec![positive(Xt::Program(program))])
 }
 
-/// `struct xt_policy_info`, if it tests only whether there is a policy.
-fn policy(info: &[u8]) -> Questions {
+/// `struct xt_policy_info`. Any IPsec policy counts as a match, whatever details the rule asks for.
+fn decode_policy(info: &[u8]) -> Option<Vec<Expr>> {
     const NONE: u16 = 4;
-    let (flags, count) = (u16_at(info, 304)?, u16_at(info, 306)?);
-    match (flags & NONE != 0, count) {
-        (true, _) => Some(vec![(Xt::Clear, false)]),
-        // Any kind of IPsec.
-        (false, _) => Some(vec![(Xt::Clear, true)]),
-    }
+    let flags_and_count = info.get(304..308)?;
+    let wants_ipsec = u16_at(flags_and_count, 0)? & NONE == 0;
+    Some(vec![negated_if(wants_ipsec, Xt::Clear)])
 }
 
 /// `struct xt_owner_match_info`, without groups.
-fn owner(info: &[u8]) -> Questions {
+fn decode_owner(info: &[u8]) -> Option<Vec<Expr>> {
     const USER: u8 = 1;
     const SOCKET: u8 = 4;
-    let [asked, negated] = *info.get(16..18)? else {
+    let [tested, negated] = *info.get(16..18)? else {
         return None;
     };
-    if asked & !(USER | SOCKET) != 0 {
+    if tested & !(USER | SOCKET) != 0 {
         return None;
     }
-    let mut questions = Vec::new();
-    if asked & USER != 0 {
-        questions.push((
-            Xt::Owner {
-                from: u32_at(info, 0)?,
-                to: u32_at(info, 4)?,
-            },
-            negated & USER != 0,
-        ));
+
+    let mut tests = Vec::new();
+    if tested & USER != 0 {
+        let users = Xt::Owner {
+            from: u32_at(info, 0)?,
+            to: u32_at(info, 4)?,
+        };
+        tests.push(negated_if(negated & USER != 0, users));
     }
-    if asked & SOCKET != 0 {
-        questions.push((Xt::Socket, negated & SOCKET != 0));
+    if tested & SOCKET != 0 {
+        tests.push(negated_if(negated & SOCKET != 0, Xt::Socket));
     }
-    Some(questions)
+    Some(tests)
 }
 
 /// `struct xt_set_info_match_v1`, `_v3` and `_v4`: set index, number of key parts, direction of each part; without
 /// counters and exceptions.
-fn ipset(info: &[u8], revision: u32) -> Questions {
+fn decode_ipset(info: &[u8], revision: u32) -> Option<Vec<Expr>> {
     const NEGATED: u8 = 1;
     const NO_EXCEPTIONS: u32 = 1 << 7;
     let index = u16_at(info, 0)?;
     let [parts, flags] = *info.get(2..4)? else {
         return None;
     };
-    let counters: &[usize] = match revision {
+
+    let counter_offsets: &[usize] = match revision {
         3 => &[8, 24],
         4 => &[16, 32],
         _ => &[],
     };
-    let counted = counters
+    let tests_counters = counter_offsets
         .iter()
-        .any(|at| info.get(*at).is_none_or(|kind| *kind != 0));
-    let wishes = if revision > 2 { u32_at(info, 40)? } else { 0 };
-    if parts > 3 || flags & !0x0f != 0 || counted || wishes & NO_EXCEPTIONS != 0 {
+        .any(|offset| info.get(*offset).is_none_or(|kind| *kind != 0));
+    let options = if revision > 2 { u32_at(info, 40)? } else { 0 };
+    if parts > 3 || flags & !0x0f != 0 || tests_counters || options & NO_EXCEPTIONS != 0 {
         return None;
     }
+
     let sources = (1..=parts).map(|part| flags & (1 << part) != 0).collect();
-    Some(vec![(
-        Xt::Set {
-            index,
-            name: String::new(),
-            sources,
-        },
-        flags & NEGATED != 0,
-    )])
+    let set = Xt::Set {
+        index,
+        name: String::new(),
+        sources,
+    };
+    Some(vec![negated_if(flags & NEGATED != 0, set)])
 }

@@ -1,23 +1,23 @@
-//! What the datagrams between two nodes come to.
+//! Counts the pings and answers between this node and a peer. Gossip is encrypted, so only sizes and timing distinguish them.
 
 use super::packet::Content;
 use std::net::IpAddr;
 use std::time::Duration;
 use swarm_facts::gossip_capture::PeerCapture;
 
-/// The largest answer. Encrypted, an answer of gossip has 47 to 52 bytes, the word that a third node did not answer has
-/// 38 to 43, and a question at least 56: in what it holds the node's name is one thing more.
-const ANSWER: u16 = 55;
+/// An encrypted ack has 47 to 52 bytes, and a nack about a third node has 38 to 43. A ping also contains the node's name, so it
+/// has at least 56.
+const MAX_ANSWER_BYTES: u16 = 55;
 /// How long gossip waits for an answer (memberlist's `ProbeTimeout`).
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long an engine that is well takes to answer, with some time to spare.
-const AT_ONCE: Duration = Duration::from_millis(100);
-/// Where an interface is part of another, the same datagram is heard twice.
+/// A healthy engine answers well within this time.
+const PROMPT_ANSWER: Duration = Duration::from_millis(100);
+/// If one interface is part of another, the same datagram is captured twice.
 const DUPLICATE_WINDOW: Duration = Duration::from_millis(2);
 
-/// What was overheard between this node and another.
+/// The captured traffic between this node and one peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Listened {
+pub(super) struct PeerTraffic {
     received: Vec<Datagram>,
     sent: Vec<Datagram>,
     refused: bool,
@@ -33,86 +33,95 @@ struct Datagram {
 }
 
 impl Datagram {
-    fn answers(&self) -> bool {
-        self.bytes <= ANSWER
+    fn is_answer(&self) -> bool {
+        self.bytes <= MAX_ANSWER_BYTES
+    }
+
+    fn follows(&self, earlier: &Self, within: Duration) -> bool {
+        self.at > earlier.at && self.at <= earlier.at + within
     }
 }
 
-impl Listened {
-    /// A packet came from the other.
-    pub(super) fn received(&mut self, content: Content, at: Duration) {
+impl PeerTraffic {
+    pub(super) fn note_received(&mut self, content: Content, at: Duration) {
         match content {
-            Content::Gossip(bytes) => put(&mut self.received, Datagram { at, bytes }),
+            Content::Gossip(bytes) => {
+                push_unless_duplicate(&mut self.received, Datagram { at, bytes })
+            }
             Content::Esp => self.esp_received += 1,
             Content::Refused => self.refused = true,
         }
     }
 
-    /// A packet went to it. That this node refuses something is no news from the other.
-    pub(super) fn sent(&mut self, content: Content, at: Duration) {
+    pub(super) fn note_sent(&mut self, content: Content, at: Duration) {
         match content {
-            Content::Gossip(bytes) => put(&mut self.sent, Datagram { at, bytes }),
+            Content::Gossip(bytes) => push_unless_duplicate(&mut self.sent, Datagram { at, bytes }),
             Content::Esp => self.esp_sent += 1,
+            // A refusal by this node says nothing about the peer.
             Content::Refused => {}
         }
     }
 
-    /// Whether there is nothing more to be learnt.
-    pub(super) fn proven(&self) -> bool {
-        self.refused
-            || [&self.received, &self.sent]
-                .iter()
-                .all(|heard| heard.iter().any(Datagram::answers))
+    /// Whether the peer has refused gossip, or answers were seen in both directions.
+    pub(super) fn is_conclusive(&self) -> bool {
+        let has_answer = |datagrams: &[Datagram]| datagrams.iter().any(Datagram::is_answer);
+        self.refused || (has_answer(&self.received) && has_answer(&self.sent))
     }
 }
 
-fn put(heard: &mut Vec<Datagram>, datagram: Datagram) {
-    let again =
+fn push_unless_duplicate(datagrams: &mut Vec<Datagram>, datagram: Datagram) {
+    let is_duplicate =
         |last: &Datagram| last.bytes == datagram.bytes && datagram.at - last.at < DUPLICATE_WINDOW;
-    if !heard.last().is_some_and(again) {
-        heard.push(datagram);
+    if !datagrams.last().is_some_and(is_duplicate) {
+        datagrams.push(datagram);
     }
 }
 
-/// What it comes to.
-pub(super) fn count(addr: IpAddr, listened: &Listened, until: Duration) -> PeerCapture {
-    let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-    let answers = |heard: &[Datagram]| number(heard.iter().filter(|one| one.answers()).count());
-    let (received, sent) = (listened.received.as_slice(), listened.sent.as_slice());
+pub(super) fn summarize(addr: IpAddr, traffic: &PeerTraffic, capture_end: Duration) -> PeerCapture {
+    let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    let answers = |datagrams: &[Datagram]| {
+        to_u32(
+            datagrams
+                .iter()
+                .filter(|datagram| datagram.is_answer())
+                .count(),
+        )
+    };
+    let received = &traffic.received;
+    let sent = &traffic.sent;
     PeerCapture {
-        received: number(received.len()),
-        sent: number(sent.len()),
+        received: to_u32(received.len()),
+        sent: to_u32(sent.len()),
         answers: answers(received),
         answered: answers(sent),
-        unanswered: number(left_open(sent, received, until)),
-        ignored: number(left_open(received, sent, until)),
-        refused: listened.refused,
-        esp_received: listened.esp_received,
-        esp_sent: listened.esp_sent,
+        unanswered: to_u32(count_unanswered(sent, received, capture_end)),
+        ignored: to_u32(count_unanswered(received, sent, capture_end)),
+        refused: traffic.refused,
+        esp_received: traffic.esp_received,
+        esp_sent: traffic.esp_sent,
         ..PeerCapture::nothing(addr)
     }
 }
 
-/// How many of the questions have nothing behind them that could be an answer.
-fn left_open(asked: &[Datagram], back: &[Datagram], until: Duration) -> usize {
-    let within = |from: Duration, time: Duration| {
-        move |one: &&Datagram| one.at > from && one.at <= from + time
-    };
-    // What is answered in turn was a question itself.
-    let is_question = |one: &Datagram| {
-        !one.answers()
-            && asked
-                .iter()
-                .filter(within(one.at, AT_ONCE))
-                .any(Datagram::answers)
-    };
-    let open = |question: &&Datagram| {
-        !question.answers()
-            && question.at + PROBE_TIMEOUT <= until
-            && back
-                .iter()
-                .filter(within(question.at, PROBE_TIMEOUT))
-                .all(is_question)
-    };
-    asked.iter().filter(open).count()
+/// Counts the pings in `forward` after which nothing in `backward` could be the answer.
+fn count_unanswered(forward: &[Datagram], backward: &[Datagram], capture_end: Duration) -> usize {
+    let mut unanswered = 0;
+    for ping in forward.iter().filter(|datagram| !datagram.is_answer()) {
+        let has_timed_out = ping.at + PROBE_TIMEOUT <= capture_end;
+        let mut replies = backward
+            .iter()
+            .filter(|reply| reply.follows(ping, PROBE_TIMEOUT));
+        if has_timed_out && replies.all(|reply| is_ping(reply, forward)) {
+            unanswered += 1;
+        }
+    }
+    unanswered
+}
+
+/// A large datagram is certainly a ping if it is promptly answered.
+fn is_ping(datagram: &Datagram, opposite: &[Datagram]) -> bool {
+    !datagram.is_answer()
+        && opposite
+            .iter()
+            .any(|reply| reply.is_answer() && reply.follows(datagram, PROMPT_ANSWER))
 }

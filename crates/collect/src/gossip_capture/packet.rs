@@ -1,6 +1,6 @@
 //! Classifies a packet, starting at its IP header.
 
-use crate::ip::{self, word};
+use crate::ip::{self, IpPacket, u16_at};
 use std::net::IpAddr;
 use swarm_facts::swarm::GOSSIP_PORT;
 
@@ -21,53 +21,53 @@ pub(super) struct Packet {
     pub(super) content: Content,
 }
 
-/// The content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Content {
     /// A gossip packet of this length in bytes.
     Gossip(u16),
-    /// An ESP packet.
     Esp,
     /// An ICMP error about a gossip packet to `from`, from any sender.
     Refused,
 }
 
-/// Parses a packet; none if it is none of these.
-pub(super) fn read(packet: &[u8]) -> Option<Packet> {
-    let (from, to, protocol, rest) = ip::read(packet)?;
+/// Returns `None` for a packet that is neither gossip, ESP nor an error about gossip.
+pub(super) fn classify(packet: &[u8]) -> Option<Packet> {
+    let IpPacket {
+        from,
+        to,
+        protocol,
+        payload,
+    } = ip::parse(packet)?;
     let content = match protocol {
-        UDP => Content::Gossip(gossip(rest)?),
+        UDP => Content::Gossip(gossip_length(payload)?),
         ESP => Content::Esp,
-        ICMP | ICMP_V6 => {
-            let unreachable = if protocol == ICMP {
-                UNREACHABLE
-            } else {
-                UNREACHABLE_V6
-            };
-            let quotes = (*rest.first()? == unreachable)
-                .then(|| ip::read(rest.get(8..)?))
-                .flatten();
-            let (sender, meant, _, quoted) =
-                quotes.filter(|(_, _, protocol, _)| *protocol == UDP)?;
-            if word(quoted, 2)? != GOSSIP_PORT {
-                return None;
-            }
-            return Some(Packet {
-                from: meant,
-                to: sender,
-                content: Content::Refused,
-            });
-        }
+        ICMP if *payload.first()? == UNREACHABLE => return parse_refusal(payload),
+        ICMP_V6 if *payload.first()? == UNREACHABLE_V6 => return parse_refusal(payload),
         _ => return None,
     };
     Some(Packet { from, to, content })
 }
 
-/// The length of a gossip packet in bytes.
-fn gossip(datagram: &[u8]) -> Option<u16> {
-    let ports = [word(datagram, 0)?, word(datagram, 2)?];
-    ports
-        .contains(&GOSSIP_PORT)
-        .then(|| word(datagram, 4)?.checked_sub(8))
-        .flatten()
+/// After its header of 8 bytes, an ICMP error quotes the packet that was refused.
+fn parse_refusal(icmp: &[u8]) -> Option<Packet> {
+    let quoted = ip::parse(icmp.get(8..)?)?;
+    let destination_port = u16_at(quoted.payload, 2)?;
+    if quoted.protocol != UDP || destination_port != GOSSIP_PORT {
+        return None;
+    }
+    Some(Packet {
+        from: quoted.to,
+        to: quoted.from,
+        content: Content::Refused,
+    })
+}
+
+/// Returns the payload length of a UDP datagram from or to the gossip port.
+fn gossip_length(datagram: &[u8]) -> Option<u16> {
+    const UDP_HEADER_BYTES: u16 = 8;
+    let ports = [u16_at(datagram, 0)?, u16_at(datagram, 2)?];
+    if !ports.contains(&GOSSIP_PORT) {
+        return None;
+    }
+    u16_at(datagram, 4)?.checked_sub(UDP_HEADER_BYTES)
 }

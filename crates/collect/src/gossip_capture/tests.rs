@@ -12,16 +12,16 @@ const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 
 /// Datagrams as (milliseconds, comes, bytes).
 fn counted(datagrams: &[(u64, bool, u16)], until: u64) -> PeerCapture {
-    let mut listened = Listened::default();
+    let mut listened = PeerTraffic::default();
     for (at, comes, bytes) in datagrams {
         let (content, at) = (Content::Gossip(*bytes), Duration::from_millis(*at));
         if *comes {
-            listened.received(content, at)
+            listened.note_received(content, at)
         } else {
-            listened.sent(content, at)
+            listened.note_sent(content, at)
         }
     }
-    count(PEER, &listened, Duration::from_millis(until))
+    summarize(PEER, &listened, Duration::from_millis(until))
 }
 
 fn verdict(heard: &PeerCapture, conclusive: bool) -> Gossip {
@@ -124,7 +124,7 @@ fn the_kernels_filter_lets_gossip_esp_and_refusals_through_and_nothing_else() {
             "ip addr add 192.0.2.2/24 dev lo",
         ],
         || {
-            let socket = bpf::watch(Type::DGRAM, &filter::PROGRAM).unwrap();
+            let socket = bpf::open_packet_socket(Type::DGRAM, &filter::PROGRAM).unwrap();
             let socket = UdpSocket::from(socket);
             socket
                 .set_read_timeout(Some(Duration::from_millis(200)))
@@ -142,7 +142,7 @@ fn the_kernels_filter_lets_gossip_esp_and_refusals_through_and_nothing_else() {
             let mut packet = [0; 2000];
             let mut seen = Vec::new();
             while let Ok(size) = socket.recv(&mut packet) {
-                seen.push((size, packet::read(&packet[..size])));
+                seen.push((size, packet::classify(&packet[..size])));
             }
             seen
         },

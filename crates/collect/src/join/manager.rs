@@ -3,10 +3,11 @@
 //! Every joining node sends it before its token (swarmkit `ca/certificates.go`, `GetRemoteCA`). A manager answers without
 //! authentication and logs nothing.
 
-use crate::tls::accepting;
+use crate::tls::accepting_config;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2;
+use hyper::client::conn::http2::SendRequest;
 use hyper::{Request, header};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::net::SocketAddr;
@@ -38,13 +39,15 @@ pub async fn greet(addr: SocketAddr, deadline: Duration) -> TlsHandshake {
         Ok(Err(what)) => return no_tls(what),
         Err(_) => return no_tls(timed_out()),
     };
+
     let (_, session) = stream.get_ref();
     let protocol = session
         .alpn_protocol()
         .map(|name| String::from_utf8_lossy(name).into_owned());
     let server = session.peer_certificates().and_then(|chain| chain.first());
     let certificate = server.and_then(|der| certificate_of_der(der).ok());
-    let root_ca = match timeout(deadline, root_ca(stream, addr)).await {
+
+    let root_ca = match timeout(deadline, request_root_ca(stream, addr)).await {
         Ok(Ok(root_ca)) => root_ca,
         Ok(Err(what)) => RootCa::Unavailable { what },
         Err(_) => RootCa::Unavailable { what: timed_out() },
@@ -57,8 +60,9 @@ pub async fn greet(addr: SocketAddr, deadline: Duration) -> TlsHandshake {
 }
 
 async fn handshake(addr: SocketAddr) -> Result<TlsStream<TcpStream>, String> {
-    let mut config = accepting().map_err(|error| error.to_string())?;
+    let mut config = accepting_config().map_err(|error| error.to_string())?;
     config.alpn_protocols = vec![b"h2".to_vec()];
+
     debug!("probe tls {addr}");
     let stream = TcpStream::connect(addr)
         .await
@@ -70,51 +74,57 @@ async fn handshake(addr: SocketAddr) -> Result<TlsStream<TcpStream>, String> {
         .map_err(|error| innermost(&error).to_string())
 }
 
-async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootCa, String> {
+async fn request_root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootCa, String> {
     let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(|error| innermost(&error).to_string())?;
+    let (sender, connection) = handshake.map_err(|error| innermost(&error).to_string())?;
     let request = Request::post(format!("https://{addr}/{CALL}"))
         .header(header::CONTENT_TYPE, "application/grpc")
         .header(header::TE, "trailers")
         .body(Full::new(Bytes::from_static(EMPTY)))
         .map_err(|error| error.to_string())?;
-    let exchange = async move {
-        let answer = sender
-            .send_request(request)
-            .await
-            .map_err(|error| innermost(&error).to_string())?;
-        let (head, body) = answer.into_parts();
-        let body = Limited::new(body, MAX_SIZE)
-            .collect()
-            .await
-            .map_err(|error| innermost(error.as_ref()).to_string())?;
-        // A gRPC answer without a message (trailers-only) has its trailers in the headers.
-        let trailers = body.trailers().cloned().unwrap_or_default();
-        let trailer = |name| {
-            trailers
-                .get(name)
-                .or_else(|| head.headers.get(name))?
-                .to_str()
-                .ok()
-        };
-        match (trailer("grpc-status"), pem(&body.to_bytes())) {
-            (Some("0"), Some(pem)) => Ok(returned(&pem)),
-            (Some("0"), None) => Err("an answer without a certificate".to_owned()),
-            (Some(status), _) => Err(format!(
-                "gRPC status {status}: {}",
-                trailer("grpc-message").unwrap_or("no reason is given")
-            )),
-            (None, _) => Err(format!("HTTP status {}, and no gRPC", head.status.as_u16())),
-        }
-    };
-    let driven = tokio::spawn(connection);
-    let answer = exchange.await;
-    // The sender is dropped, so hyper closes the connection in order (GOAWAY).
-    let _ = driven.await;
+
+    let driver = tokio::spawn(connection);
+    let answer = call(sender, request).await;
+    // `call` has dropped the sender, so hyper now closes the connection cleanly (GOAWAY).
+    let _ = driver.await;
     answer
 }
 
-fn returned(pem: &[u8]) -> RootCa {
+async fn call(
+    mut sender: SendRequest<Full<Bytes>>,
+    request: Request<Full<Bytes>>,
+) -> Result<RootCa, String> {
+    let answer = sender
+        .send_request(request)
+        .await
+        .map_err(|error| innermost(&error).to_string())?;
+    let (head, body) = answer.into_parts();
+    let body = Limited::new(body, MAX_SIZE)
+        .collect()
+        .await
+        .map_err(|error| innermost(error.as_ref()).to_string())?;
+
+    // A gRPC answer without a message (trailers-only) has its trailers in the headers.
+    let trailers = body.trailers().cloned().unwrap_or_default();
+    let trailer = |name| {
+        trailers
+            .get(name)
+            .or_else(|| head.headers.get(name))?
+            .to_str()
+            .ok()
+    };
+    match (trailer("grpc-status"), extract_pem(&body.to_bytes())) {
+        (Some("0"), Some(pem)) => Ok(parse_root_ca(&pem)),
+        (Some("0"), None) => Err("an answer without a certificate".to_owned()),
+        (Some(status), _) => Err(format!(
+            "gRPC status {status}: {}",
+            trailer("grpc-message").unwrap_or("no reason is given")
+        )),
+        (None, _) => Err(format!("HTTP status {}, and no gRPC", head.status.as_u16())),
+    }
+}
+
+fn parse_root_ca(pem: &[u8]) -> RootCa {
     let digest = swarm_os::sha256::of(pem);
     RootCa::Returned {
         certificate: certificate_of_pem(pem).ok(),
@@ -122,16 +132,17 @@ fn returned(pem: &[u8]) -> RootCa {
     }
 }
 
-/// Field 1 of the protobuf message: after the gRPC header of five bytes, its tag and its length.
-fn pem(body: &[u8]) -> Option<Vec<u8>> {
+/// Extracts field 1 of the protobuf message. It follows the gRPC header of five bytes, its tag, and its length as a varint.
+fn extract_pem(body: &[u8]) -> Option<Vec<u8>> {
     let [0, _, _, _, _, 0x0a, message @ ..] = body else {
         return None;
     };
+
     let mut length = 0_usize;
-    for (at, byte) in message.iter().enumerate().take(4) {
-        length |= usize::from(byte & 0x7f) << (7 * at);
+    for (index, byte) in message.iter().enumerate().take(4) {
+        length |= usize::from(byte & 0x7f) << (7 * index);
         if byte & 0x80 == 0 {
-            return message.get(at + 1..)?.get(..length).map(<[u8]>::to_vec);
+            return message.get(index + 1..)?.get(..length).map(<[u8]>::to_vec);
         }
     }
     None
@@ -139,16 +150,19 @@ fn pem(body: &[u8]) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::pem;
+    use super::extract_pem;
 
     #[test]
     fn the_certificate_is_field_one_of_the_message() {
         let mut body = vec![0, 0, 0, 0, 203, 0x0a, 0xc8, 0x01];
         body.extend([b'x'; 200]);
-        assert_eq!(pem(&body), Some(vec![b'x'; 200]));
-        assert_eq!(pem(&body[..100]), None, "cut off");
-        assert_eq!(pem(&[]), None);
-        assert_eq!(pem(&[0, 0, 0, 0, 0]), None);
-        assert_eq!(pem(&[0, 0, 0, 0, 5, 0x0a, 0xff, 0xff, 0xff, 0xff]), None);
+        assert_eq!(extract_pem(&body), Some(vec![b'x'; 200]));
+        assert_eq!(extract_pem(&body[..100]), None, "cut off");
+        assert_eq!(extract_pem(&[]), None);
+        assert_eq!(extract_pem(&[0, 0, 0, 0, 0]), None);
+        assert_eq!(
+            extract_pem(&[0, 0, 0, 0, 5, 0x0a, 0xff, 0xff, 0xff, 0xff]),
+            None
+        );
     }
 }

@@ -49,19 +49,20 @@ async fn first_address(target: &str) -> Result<Option<std::net::SocketAddr>, Str
     Ok(found.first().map(|addr| (*addr, port).into()))
 }
 
-pub(super) async fn join(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_join(session: &Session) -> Vec<Artifact> {
     let Some(target) = &session.options.join else {
         return Vec::new();
     };
     let named = with_port(&target.manager);
     let place = ArtifactLocation::of::<artifact::Join>(format!("the manager at {named}"));
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
+
     let found = match first_address(&named).await {
-        Ok(Some(addr)) => {
-            Resolution::Resolved(Box::new(probe(addr, session.options.probe_deadline).await))
-        }
+        Ok(Some(addr)) => Resolution::Resolved(Box::new(
+            probe_manager(addr, session.options.probe_deadline).await,
+        )),
         Ok(None) => Resolution::Unresolved {
             what: "the name has no address".into(),
         },
@@ -89,13 +90,14 @@ pub fn with_port(named: &str) -> String {
     }
 }
 
-async fn probe(addr: SocketAddr, deadline: Duration) -> Manager {
+async fn probe_manager(addr: SocketAddr, deadline: Duration) -> Manager {
     let gossip = SocketAddr::from((addr.ip(), GOSSIP_PORT));
     let (from, port, gossip) = tokio::join!(
-        from(addr),
+        source_address(addr),
         connect_despite_loss(addr, deadline),
         connect_despite_loss(gossip, deadline)
     );
+
     let mut greeting = None;
     // memberlist logs a TLS handshake as a malformed message, so the gossip port is not asked.
     if port == Outcome::Open && addr.port() != GOSSIP_PORT {
@@ -111,7 +113,7 @@ async fn probe(addr: SocketAddr, deadline: Duration) -> Manager {
 }
 
 /// The source address that the kernel selects for packets to the manager. Sends nothing.
-async fn from(addr: SocketAddr) -> Option<IpAddr> {
+async fn source_address(addr: SocketAddr) -> Option<IpAddr> {
     let any: IpAddr = if addr.is_ipv4() {
         [0; 4].into()
     } else {

@@ -1,6 +1,5 @@
 //! Questions to DNS servers, asked from inside a network namespace.
 
-use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
 use hickory_resolver::TokioResolver;
@@ -11,6 +10,7 @@ use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::{Duration, Instant};
 use swarm_facts::container::{DnsAnswer, NameServer};
 use swarm_facts::link::Outcome;
 use tokio::net::UdpSocket;
@@ -23,13 +23,13 @@ pub(super) const EMBEDDED: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 const QUERY_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Asks the embedded DNS server for the IPv4 addresses of all names at once, from the namespace of this thread.
-pub(crate) fn ask(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
+pub(crate) fn resolve_names(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     runtime.block_on(async {
-        let resolver = resolver().map_err(io::Error::other)?;
-        Ok(join_all(names.iter().map(|name| answer(&resolver, name))).await)
+        let resolver = build_resolver().map_err(io::Error::other)?;
+        Ok(join_all(names.iter().map(|name| look_up(&resolver, name))).await)
     })
 }
 
@@ -50,22 +50,21 @@ pub(super) fn probe_servers(addrs: &[IpAddr]) -> io::Result<Vec<NameServer>> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    runtime.block_on(async {
-        let one = |addr: IpAddr| async move {
-            let mut answer = probe_server(addr).await;
-            if answer.is_err() {
-                answer = probe_server(addr).await;
-            }
-            NameServer {
-                addr,
-                result: answer.map(drop),
-            }
-        };
-        Ok(join_all(addrs.iter().map(|addr| one(*addr))).await)
-    })
+    Ok(runtime.block_on(join_all(addrs.iter().copied().map(probe_with_retry))))
 }
 
-/// One question for the NS records of the root. Returns the response code.
+async fn probe_with_retry(addr: IpAddr) -> NameServer {
+    let mut answer = probe_server(addr).await;
+    if answer.is_err() {
+        answer = probe_server(addr).await;
+    }
+    NameServer {
+        addr,
+        result: answer.map(drop),
+    }
+}
+
+/// Asks a server for the NS records of the root zone, and returns the response code.
 pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
     let local: SocketAddr = match addr {
         IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
@@ -74,26 +73,23 @@ pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
     let exchange = async {
         let socket = UdpSocket::bind(local).await?;
         socket.connect((addr, 53)).await?;
-        socket.send(QUESTION).await?;
+        socket.send(ROOT_NS_QUERY).await?;
         let mut answer = [0; 512];
         socket.recv(&mut answer).await?;
         io::Result::Ok(ResponseCode::from_low(answer[3]))
     };
+
     match timeout(QUERY_TIMEOUT, exchange).await {
         Ok(Ok(code)) => Ok(code),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!(
-            "{} within {} ms",
-            DnsAnswer::SILENT,
-            QUERY_TIMEOUT.as_millis()
-        )),
+        Err(_) => Err(error_text(&NetError::Timeout)),
     }
 }
 
 /// `. NS`, recursion desired.
-const QUESTION: &[u8] = &[0x53, 0x44, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
+const ROOT_NS_QUERY: &[u8] = &[0x53, 0x44, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
 
-fn resolver() -> Result<TokioResolver, NetError> {
+fn build_resolver() -> Result<TokioResolver, NetError> {
     let config = ResolverConfig::from_name_servers(vec![NameServerConfig::udp_and_tcp(
         IpAddr::V4(EMBEDDED),
     )]);
@@ -106,26 +102,24 @@ fn resolver() -> Result<TokioResolver, NetError> {
     builder.build()
 }
 
-async fn answer(resolver: &TokioResolver, name: &str) -> DnsAnswer {
+async fn look_up(resolver: &TokioResolver, name: &str) -> DnsAnswer {
     let began = Instant::now();
     let lookup = async { resolver.lookup(fqdn(name)?, RecordType::A).await };
     let result = match timeout(QUERY_TIMEOUT, lookup).await {
         Ok(Ok(lookup)) => {
-            let addr = |data: &RData| match data {
-                RData::A(addr) => Some(IpAddr::V4(addr.0)),
-                _ => None,
-            };
-            let mut addrs: Vec<_> = lookup
-                .answers()
-                .iter()
-                .filter_map(|record| addr(&record.data))
-                .collect();
+            let mut addrs = Vec::new();
+            for record in lookup.answers() {
+                if let RData::A(addr) = &record.data {
+                    addrs.push(IpAddr::V4(addr.0));
+                }
+            }
             addrs.sort();
             Ok(addrs)
         }
         Ok(Err(error)) => Err(error_text(&error)),
         Err(_) => Err(error_text(&NetError::Timeout)),
     };
+
     debug!(took = ?began.elapsed(), "probe dns {name}: {result:?}");
     DnsAnswer {
         name: name.to_owned(),
@@ -134,7 +128,7 @@ async fn answer(resolver: &TokioResolver, name: &str) -> DnsAnswer {
     }
 }
 
-/// The name without a search list. Underscores are allowed: stack services have them.
+/// Builds an absolute name, so that no search list applies. It allows underscores, which the services of a stack have.
 fn fqdn(name: &str) -> Result<Name, NetError> {
     Ok(Name::from_labels(
         name.trim_end_matches('.').split('.').map(str::as_bytes),
@@ -255,7 +249,7 @@ mod tests {
         let asked = names.clone();
         let answers = in_new_namespace(&[], move || {
             serve();
-            ask(&asked).unwrap()
+            resolve_names(&asked).unwrap()
         });
         let Some(answers) = answers else { return };
         let addr = |bytes: [u8; 4]| IpAddr::from(bytes);
@@ -280,7 +274,8 @@ mod tests {
 
     #[test]
     fn without_a_server_there_is_no_answer() {
-        let Some(answers) = in_new_namespace(&[], || ask(&["web".into()]).unwrap()) else {
+        let Some(answers) = in_new_namespace(&[], || resolve_names(&["web".into()]).unwrap())
+        else {
             return;
         };
         assert_eq!(answers[0].result, Err("no answer within 700 ms".into()));

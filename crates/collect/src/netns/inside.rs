@@ -1,7 +1,7 @@
 //! Examines one container from inside. The thread that does this must end afterwards: it stays in the namespace.
 
 use super::{dns, vip_probe};
-use crate::{firewall, in_root, netlink, sockets, why};
+use crate::{firewall, in_root, io_gap, netlink, sockets};
 use nix::fcntl::{OFlag, open, openat};
 use nix::sched::{CloneFlags, setns};
 use nix::sys::stat::Mode;
@@ -12,7 +12,7 @@ use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use swarm_facts::GapReason;
-use swarm_facts::container::{Container, Netns, dns_query};
+use swarm_facts::container::{Container, DnsAnswer, NameServer, Netns, dns_query};
 use swarm_facts::firewall::{Outcome, Ruleset, evaluate};
 
 /// The maximum size of a file in bytes.
@@ -23,6 +23,16 @@ pub(super) struct Inside {
     pub(super) netns: Result<Netns, GapReason>,
     pub(super) hosts: Result<Option<Vec<u8>>, GapReason>,
     pub(super) resolv_conf: Result<Option<Vec<u8>>, GapReason>,
+}
+
+/// The DNS probes for one container.
+struct DnsPlan {
+    has_embedded_dns: bool,
+    /// The names to look up in the embedded server.
+    names: Vec<String>,
+    /// The upstream servers that the engine asks from the node's namespace.
+    upstream_from_node: Vec<IpAddr>,
+    upstream_from_container: Vec<IpAddr>,
 }
 
 /// Examines a container. This thread stays in the network namespace of the container.
@@ -42,96 +52,18 @@ pub(super) fn examine(
             };
         }
     };
+
     let hosts = process.file("etc/hosts");
     let resolv_conf = process.file("etc/resolv.conf");
-    // A container with the host's network uses the DNS servers of the node, which do not know service names.
-    let has_embedded_dns = match &resolv_conf {
-        Ok(Some(text)) => String::from_utf8_lossy(text).contains(&dns::EMBEDDED.to_string()),
-        _ => true,
-    };
-    let mut names = if has_embedded_dns {
-        names(container)
-    } else {
-        Vec::new()
-    };
-    if has_embedded_dns && let Ok(Some(text)) = &hosts {
-        names.extend(names_in_hosts(&String::from_utf8_lossy(text), &names));
-    }
-    names.retain(|name| !is_own_id(name, container));
-    let is_separate = container
-        .attachments
-        .iter()
-        .all(|attachment| attachment.name != "host");
-    // Since 28.0 the engine asks the servers of the node from the node, and says so in a comment of this file.
-    let marks = resolv_conf
-        .iter()
-        .flatten()
-        .map(|text| String::from_utf8_lossy(text))
-        .collect::<String>();
-    let forwards = has_embedded_dns && container.dns.is_empty();
-    let forwarded = if forwards { upstream } else { &[] };
-    let (of_node, of_container): (Vec<IpAddr>, Vec<IpAddr>) = forwarded
-        .iter()
-        .partition(|addr| marks.contains(&format!("host({addr})")));
-    let of_node = dns::probe_servers(&of_node);
-    let netns = process.enter().and_then(|()| {
-        let collect = || -> io::Result<Netns> {
-            let interfaces = netlink::links()?;
-            let listeners = sockets::listeners_of(container.pid)?;
-            let firewall = is_separate.then(|| rules.filters()).flatten();
-            // Questions that can only be forwarded are asked where they show whether the container's own firewall drops them.
-            let names = if knows_services(container) || firewall.as_ref().is_some_and(drops_dns) {
-                names
-            } else {
-                Vec::new()
-            };
-            let mut answers = if names.is_empty() {
-                Vec::new()
-            } else {
-                dns::ask(&names)?
-            };
-            // One timeout is common on a busy node; two in a row are not.
-            if !names.is_empty() && answers.iter().all(|answer| answer.result.is_err()) {
-                answers = dns::ask(&names)?;
-            }
-            let servers = if has_embedded_dns {
-                dns::probe_servers(&container.dns)?
-            } else {
-                Vec::new()
-            };
-            let upstream = [of_node?, dns::probe_servers(&of_container)?].concat();
-            let resolver = if has_embedded_dns {
-                Some(dns::connect_embedded()?)
-            } else {
-                None
-            };
-            let mut routes = netlink::main_table()?;
-            routes.retain(|route| route.network.is_ipv4());
-            let mut netns = Netns {
-                interfaces,
-                listeners,
-                answers,
-                resolver,
-                connects: Vec::new(),
-                servers,
-                upstream,
-                default_route: Some(routes.iter().any(|route| route.prefix == 0)),
-                routes: Some(routes),
-                firewall,
-                stopped: process.is_stopped(),
-            };
-            if probe_vips {
-                netns.connects =
-                    vip_probe::connect_all(vip_probe::targets(&netns, &container.service_name))?;
-            }
-            Ok(netns)
-        };
-        let netns = collect().map_err(|error| why(&error, "examine the network namespace"))?;
-        // The engine takes the DNS server down with the container, and this thread outlives both in the namespace.
-        if process.has_ended() {
-            return Err(GapReason::NotApplicable {
-                reason: "the container stopped while it was examined".into(),
-            });
+    let plan = plan_dns_probes(container, text_of(&hosts), text_of(&resolv_conf), upstream);
+
+    // These probes must run before the thread leaves the node's namespace.
+    let probed_from_node = dns::probe_servers(&plan.upstream_from_node);
+    let netns = run_in_namespace(&process, || {
+        let mut netns = read_netns(container, &process, &plan, probed_from_node, rules)?;
+        if probe_vips {
+            netns.connects =
+                vip_probe::connect_all(vip_probe::list_targets(&netns, &container.service_name))?;
         }
         Ok(netns)
     });
@@ -142,7 +74,125 @@ pub(super) fn examine(
     }
 }
 
-/// Whether the engine has names for the container. It forwards other questions, and logs an error for each that gets no answer.
+fn text_of(file: &Result<Option<Vec<u8>>, GapReason>) -> Option<String> {
+    match file {
+        Ok(Some(content)) => Some(String::from_utf8_lossy(content).into_owned()),
+        _ => None,
+    }
+}
+
+fn plan_dns_probes(
+    container: &Container,
+    hosts: Option<String>,
+    resolv_conf: Option<String>,
+    upstream: &[IpAddr],
+) -> DnsPlan {
+    // A container on the host's network uses the node's DNS servers, which do not know service names.
+    let has_embedded_dns = resolv_conf
+        .as_ref()
+        .is_none_or(|text| text.contains(&dns::EMBEDDED.to_string()));
+
+    let mut names = Vec::new();
+    if has_embedded_dns {
+        names = own_names(container);
+        names.extend(names_in_hosts(&hosts.unwrap_or_default(), &names));
+        names.retain(|name| !is_own_id(name, container));
+    }
+
+    // Since 28.0 the engine asks the node's servers from the node, and marks them as `host(...)` in a comment of resolv.conf.
+    let resolv_conf = resolv_conf.unwrap_or_default();
+    let uses_upstream = has_embedded_dns && container.dns.is_empty();
+    let upstream = if uses_upstream { upstream } else { &[] };
+    let (upstream_from_node, upstream_from_container) = upstream
+        .iter()
+        .partition(|addr| resolv_conf.contains(&format!("host({addr})")));
+
+    DnsPlan {
+        has_embedded_dns,
+        names,
+        upstream_from_node,
+        upstream_from_container,
+    }
+}
+
+fn run_in_namespace(
+    process: &Process,
+    read: impl FnOnce() -> io::Result<Netns>,
+) -> Result<Netns, GapReason> {
+    process.enter()?;
+    let netns = read().map_err(|error| io_gap(&error, "examine the network namespace"))?;
+
+    // The engine stops the DNS server together with the container, so the results would show failures that mean nothing.
+    if process.has_ended() {
+        return Err(GapReason::NotApplicable {
+            reason: "the container stopped while it was examined".into(),
+        });
+    }
+    Ok(netns)
+}
+
+fn read_netns(
+    container: &Container,
+    process: &Process,
+    plan: &DnsPlan,
+    probed_from_node: io::Result<Vec<NameServer>>,
+    rules: firewall::Reader,
+) -> io::Result<Netns> {
+    let interfaces = netlink::list_interfaces()?;
+    let listeners = sockets::listeners_of(container.pid)?;
+    let is_on_host = container
+        .attachments
+        .iter()
+        .any(|attachment| attachment.name == "host");
+    let firewall = if is_on_host { None } else { rules.filters() };
+
+    // A query that the engine can only forward is worth sending only to see whether the container's firewall drops it.
+    let is_worth_asking = knows_services(container) || firewall.as_ref().is_some_and(drops_dns);
+    let answers = if is_worth_asking && !plan.names.is_empty() {
+        resolve_with_retry(&plan.names)?
+    } else {
+        Vec::new()
+    };
+    let servers = if plan.has_embedded_dns {
+        dns::probe_servers(&container.dns)?
+    } else {
+        Vec::new()
+    };
+    let mut upstream = probed_from_node?;
+    upstream.extend(dns::probe_servers(&plan.upstream_from_container)?);
+    let resolver = if plan.has_embedded_dns {
+        Some(dns::connect_embedded()?)
+    } else {
+        None
+    };
+
+    let mut routes = netlink::list_main_routes()?;
+    routes.retain(|route| route.network.is_ipv4());
+    Ok(Netns {
+        interfaces,
+        listeners,
+        answers,
+        resolver,
+        connects: Vec::new(),
+        servers,
+        upstream,
+        default_route: Some(routes.iter().any(|route| route.prefix == 0)),
+        routes: Some(routes),
+        firewall,
+        stopped: process.is_stopped(),
+    })
+}
+
+/// One timeout is common on a busy node, but two in a row are not.
+fn resolve_with_retry(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
+    let answers = dns::resolve_names(names)?;
+    if answers.iter().all(|answer| answer.result.is_err()) {
+        return dns::resolve_names(names);
+    }
+    Ok(answers)
+}
+
+/// Whether the engine resolves service names for the container. If not, it forwards each query, and logs an error if that times out.
 pub(crate) fn knows_services(container: &Container) -> bool {
     container
         .attachments
@@ -161,7 +211,7 @@ pub(crate) fn is_own_id(name: &str, container: &Container) -> bool {
 }
 
 /// The names of the service and of the task, without duplicates.
-fn names(container: &Container) -> Vec<String> {
+fn own_names(container: &Container) -> Vec<String> {
     let service = &container.service_name;
     let mut names = Vec::new();
     for name in [
@@ -191,21 +241,28 @@ fn names_in_hosts(hosts: &str, known: &[String]) -> Vec<String> {
         // A name with a dot is forwarded, and the names of the node itself are in every hosts file.
         let common = name.contains('.') || name.starts_with("ip6-") || name == "localhost";
         if !common
-            && known.iter().all(|it| it != name)
+            && known.iter().all(|known| known != name)
             && !names.contains(&name)
             && names.len() < MAX_HOSTS_NAMES
         {
             names.push(name);
         }
     }
+
     names
         .into_iter()
         .flat_map(|name| [name.to_owned(), format!("tasks.{name}")])
         .collect()
 }
 
-/// A process by its directory in `/proc`. The open directory stays bound to this process: after its end reading
-/// fails, even if another process gets the same pid.
+/// A mount from a local disk of the node.
+pub(crate) struct LocalMount {
+    pub(crate) point: String,
+    pub(crate) is_source_deleted: bool,
+}
+
+/// A container's process, opened through its directory in `/proc`. The handle stays bound to this process, so reads fail after
+/// its exit even if the pid is reused.
 pub(crate) struct Process {
     pid: u32,
     directory: OwnedFd,
@@ -218,7 +275,7 @@ impl Process {
         Self::new(container.pid, &container.id)
     }
 
-    /// The same for any container.
+    /// Opens a process, and verifies that it belongs to the container.
     pub(crate) fn new(pid: u32, container: &swarm_facts::ContainerId) -> Result<Self, GapReason> {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty()).map_err(
@@ -228,7 +285,7 @@ impl Process {
                         "process {pid} of a container is gone; if it has just ended, run this again"
                     ),
                 },
-                errno => why(&errno.into(), &format!("open /proc/{pid}")),
+                errno => io_gap(&errno.into(), &format!("open /proc/{pid}")),
             },
         )?;
         let process = Self {
@@ -236,6 +293,7 @@ impl Process {
             directory,
             first_failure: OnceLock::new(),
         };
+
         // A container without a separate cgroup still has its hosts file mounted from a directory with its id.
         for file in ["cgroup", "mountinfo"] {
             let text = process.read(file, OFlag::O_RDONLY)?;
@@ -255,19 +313,19 @@ impl Process {
             flags | OFlag::O_CLOEXEC,
             Mode::empty(),
         )
-        .map_err(|errno| why(&errno.into(), &format!("open /proc/{}/{path}", self.pid)))
+        .map_err(|errno| io_gap(&errno.into(), &format!("open /proc/{}/{path}", self.pid)))
     }
 
     fn read(&self, path: &str, flags: OFlag) -> Result<Vec<u8>, GapReason> {
         swarm_os::proc_table::read(File::from(self.open_at(path, flags)?).take(MAX_BYTES))
-            .map_err(|error| why(&error, &format!("read /proc/{}/{path}", self.pid)))
+            .map_err(|error| io_gap(&error, &format!("read /proc/{}/{path}", self.pid)))
     }
 
     /// Moves this thread into the network namespace of the process.
     pub(crate) fn enter(&self) -> Result<(), GapReason> {
         let namespace = self.open_at("ns/net", OFlag::O_RDONLY)?;
         setns(namespace, CloneFlags::CLONE_NEWNET).map_err(|errno| {
-            why(
+            io_gap(
                 &errno.into(),
                 &format!("enter the network namespace of process {}", self.pid),
             )
@@ -276,7 +334,7 @@ impl Process {
 
     /// Whether the process is gone or a zombie, which has no namespaces.
     pub(crate) fn has_ended(&self) -> bool {
-        // It loses its root first. A denial says nothing about its end.
+        // An exiting process loses its root first. A denied access does not show that it has ended.
         ["root", "ns/net"].into_iter().any(|link| {
             let opened = openat(
                 &self.directory,
@@ -288,7 +346,7 @@ impl Process {
         })
     }
 
-    /// Why a table, folder or file that exists could not be read so far. An empty result means nothing unless this is `None`.
+    /// The first failure to read an existing table, folder or file. If there is one, empty results may be incomplete.
     pub(crate) fn failure(&self) -> Option<GapReason> {
         self.first_failure.get().cloned()
     }
@@ -308,17 +366,17 @@ impl Process {
         match in_root::open(self.root()?, path, flags) {
             Ok(file) => Ok(Some(file)),
             Err(nix::Error::ENOENT | nix::Error::ENOTDIR) => Ok(None),
-            Err(errno) => Err(self.unreadable(path, &errno.into())),
+            Err(errno) => Err(self.note_unreadable(path, &errno.into())),
         }
     }
 
-    fn unreadable(&self, path: &Path, error: &io::Error) -> GapReason {
+    fn note_unreadable(&self, path: &Path, error: &io::Error) -> GapReason {
         let doing = format!(
             "read {} below /proc/{}/root",
             Path::new("/").join(path).display(),
             self.pid
         );
-        self.note_failure(why(error, &doing))
+        self.note_failure(io_gap(error, &doing))
     }
 
     /// A path of the container with its links resolved.
@@ -330,29 +388,29 @@ impl Process {
         self.pid
     }
 
-    /// The IPv4 TCP sockets of its network namespace, as the kernel lists them.
-    pub(crate) fn tcp_table(&self) -> String {
-        // The kernel walks the table of the whole host for this file. A counter tells whether that is worth it.
+    /// Reads `net/tcp`, but only if a SYN was ever retransmitted in the namespace.
+    pub(crate) fn tcp_table_if_retransmitted(&self) -> String {
+        // The kernel walks the whole host's table for that file, so check the cheap counter first.
         let counters = self
             .read("net/netstat", OFlag::O_RDONLY)
             .unwrap_or_default();
         let counters = String::from_utf8_lossy(&counters);
-        let mut lines = counters.lines().map(str::split_whitespace);
-        let mut named = lines
-            .next()
-            .into_iter()
-            .flatten()
-            .zip(lines.next().into_iter().flatten());
-        if named.any(|counter| counter == ("TCPSynRetrans", "0")) {
+        let mut lines = counters.lines();
+        let names = lines.next().unwrap_or_default().split_whitespace();
+        let values = lines.next().unwrap_or_default().split_whitespace();
+        if names
+            .zip(values)
+            .any(|counter| counter == ("TCPSynRetrans", "0"))
+        {
             return String::new();
         }
         self.table("net/tcp")
     }
 
-    /// One of its files in `/proc`; empty where it cannot be read.
+    /// Reads a file in `/proc/PID`. The text is empty if that fails.
     pub(crate) fn table(&self, name: &str) -> String {
         let content = self.read(name, OFlag::O_RDONLY);
-        // A kernel without a feature, such as IPv6, lacks its table.
+        // Only a denial is a failure, because a kernel without a feature such as IPv6 simply lacks its table.
         if let Err(why @ GapReason::Denied { .. }) = &content {
             self.note_failure(why.clone());
         }
@@ -365,19 +423,23 @@ impl Process {
             .ok()?
     }
 
-    /// The first names in a folder of the container, sorted.
-    pub(crate) fn list(&self, path: &Path, most: usize) -> Vec<String> {
+    /// Lists up to `max_names` entries of a folder in the container, sorted.
+    pub(crate) fn list(&self, path: &Path, max_names: usize) -> Vec<String> {
         let Some(folder) = self.folder(path) else {
             return Vec::new();
         };
-        let entries = std::fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()))
-            .map_err(|error| self.unreadable(path, &error))
-            .into_iter()
-            .flatten()
-            .flatten();
+        let entries = match std::fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd())) {
+            Ok(entries) => entries,
+            Err(error) => {
+                self.note_unreadable(path, &error);
+                return Vec::new();
+            }
+        };
+
         let mut names: Vec<String> = entries
+            .flatten()
             .filter_map(|entry| entry.file_name().into_string().ok())
-            .take(most)
+            .take(max_names)
             .collect();
         names.sort();
         names
@@ -401,7 +463,7 @@ impl Process {
             .collect()
     }
 
-    /// The paths of its secrets and configs. The engine mounts each from a tmpfs, where its name is its id.
+    /// Lists the container's secrets and configs. The engine mounts each from a tmpfs, in which the file is named after its ID.
     pub(crate) fn swarm_files(&self) -> Vec<String> {
         const ID_LENGTH: usize = 25;
         let table = self.table("mountinfo");
@@ -411,46 +473,22 @@ impl Process {
             let Some((source, point)) = fields.nth(3).zip(fields.next()) else {
                 continue;
             };
-            let is_of_swarm =
+            let is_from_swarm =
                 line.contains(" - tmpfs ") && source.trim_start_matches('/').len() == ID_LENGTH;
             // Compose mounts its secrets from any file system.
-            if is_of_swarm || point.starts_with("/run/secrets/") {
+            if is_from_swarm || point.starts_with("/run/secrets/") {
                 paths.push(point.replace(r"\040", " "));
             }
         }
         paths
     }
 
-    /// The files and folders that are mounted into the container from local disks, without secrets and the engine's own files;
-    /// each with whether its source was deleted.
-    pub(crate) fn local_mounts(&self) -> Vec<(String, bool)> {
-        const OF_SYSTEM: &[&str] = &[
-            "/proc",
-            "/sys",
-            "/dev",
-            "/run",
-            "/var/run",
-            "/etc/hosts",
-            "/etc/hostname",
-            "/etc/resolv.conf",
-        ];
-        // A server that is gone would block the read.
-        const REMOTE: &[&str] = &["nfs", "cifs", "smb", "fuse", "ceph", "9p"];
-        let table = self.table("mountinfo");
-        let local = |line: &str| {
-            let (root, point, kind) = (
-                line.split(' ').nth(3)?,
-                line.split(' ').nth(4)?,
-                line.split_once(" - ")?.1,
-            );
-            let is_other = point == "/"
-                || OF_SYSTEM
-                    .iter()
-                    .any(|folder| Path::new(point).starts_with(folder))
-                || REMOTE.iter().any(|remote| kind.starts_with(remote));
-            (!is_other).then(|| (point.to_owned(), root.ends_with("//deleted")))
-        };
-        table.lines().filter_map(local).collect()
+    /// Lists the files and folders that are mounted from local disks, without secrets and the engine's own files.
+    pub(crate) fn local_mounts(&self) -> Vec<LocalMount> {
+        self.table("mountinfo")
+            .lines()
+            .filter_map(parse_local_mount)
+            .collect()
     }
 
     /// When a file of the container was last written.
@@ -464,12 +502,13 @@ impl Process {
 
     /// A file of the container. Symbolic links are resolved inside the container, never to files of the node.
     pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
-        let unreadable = |error: io::Error| self.unreadable(path.as_ref(), &error);
+        let unreadable = |error: io::Error| self.note_unreadable(path.as_ref(), &error);
         // The path may be a FIFO: without O_NONBLOCK opening it would block permanently.
         let flags = OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY;
         let Some(file) = self.open_inside(path.as_ref(), flags)?.map(File::from) else {
             return Ok(None);
         };
+
         let metadata = file.metadata().map_err(unreadable)?;
         if !metadata.is_file() {
             return Err(GapReason::Malformed {
@@ -481,12 +520,47 @@ impl Process {
             let what = format!("/{path} is larger than the 1 MiB that swarm-doctor reads");
             return Err(self.note_failure(GapReason::Undecidable { what }));
         }
+
         let mut content = Vec::new();
         file.take(MAX_BYTES)
             .read_to_end(&mut content)
             .map_err(unreadable)?;
         Ok(Some(content))
     }
+}
+
+fn parse_local_mount(line: &str) -> Option<LocalMount> {
+    const SYSTEM_PATHS: &[&str] = &[
+        "/proc",
+        "/sys",
+        "/dev",
+        "/run",
+        "/var/run",
+        "/etc/hosts",
+        "/etc/hostname",
+        "/etc/resolv.conf",
+    ];
+    // Reading from these would block if their server is gone.
+    const REMOTE_TYPES: &[&str] = &["nfs", "cifs", "smb", "fuse", "ceph", "9p"];
+
+    let source = line.split(' ').nth(3)?;
+    let point = line.split(' ').nth(4)?;
+    let (_, file_system) = line.split_once(" - ")?;
+
+    let is_system = point == "/"
+        || SYSTEM_PATHS
+            .iter()
+            .any(|path| Path::new(point).starts_with(path));
+    let is_remote = REMOTE_TYPES
+        .iter()
+        .any(|kind| file_system.starts_with(kind));
+    if is_system || is_remote {
+        return None;
+    }
+    Some(LocalMount {
+        point: point.to_owned(),
+        is_source_deleted: source.ends_with("//deleted"),
+    })
 }
 
 #[cfg(test)]
@@ -611,6 +685,6 @@ mod tests {
 
     #[test]
     fn each_name_is_asked_once() {
-        assert_eq!(names(&container("", 0)), ["web", "tasks.web"]);
+        assert_eq!(own_names(&container("", 0)), ["web", "tasks.web"]);
     }
 }

@@ -13,11 +13,11 @@ use inside::Inside;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use swarm_facts::container::Container;
 use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
-pub(super) use dns::{ask, probe_server};
+pub(super) use dns::{probe_server, resolve_names};
 pub(super) use inside::{Process, is_own_id, knows_services};
 
 /// The maximum number of containers that are examined.
@@ -27,19 +27,20 @@ const PARALLEL: usize = 8;
 /// The maximum number of containers that probe the VIP of their service, one for each service. They come first, so
 /// that their timeouts run in parallel.
 const MAX_VIP_PROBES: usize = PARALLEL;
-/// How many containers ask the upstream DNS servers: all take the same way out of the node.
-const ASK_UPSTREAM: usize = 4;
+/// Only a few containers probe the upstream DNS servers, because all leave the node by the same path.
+const MAX_UPSTREAM_PROBES: usize = 4;
 
-pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_task_namespaces(session: &Session) -> Vec<Artifact> {
     let whole = ArtifactLocation::new(
         FactGroup::TaskNetns,
         "tasks",
         "/proc/PID/ns/net of each task's container",
     );
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![whole.unavailable(why)];
     }
-    let until = Instant::now() + session.options.deadline * 3 / 4;
+
+    let deadline = Instant::now() + session.options.deadline * 3 / 4;
     let containers = match session.fact::<artifact::Containers>().await {
         Fact::Seen(containers) => &containers.value,
         Fact::Unseen(gap) => return vec![whole.unavailable(gap.why.clone())],
@@ -55,41 +56,31 @@ pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
         "{MAX_CONTAINERS} of {} task containers were examined",
         running.len()
     );
-    let examine = |(at, (container, probe_vips)): (usize, (Container, bool))| {
-        let skipped = match () {
-            () if at >= MAX_CONTAINERS => Some(GapReason::NotAsked {
-                reason: reason.clone(),
-            }),
-            () if Instant::now() > until => Some(GapReason::TimedOut {
-                after_ms: super::millis(session.options.deadline),
-            }),
-            () => None,
-        };
-        let upstream = if at < ASK_UPSTREAM {
-            Arc::clone(&upstream)
-        } else {
-            Arc::default()
-        };
-        async move {
-            match skipped {
-                Some(why) => Places::new(&container).unavailable(&why),
-                None => examine_container(session, container, probe_vips, upstream).await,
+
+    let examinations = stream::iter(running.into_iter().enumerate()).map(
+        async |(index, (container, probe_vips))| {
+            if index >= MAX_CONTAINERS {
+                let reason = reason.clone();
+                return Places::new(&container).unavailable(&GapReason::NotAsked { reason });
             }
-        }
-    };
-    let artifacts = stream::iter(running.into_iter().enumerate())
-        .map(examine)
-        .buffered(PARALLEL);
-    artifacts
-        .collect::<Vec<_>>()
-        .await
-        .into_iter()
-        .flatten()
-        .collect()
+            if Instant::now() > deadline {
+                let after_ms = super::millis(session.options.deadline);
+                return Places::new(&container).unavailable(&GapReason::TimedOut { after_ms });
+            }
+            let upstream = if index < MAX_UPSTREAM_PROBES {
+                Arc::clone(&upstream)
+            } else {
+                Arc::default()
+            };
+            examine_container(session, container, probe_vips, upstream).await
+        },
+    );
+    examinations.buffered(PARALLEL).concat().await
 }
 
-/// The DNS servers to which the embedded one forwards questions, where the service configures none. Those on a loopback address of
-/// the node are asked from there, and not from inside the container.
+/// Lists the DNS servers to which the embedded server forwards queries, unless a service configures its own.
+///
+/// The list is empty if one is on a loopback address, because the engine asks that one from the node and not from the container.
 pub(crate) async fn upstream_servers(session: &Session) -> Vec<IpAddr> {
     let daemon_json = session.fact::<artifact::DaemonJson>().await;
     let configured = daemon_json
@@ -110,6 +101,7 @@ pub(crate) async fn upstream_servers(session: &Session) -> Vec<IpAddr> {
             .filter_map(|server| server.parse().ok())
             .collect();
     }
+
     if servers.iter().any(IpAddr::is_loopback) {
         Vec::new()
     } else {
@@ -117,8 +109,7 @@ pub(crate) async fn upstream_servers(session: &Session) -> Vec<IpAddr> {
     }
 }
 
-/// The containers, each with whether it probes the VIP of its service: the first one of each service, up to the
-/// maximum.
+/// Chooses one container of each service to probe its VIP, and moves those to the front. The flag marks them.
 fn vip_probes_first(containers: Vec<Container>) -> Vec<(Container, bool)> {
     let mut services = BTreeSet::new();
     let mut ordered: Vec<_> = containers
@@ -181,6 +172,7 @@ async fn examine_container(
             Ok(inside) => inside,
             Err(why) => return places.unavailable(&why),
         };
+
     let Inside {
         netns,
         hosts,
@@ -190,8 +182,8 @@ async fn examine_container(
         Ok(netns) => places.netns.collected_as_json(&netns),
         Err(why) => places.netns.unavailable(why),
     };
-    let hosts = file(session, places.hosts, id.as_str(), "/etc/hosts", hosts);
-    let resolv_conf = file(
+    let hosts = collect_file(session, places.hosts, id.as_str(), "/etc/hosts", hosts);
+    let resolv_conf = collect_file(
         session,
         places.resolv_conf,
         id.as_str(),
@@ -202,8 +194,8 @@ async fn examine_container(
     vec![netns, hosts, resolv_conf]
 }
 
-/// A file as it was read, else from the archive API of the engine, which needs only access to the socket.
-async fn file(
+/// Stores a file. If reading it was denied, this falls back to the engine's archive API, which needs only access to the socket.
+async fn collect_file(
     session: &Session,
     place: ArtifactLocation,
     id: &str,

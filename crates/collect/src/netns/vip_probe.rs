@@ -1,11 +1,11 @@
 //! TCP probes of the VIP and the tasks of a service, from inside one of its tasks.
 
-use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
 use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 use swarm_facts::container::{Connect, Netns};
 use swarm_facts::host::Protocol;
 
@@ -18,22 +18,30 @@ const MAX_TASKS: usize = 8;
 /// Connections to each VIP and port. IPVS sends each one to another task.
 const VIP_ATTEMPTS: usize = 3;
 
-/// What to connect to: the VIPs and the tasks of the service, on the ports on which this task listens.
-pub(super) fn targets(netns: &Netns, service: &str) -> Vec<SocketAddr> {
+/// Lists the VIPs and the tasks of the service, on each port on which this task listens.
+pub(super) fn list_targets(netns: &Netns, service: &str) -> Vec<SocketAddr> {
     let vips = netns.vips_of(service, service);
     if service.is_empty() || vips.is_empty() {
         return Vec::new();
     }
+
     let listening = netns
         .listeners
         .iter()
-        .filter(|l| l.protocol == Protocol::Tcp && !l.addr.is_loopback());
+        .filter(|listener| listener.protocol == Protocol::Tcp && !listener.addr.is_loopback());
     let ports: BTreeSet<u16> = listening.map(|listener| listener.port).collect();
     let tasks = netns.addresses_of(&format!("tasks.{service}"));
-    let repeated = vips.iter().flat_map(|addr| [addr; VIP_ATTEMPTS]);
-    let addrs: Vec<&IpAddr> = repeated.chain(tasks.iter().take(MAX_TASKS)).collect();
-    let target = |port: u16| addrs.iter().map(move |addr| SocketAddr::new(**addr, port));
-    ports.into_iter().take(MAX_PORTS).flat_map(target).collect()
+
+    let mut targets = Vec::new();
+    for port in ports.into_iter().take(MAX_PORTS) {
+        for vip in &vips {
+            targets.extend([SocketAddr::new(*vip, port); VIP_ATTEMPTS]);
+        }
+        for task in tasks.iter().take(MAX_TASKS) {
+            targets.push(SocketAddr::new(*task, port));
+        }
+    }
+    targets
 }
 
 /// Connects to all targets at once, from the namespace of this thread. Each connection is reset before the program
@@ -45,18 +53,19 @@ pub(crate) fn connect_all(targets: Vec<SocketAddr>) -> io::Result<Vec<Connect>> 
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let one = |target: SocketAddr| async move {
-        let began = Instant::now();
-        let outcome = tcp::connect(target, CONNECT_TIMEOUT).await;
-        let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        Connect {
-            addr: target.ip(),
-            port: target.port(),
-            outcome,
-            took_us,
-        }
-    };
-    Ok(runtime.block_on(join_all(targets.into_iter().map(one))))
+    Ok(runtime.block_on(join_all(targets.into_iter().map(timed_connect))))
+}
+
+async fn timed_connect(target: SocketAddr) -> Connect {
+    let began = Instant::now();
+    let outcome = tcp::connect(target, CONNECT_TIMEOUT).await;
+    let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+    Connect {
+        addr: target.ip(),
+        port: target.port(),
+        outcome,
+        took_us,
+    }
 }
 
 #[cfg(test)]
@@ -100,7 +109,7 @@ mod tests {
     #[test]
     fn each_vip_is_tried_several_times_and_each_task_once() {
         let targets = |netns| {
-            targets(&netns, "web")
+            list_targets(&netns, "web")
                 .iter()
                 .map(ToString::to_string)
                 .collect::<Vec<_>>()

@@ -4,7 +4,7 @@
 //! them wrongly inside VXLAN packets breaks TCP alone, which an echo does not show.
 
 use super::echo::{IcmpSocket, Request, SMALL, Sent};
-use crate::probe::{BURST_ECHOES, BURST_INTERVAL, burst_group};
+use crate::probe::{BURST_ECHOES, BURST_INTERVAL, burst_group_size};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeMap;
 use std::io;
@@ -15,16 +15,19 @@ use std::time::{Duration, Instant};
 use swarm_facts::link::{Burst, Outcome};
 use swarm_facts::overlay::{Echo, Peer};
 
-/// How long the last replies may take: four times the round-trip time of the slowest peer, within these limits.
-const TIMEOUT: Duration = Duration::from_millis(300);
+/// The last replies may take four times the round-trip time of the slowest peer, within these limits.
+const SHORTEST_TIMEOUT: Duration = Duration::from_millis(300);
 const LONGEST_TIMEOUT: Duration = Duration::from_millis(1000);
-/// The echoes before which unanswered SYNs are repeated, each from a new port.
-const SYN_AT: [u32; 3] = [0, 4, 8];
+/// In these rounds of a burst, a peer that has not answered a SYN gets one from a new port.
+const SYN_ROUNDS: [u32; 3] = [0, 4, 8];
 /// A port that nothing listens on (tcpmux): a reset is the expected answer, and an open port is an answer as well.
 const CLOSED_PORT: u16 = 1;
 /// A further thread pays off from this many peers on.
 const PEERS_PER_THREAD: usize = 8;
 const MAX_THREADS: usize = 4;
+
+/// For each peer's index, the round-trip times in microseconds in the order sent. A lost echo is `None`.
+type RoundTrips = BTreeMap<usize, Vec<Option<u64>>>;
 
 /// Measures every peer that answered an echo. TCP is probed on endpoints that answer a SYN to a closed port.
 ///
@@ -37,83 +40,76 @@ pub(super) fn measure(
     let threads = thread::available_parallelism()
         .map_or(1, usize::from)
         .min(MAX_THREADS);
-    let group = burst_group(peers.len());
+    let group = burst_group_size(peers.len());
     let measure = &|part: &mut [Peer]| measure_part(part, group, &answers_tcp);
     let mut parts = peers.chunks_mut(peers.len().div_ceil(threads).max(PEERS_PER_THREAD));
     let Some(first) = parts.next() else {
         return Ok(());
     };
+
     thread::scope(|scope| {
         let others =
             parts.map(|part| thread::Builder::new().spawn_scoped(scope, move || measure(part)));
         let others = others.collect::<io::Result<Vec<_>>>()?;
         measure(first)?;
-        others
-            .into_iter()
-            .try_for_each(|other| other.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        for other in others {
+            other.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+        }
+        Ok(())
     })
 }
 
 /// Measures these peers, with `group` echoes to each at a time.
-///
-/// Where echoes are lost, a second burst shows whether the endpoint is still there: one whose engine stopped in the middle
-/// of the first has no loss to report.
 fn measure_part(
     peers: &mut [Peer],
     group: u32,
     answers_tcp: impl Fn(Ipv4Addr) -> bool,
 ) -> io::Result<()> {
     let answering: Vec<usize> = (0..peers.len())
-        .filter(|at| peers.get(*at).is_some_and(Peer::answers))
+        .filter(|&index| peers[index].answers())
         .collect();
     if answering.is_empty() {
         return Ok(());
     }
+
     let mut socket = IcmpSocket::open()?;
     socket.accept_only_own_replies()?;
     let mut syns = Syns::new(peers.len());
-    let mut burst = |to: &[usize]| send(&mut socket, peers, to, group, &mut syns, &answers_tcp);
+    let mut burst =
+        |to: &[usize]| send_burst(&mut socket, peers, to, group, &mut syns, &answers_tcp);
     let mut times = burst(&answering)?;
-    let lossy: Vec<usize> = answering
-        .iter()
-        .copied()
-        .filter(|at| times.get(at).is_some_and(|it| it.contains(&None)))
-        .collect();
+
+    // A second burst shows whether a lossy endpoint still exists. If its engine stopped during the first, there is no loss to report.
+    let mut lossy = answering.clone();
+    lossy.retain(|index| times[index].contains(&None));
     if !lossy.is_empty() {
-        for (at, more) in burst(&lossy)? {
+        for (index, more) in burst(&lossy)? {
             if more.iter().any(Option::is_some) {
-                times.entry(at).or_default().extend(more);
+                times.entry(index).or_default().extend(more);
             } else {
-                times.remove(&at);
+                times.remove(&index);
             }
         }
     }
-    let is_slow =
-        |at: &usize| !lossy.contains(at) && times.get(at).is_some_and(|it| Burst::of(it).is_slow());
-    let slow: Vec<usize> = answering.into_iter().filter(is_slow).collect();
+
+    // A slow peer gets a second chance, and the faster burst counts.
+    let mut slow = answering;
+    slow.retain(|index| !lossy.contains(index) && Burst::of(&times[index]).is_slow());
     let again = if slow.is_empty() {
         BTreeMap::new()
     } else {
         burst(&slow)?
     };
-    for (at, times) in times {
-        let Some(peer) = peers.get_mut(at) else {
-            continue;
-        };
+
+    for (index, times) in times {
+        let peer = &mut peers[index];
         let first = Burst::of(&times);
-        peer.burst = Some(
-            again
-                .get(&at)
-                .map_or(first, |again| first.or_faster(Burst::of(again))),
-        );
+        peer.burst = Some(match again.get(&index) {
+            Some(second) => first.or_faster(Burst::of(second)),
+            None => first,
+        });
         if answers_tcp(peer.endpoint) {
-            peer.tcp = Some(
-                syns.outcomes
-                    .get(at)
-                    .cloned()
-                    .flatten()
-                    .unwrap_or(Outcome::Filtered),
-            );
+            peer.tcp = Some(syns.outcomes[index].clone().unwrap_or(Outcome::Filtered));
         }
     }
     Ok(())
@@ -125,72 +121,65 @@ struct Syns {
     outcomes: Vec<Option<Outcome>>,
 }
 
-/// Sends a burst to these peers, and gives the round-trip times in microseconds in the order sent, `None` for a lost echo.
-fn send(
+/// Sends one burst to the peers with the indexes `to`.
+fn send_burst(
     socket: &mut IcmpSocket,
     peers: &[Peer],
     to: &[usize],
     group: u32,
     syns: &mut Syns,
     answers_tcp: impl Fn(Ipv4Addr) -> bool,
-) -> io::Result<BTreeMap<usize, Vec<Option<u64>>>> {
-    let rtt_us = |at: &usize| match peers.get(*at)?.small {
-        Echo::Answered { took_us } => Some(took_us),
-        _ => None,
-    };
-    let slowest = to.iter().filter_map(rtt_us).max().unwrap_or(0);
-    let timeout = Duration::from_micros(slowest.saturating_mul(4)).clamp(TIMEOUT, LONGEST_TIMEOUT);
+) -> io::Result<RoundTrips> {
+    let slowest = to
+        .iter()
+        .filter_map(|&index| round_trip_us(&peers[index].small))
+        .max()
+        .unwrap_or(0);
+    let timeout =
+        Duration::from_micros(slowest.saturating_mul(4)).clamp(SHORTEST_TIMEOUT, LONGEST_TIMEOUT);
+
     let mut requests: Vec<Request> = Vec::new();
     let mut sent = Sent::new();
     let mut began = Instant::now();
     for round in 0..BURST_ECHOES {
         let from = requests.len();
-        for at in to {
-            let Some(peer) = peers.get(*at) else { continue };
-            requests.push(Request {
-                node: *at,
-                to: peer.endpoint,
-                size: SMALL,
-                echo: None,
-            });
-            if SYN_AT.contains(&round) && answers_tcp(peer.endpoint) {
-                syns.send(*at, peer.endpoint);
+        for index in to {
+            let peer = &peers[*index];
+            requests.push(Request::new(*index, peer.endpoint, SMALL));
+            if SYN_ROUNDS.contains(&round) && answers_tcp(peer.endpoint) {
+                syns.send(*index, peer.endpoint);
             }
         }
         sent.extend(socket.send(&mut requests, from));
-        let last = round + 1 == BURST_ECHOES;
-        if !last && (round + 1) % group != 0 {
-            continue;
-        }
-        // The time that sending took is part of the interval.
-        let until = if last {
-            Instant::now() + timeout
-        } else {
-            began + BURST_INTERVAL
-        };
-        socket.receive(&mut sent, &mut requests, until)?;
-        // Replies that are all there leave time until the next round.
-        if !last {
-            thread::sleep(until.saturating_duration_since(Instant::now()));
-        }
-        began = Instant::now();
-        syns.collect();
-        while last && syns.is_waiting() && Instant::now() < until {
-            thread::sleep(BURST_INTERVAL);
-            syns.collect();
+
+        let rounds_sent = round + 1;
+        if rounds_sent < BURST_ECHOES && rounds_sent % group == 0 {
+            // The interval includes the time spent sending, and is not cut short by early replies.
+            let next_group = began + BURST_INTERVAL;
+            socket.receive(&mut sent, &mut requests, next_group)?;
+            thread::sleep(next_group.saturating_duration_since(Instant::now()));
+            began = Instant::now();
+            syns.poll();
         }
     }
-    let mut times: BTreeMap<usize, Vec<Option<u64>>> = BTreeMap::new();
+
+    let deadline = Instant::now() + timeout;
+    socket.receive(&mut sent, &mut requests, deadline)?;
+    syns.wait_until(deadline);
+
+    let mut times = RoundTrips::new();
     for request in requests {
-        times
-            .entry(request.node)
-            .or_default()
-            .push(match request.echo {
-                Some(Echo::Answered { took_us }) => Some(took_us),
-                _ => None,
-            });
+        let time = request.echo.as_ref().and_then(round_trip_us);
+        times.entry(request.node).or_default().push(time);
     }
     Ok(times)
+}
+
+fn round_trip_us(echo: &Echo) -> Option<u64> {
+    match echo {
+        Echo::Answered { took_us } => Some(*took_us),
+        _ => None,
+    }
 }
 
 impl Syns {
@@ -202,60 +191,58 @@ impl Syns {
     }
 
     /// Sends a SYN to a peer that has not answered one yet.
-    fn send(&mut self, at: usize, addr: Ipv4Addr) {
-        if self.outcomes.get(at) == Some(&None) {
+    fn send(&mut self, index: usize, addr: Ipv4Addr) {
+        if self.outcomes[index].is_none() {
             match connect(addr) {
-                Ok(socket) => self.open.push((at, socket)),
-                Err(outcome) => self.set(at, outcome),
+                Ok(socket) => self.open.push((index, socket)),
+                Err(error) => self.outcomes[index] = Some(classify_error(&error)),
             }
         }
     }
 
-    fn collect(&mut self) {
-        let answered: Vec<_> = self
-            .open
-            .iter()
-            .filter_map(|(at, socket)| Some((*at, outcome_of(socket)?)))
-            .collect();
-        for (at, outcome) in answered {
-            self.set(at, outcome);
+    /// Records the first answer of each peer.
+    fn poll(&mut self) {
+        for (index, socket) in &self.open {
+            if let Some(outcome) = outcome_of(socket) {
+                self.outcomes[*index].get_or_insert(outcome);
+            }
         }
     }
 
-    /// Whether a peer has not answered yet.
+    fn wait_until(&mut self, deadline: Instant) {
+        self.poll();
+        while self.is_waiting() && Instant::now() < deadline {
+            thread::sleep(BURST_INTERVAL);
+            self.poll();
+        }
+    }
+
     fn is_waiting(&self) -> bool {
         self.open
             .iter()
-            .any(|(at, _)| self.outcomes.get(*at) == Some(&None))
-    }
-
-    fn set(&mut self, at: usize, outcome: Outcome) {
-        if let Some(answer) = self.outcomes.get_mut(at).filter(|answer| answer.is_none()) {
-            *answer = Some(outcome);
-        }
+            .any(|(index, _)| self.outcomes[*index].is_none())
     }
 }
 
 /// Sends a SYN without waiting for the answer. A connection is reset when the socket is dropped.
-fn connect(addr: Ipv4Addr) -> Result<Socket, Outcome> {
-    let open = || -> io::Result<Socket> {
-        let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
-        socket.set_nonblocking(true)?;
-        socket.set_linger(Some(Duration::ZERO))?;
-        match socket.connect(&SocketAddrV4::new(addr, CLOSED_PORT).into()) {
-            Err(error) if error.raw_os_error() != Some(libc::EINPROGRESS) => Err(error),
-            _ => Ok(socket),
-        }
-    };
-    open().map_err(|error| crate::probe::outcome(error.raw_os_error().unwrap_or(libc::EIO)))
+fn connect(addr: Ipv4Addr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+    socket.set_nonblocking(true)?;
+    socket.set_linger(Some(Duration::ZERO))?;
+    match socket.connect(&SocketAddrV4::new(addr, CLOSED_PORT).into()) {
+        Err(error) if error.raw_os_error() != Some(libc::EINPROGRESS) => Err(error),
+        _ => Ok(socket),
+    }
+}
+
+fn classify_error(error: &io::Error) -> Outcome {
+    crate::probe::classify_errno(error.raw_os_error().unwrap_or(libc::EIO))
 }
 
 /// The answer to a SYN; `None` if none arrived yet.
 fn outcome_of(socket: &Socket) -> Option<Outcome> {
     match socket.take_error() {
-        Ok(Some(error)) => Some(crate::probe::outcome(
-            error.raw_os_error().unwrap_or(libc::EIO),
-        )),
+        Ok(Some(error)) => Some(classify_error(&error)),
         Ok(None) => socket.peer_addr().is_ok().then_some(Outcome::Open),
         Err(_) => None,
     }

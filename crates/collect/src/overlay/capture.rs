@@ -1,9 +1,9 @@
-//! Captures the packets between this node and silent nodes during the second attempt: whether the echo leaves this node, and
-//! whether packets of the other node arrive. Incoming packets are captured before the firewall of this node, outgoing
-//! packets after it.
+//! Captures the traffic with silent nodes during the second attempt, to see whether the echo leaves and whether anything comes back.
+//!
+//! Incoming packets are captured before this node's firewall, and outgoing packets after it.
 
 use crate::bpf;
-use crate::ip::{self, word};
+use crate::ip::{self, IpPacket, u16_at};
 use socket2::{SockFilter, Type};
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +16,7 @@ const SNAP: u16 = 160;
 const MAX_NODES: usize = 60;
 const UDP: u8 = 17;
 const ESP: u8 = 50;
-/// The headers of UDP and VXLAN, and that of Ethernet within.
+/// The UDP, VXLAN and inner Ethernet headers.
 const HEADERS: usize = 8 + 8 + 14;
 
 /// The encapsulation of an overlay's packets.
@@ -32,8 +32,8 @@ pub(super) struct Capture(UdpSocket);
 impl Capture {
     /// Starts to capture the packets between this node and these nodes, in the network namespace of this thread.
     pub(super) fn start(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> io::Result<Self> {
-        let socket = bpf::watch(Type::DGRAM, &program(nodes, encapsulation))?;
-        // UdpSocket is the type of the standard library for datagram sockets.
+        let socket = bpf::open_packet_socket(Type::DGRAM, &build_filter(nodes, encapsulation))?;
+        // `UdpSocket` can receive from any datagram socket.
         let socket = UdpSocket::from(socket);
         socket.set_nonblocking(true)?;
         Ok(Self(socket))
@@ -51,17 +51,26 @@ impl Capture {
             .take(MAX_NODES)
             .map(|node| (IpAddr::V4(*node), Counts::default()))
             .collect();
+
         let mut packet = vec![0; SNAP.into()];
         while let Ok(size) = self.0.recv(&mut packet) {
-            let Some((from, to, protocol, content)) = packet.get(..size).and_then(ip::read) else {
+            let Some(IpPacket {
+                from,
+                to,
+                protocol,
+                payload,
+            }) = ip::parse(&packet[..size])
+            else {
                 continue;
             };
-            if !belongs_to(encapsulation, protocol, content) {
+            if !belongs_to(encapsulation, protocol, payload) {
                 continue;
             }
             if let Some(captured) = counts.get_mut(&from) {
                 captured.received += 1;
-                captured.answers += u32::from(protocol == UDP && is_reply(content, echo));
+                if protocol == UDP && is_reply(payload, echo) {
+                    captured.answers += 1;
+                }
             } else if let Some(captured) = counts.get_mut(&to) {
                 captured.sent += 1;
             }
@@ -70,68 +79,86 @@ impl Capture {
     }
 }
 
-fn belongs_to(encapsulation: Encapsulation, protocol: u8, content: &[u8]) -> bool {
+fn belongs_to(encapsulation: Encapsulation, protocol: u8, payload: &[u8]) -> bool {
     match encapsulation {
         Encapsulation::Esp => protocol == ESP,
         Encapsulation::Vxlan { port, vni } => {
-            let number = content.get(12..15).map(|bytes| {
-                bytes
-                    .iter()
-                    .fold(0, |sum, byte| sum << 8 | u32::from(*byte))
-            });
-            protocol == UDP && word(content, 2) == Some(port) && number == Some(vni)
+            protocol == UDP && u16_at(payload, 2) == Some(port) && read_vni(payload) == Some(vni)
         }
     }
 }
 
+fn read_vni(udp: &[u8]) -> Option<u32> {
+    let [high, middle, low] = *udp.get(12..15)? else {
+        return None;
+    };
+    Some(u32::from_be_bytes([0, high, middle, low]))
+}
+
 /// Whether a VXLAN packet contains a reply to one of our echoes.
-fn is_reply(content: &[u8], echo: u16) -> bool {
+fn is_reply(payload: &[u8], echo: u16) -> bool {
     const ICMP: u8 = 1;
-    let inner = content.get(HEADERS..).and_then(ip::read);
-    inner.is_some_and(|(_, _, protocol, icmp)| {
-        protocol == ICMP && icmp.first() == Some(&0) && word(icmp, 4) == Some(echo)
-    })
+    const ECHO_REPLY: u8 = 0;
+    let Some(inner) = payload.get(HEADERS..).and_then(ip::parse) else {
+        return false;
+    };
+    inner.protocol == ICMP
+        && inner.payload.first() == Some(&ECHO_REPLY)
+        && u16_at(inner.payload, 4) == Some(echo)
 }
 
 /// The filter as classic BPF. Offset 0 is the IP header.
-fn program(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> Vec<SockFilter> {
+fn build_filter(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> Vec<SockFilter> {
     /// An instruction before the targets of jumps are known.
     enum Step {
         Do(SockFilter),
         /// Any other loaded value rejects the packet.
-        Must(u32),
+        RejectUnless(u32),
         /// This loaded value accepts the packet.
-        May(u32),
+        AcceptIf(u32),
     }
-    use Step::{Do, May, Must};
+    use Step::{AcceptIf, Do, RejectUnless};
+
+    // Require IPv4, and load the protocol.
     let mut steps = vec![
-        Do(bpf::byte(0)),
-        Do(bpf::high_nibble()),
-        Must(0x40),
-        Do(bpf::byte(9)),
+        Do(bpf::load_u8(0)),
+        Do(bpf::keep_ip_version()),
+        RejectUnless(0x40),
+        Do(bpf::load_u8(9)),
     ];
     match encapsulation {
-        Encapsulation::Esp => steps.push(Must(ESP.into())),
+        Encapsulation::Esp => steps.push(RejectUnless(ESP.into())),
         Encapsulation::Vxlan { port, .. } => {
             steps.extend([
-                Must(UDP.into()),
-                Do(bpf::header()),
-                Do(bpf::word_behind(2)),
-                Must(port.into()),
+                RejectUnless(UDP.into()),
+                Do(bpf::load_header_length()),
+                Do(bpf::load_payload_u16(2)),
+                RejectUnless(port.into()),
             ]);
         }
     }
-    for at in [12, 16] {
-        steps.push(Do(bpf::address(at)));
-        steps.extend(nodes.iter().take(MAX_NODES).map(|node| May(node.to_bits())));
+
+    // Accept a packet whose source (offset 12) or destination (offset 16) is one of the nodes.
+    for offset in [12, 16] {
+        steps.push(Do(bpf::load_u32(offset)));
+        steps.extend(
+            nodes
+                .iter()
+                .take(MAX_NODES)
+                .map(|node| AcceptIf(node.to_bits())),
+        );
     }
-    let no = steps.len() as u8;
-    let placed = steps.into_iter().zip(0..).map(|(step, at)| match step {
+
+    let reject = steps.len() as u8;
+    let accept = reject + 1;
+    let placed = steps.into_iter().zip(0..).map(|(step, index)| match step {
         Do(instruction) => instruction,
-        Must(value) => bpf::when(at, value, at + 1, no),
-        May(value) => bpf::when(at, value, no + 1, at + 1),
+        RejectUnless(value) => bpf::jump_if_equal(index, value, index + 1, reject),
+        AcceptIf(value) => bpf::jump_if_equal(index, value, accept, index + 1),
     });
-    placed.chain([bpf::give(0), bpf::give(SNAP)]).collect()
+    placed
+        .chain([bpf::keep_bytes(0), bpf::keep_bytes(SNAP)])
+        .collect()
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 
 use super::capture::{Capture, Encapsulation};
 use super::tables::Endpoint;
-use crate::bpf;
-use crate::ip::{self, word};
+use crate::ip::{self, u16_at};
+use crate::{bpf, netlink};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::sockopt::{RcvBufForce, ReceiveTimestampns};
@@ -37,6 +37,12 @@ const MTUS: [u32; 8] = [1500, 1492, 1476, 1460, 1450, 1420, 1400, 1280];
 /// The receive buffer in bytes: the replies of hundreds of nodes at once.
 const BUFFER: usize = 4 << 20;
 
+// ICMP types and codes (RFC 792).
+const ECHO_REPLY: u8 = 0;
+const UNREACHABLE: u8 = 3;
+const ECHO_REQUEST: u8 = 8;
+const FRAGMENTATION_NEEDED: u8 = 4;
+
 /// One echo request and its result.
 pub(super) struct Request {
     /// The index of the node.
@@ -44,6 +50,17 @@ pub(super) struct Request {
     pub(super) to: Ipv4Addr,
     pub(super) size: u32,
     pub(super) echo: Option<Echo>,
+}
+
+impl Request {
+    pub(super) fn new(node: usize, to: Ipv4Addr, size: u32) -> Self {
+        Self {
+            node,
+            to,
+            size,
+            echo: None,
+        }
+    }
 }
 
 /// Sends echoes to each node from the network namespace of this thread. The second attempt uses another endpoint of the
@@ -117,99 +134,104 @@ fn probe_with(
     encapsulation: Encapsulation,
     underlay: &mut Underlay,
 ) -> io::Result<Vec<Peer>> {
-    let first = |endpoints: &Vec<Endpoint>| endpoints.first().cloned();
-    let mut peers: Vec<(Endpoint, Peer)> = nodes
+    let mut peers: Vec<Peer> = nodes
         .iter()
-        .filter_map(first)
-        .map(|endpoint| (endpoint.clone(), peer(&endpoint)))
+        .filter_map(|endpoints| endpoints.first())
+        .map(new_peer)
         .collect();
-    let mut requests: Vec<_> = peers
-        .iter()
-        .enumerate()
-        .flat_map(|(node, (to, _))| {
-            [SMALL, mtu].map(|size| Request {
-                node,
-                to: to.addr,
-                size,
-                echo: None,
-            })
-        })
-        .collect();
+    let mut requests = Vec::new();
+    for (node, peer) in peers.iter().enumerate() {
+        requests.push(Request::new(node, peer.endpoint, SMALL));
+        requests.push(Request::new(node, peer.endpoint, mtu));
+    }
     let mut sent = socket.send(&mut requests, 0);
     socket.receive(&mut sent, &mut requests, Instant::now() + TIMEOUT)?;
-    count(&requests, &mut peers);
-    record(&requests, mtu, &mut peers);
-    let mut again = Vec::new();
-    let mut below = Vec::new();
-    for (node, (endpoint, peer)) in peers.iter_mut().enumerate() {
-        let mut send = |to: &Endpoint, size| {
-            again.push(Request {
-                node,
-                to: to.addr,
-                size,
-                echo: None,
-            })
-        };
-        if peer.small == Echo::Lost {
-            if let Some(other) = nodes.get(node).and_then(|endpoints| endpoints.last()) {
-                (peer.endpoint, peer.mac) = (other.addr, mac(&other.mac));
-                *endpoint = other.clone();
-            }
-            send(endpoint, SMALL);
-            send(endpoint, mtu);
-            if let IpAddr::V4(to) = peer.node {
-                below.push(Request {
-                    node,
-                    to,
-                    size: SMALL,
-                    echo: None,
-                });
-            }
-        } else if peer.full == Echo::Lost {
-            send(endpoint, mtu);
-            let sizes = MTUS.iter().map(|mtu| mtu - overhead(encapsulation));
-            sizes
-                .filter(|size| *size < mtu)
-                .for_each(|size| send(endpoint, size));
-        }
-    }
-    let silent: Vec<Ipv4Addr> = below.iter().map(|request| request.to).collect();
+    count_packets(&requests, &mut peers);
+    record_results(&requests, mtu, &mut peers);
+
+    let SecondAttempt {
+        mut on_overlay,
+        mut on_underlay,
+    } = plan_second_attempt(&mut peers, nodes, mtu, encapsulation);
+    let silent: Vec<Ipv4Addr> = on_underlay.iter().map(|request| request.to).collect();
     let capture = underlay.capture(&silent, encapsulation);
-    let mut sent_below = underlay.socket.send(&mut below, 0);
-    // Replies to the first attempt may arrive during the second, where packets take long.
+    let mut sent_on_underlay = underlay.socket.send(&mut on_underlay, 0);
+    // On a slow path, replies to the first attempt may arrive during the second, so keep waiting for them too.
     let from = requests.len();
-    requests.append(&mut again);
+    requests.append(&mut on_overlay);
     sent.extend(socket.send(&mut requests, from));
     socket.receive(&mut sent, &mut requests, Instant::now() + TIMEOUT)?;
+
     let (first, second) = requests.split_at(from);
-    count(second, &mut peers);
-    count(&below, &mut peers);
-    record(second, mtu, &mut peers);
+    count_packets(second, &mut peers);
+    count_packets(&on_underlay, &mut peers);
+    record_results(second, mtu, &mut peers);
     record_late(first, mtu, nodes, &mut peers);
-    // The replies arrived during the second attempt.
-    underlay
-        .socket
-        .receive(&mut sent_below, &mut below, Instant::now() + TIMEOUT / 10)?;
+
+    // The underlay's replies had the whole second attempt to arrive, so a short wait is enough.
+    underlay.socket.receive(
+        &mut sent_on_underlay,
+        &mut on_underlay,
+        Instant::now() + TIMEOUT / 10,
+    )?;
     let counts = capture
         .map(|capture| capture.counts(&silent, encapsulation, socket.identifier))
         .unwrap_or_default();
-    for request in below {
-        if let Some((_, peer)) = peers
-            .get_mut(request.node)
-            .filter(|(_, peer)| peer.small == Echo::Lost)
-        {
+    for request in on_underlay {
+        let peer = &mut peers[request.node];
+        if peer.small == Echo::Lost {
             peer.underlay = Some(request.echo.unwrap_or(Echo::Lost));
             peer.capture = counts.get(&peer.node).copied();
         }
     }
-    Ok(peers.into_iter().map(|(_, peer)| peer).collect())
+    Ok(peers)
 }
 
-fn peer(endpoint: &Endpoint) -> Peer {
+struct SecondAttempt {
+    on_overlay: Vec<Request>,
+    on_underlay: Vec<Request>,
+}
+
+/// Retries a silent node at its last endpoint and on the underlay. A node that lost only the full echo gets a range of sizes.
+fn plan_second_attempt(
+    peers: &mut [Peer],
+    nodes: &[Vec<Endpoint>],
+    mtu: u32,
+    encapsulation: Encapsulation,
+) -> SecondAttempt {
+    let mut on_overlay = Vec::new();
+    let mut on_underlay = Vec::new();
+    for (node, peer) in peers.iter_mut().enumerate() {
+        if peer.small == Echo::Lost {
+            if let Some(other) = nodes[node].last() {
+                switch_endpoint(peer, other);
+            }
+            on_overlay.push(Request::new(node, peer.endpoint, SMALL));
+            on_overlay.push(Request::new(node, peer.endpoint, mtu));
+            if let IpAddr::V4(addr) = peer.node {
+                on_underlay.push(Request::new(node, addr, SMALL));
+            }
+        } else if peer.full == Echo::Lost {
+            on_overlay.push(Request::new(node, peer.endpoint, mtu));
+            for underlay_mtu in MTUS {
+                let size = underlay_mtu - overhead(encapsulation);
+                if size < mtu {
+                    on_overlay.push(Request::new(node, peer.endpoint, size));
+                }
+            }
+        }
+    }
+    SecondAttempt {
+        on_overlay,
+        on_underlay,
+    }
+}
+
+fn new_peer(endpoint: &Endpoint) -> Peer {
     Peer {
         node: endpoint.node,
         endpoint: endpoint.addr,
-        mac: mac(&endpoint.mac),
+        mac: netlink::format_mac(&endpoint.mac),
         small: Echo::Lost,
         full: Echo::Lost,
         sizes: Vec::new(),
@@ -221,29 +243,20 @@ fn peer(endpoint: &Endpoint) -> Peer {
     }
 }
 
-fn mac(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect::<Vec<_>>()
-        .join(":")
+fn switch_endpoint(peer: &mut Peer, endpoint: &Endpoint) {
+    peer.endpoint = endpoint.addr;
+    peer.mac = netlink::format_mac(&endpoint.mac);
 }
 
-/// Counts the packets sent to each node.
-fn count(requests: &[Request], peers: &mut [(Endpoint, Peer)]) {
+fn count_packets(requests: &[Request], peers: &mut [Peer]) {
     for request in requests {
-        if let Some((_, peer)) = peers.get_mut(request.node) {
-            *peer.packets.get_or_insert_default() += 1;
-        }
+        *peers[request.node].packets.get_or_insert_default() += 1;
     }
 }
 
-/// Records the results.
-fn record(requests: &[Request], mtu: u32, peers: &mut [(Endpoint, Peer)]) {
+fn record_results(requests: &[Request], mtu: u32, peers: &mut [Peer]) {
     for request in requests {
-        let Some((_, peer)) = peers.get_mut(request.node) else {
-            continue;
-        };
+        let peer = &mut peers[request.node];
         let echo = request.echo.clone().unwrap_or(Echo::Lost);
         match request.size {
             SMALL => peer.small = echo,
@@ -253,28 +266,17 @@ fn record(requests: &[Request], mtu: u32, peers: &mut [(Endpoint, Peer)]) {
     }
 }
 
-/// Records replies to the first attempt of nodes that answered nothing later. They come from the first endpoint of the node.
-fn record_late(
-    requests: &[Request],
-    mtu: u32,
-    nodes: &[Vec<Endpoint>],
-    peers: &mut [(Endpoint, Peer)],
-) {
+/// If the second attempt was lost, a late reply to the first still counts. It came from the node's first endpoint.
+fn record_late(requests: &[Request], mtu: u32, nodes: &[Vec<Endpoint>], peers: &mut [Peer]) {
     for request in requests {
-        let Some((endpoint, peer)) = peers.get_mut(request.node) else {
-            continue;
-        };
+        let peer = &mut peers[request.node];
         let Some(echo @ Echo::Answered { .. }) = &request.echo else {
             continue;
         };
         if request.size == SMALL && peer.small == Echo::Lost {
             peer.small = echo.clone();
-            if let Some(first) = nodes
-                .get(request.node)
-                .and_then(|endpoints| endpoints.first())
-            {
-                (peer.endpoint, peer.mac) = (first.addr, mac(&first.mac));
-                *endpoint = first.clone();
+            if let Some(first) = nodes[request.node].first() {
+                switch_endpoint(peer, first);
             }
         } else if request.size == mtu && peer.full == Echo::Lost {
             peer.full = echo.clone();
@@ -301,7 +303,8 @@ impl IcmpSocket {
         // Without the privilege for a larger buffer, lost replies are covered by the second attempt.
         let _ = setsockopt(&socket, RcvBufForce, &BUFFER);
         setsockopt(&socket, ReceiveTimestampns, &true)?;
-        // UdpSocket is the type of the standard library for datagram sockets.
+
+        // `UdpSocket` can send and receive on any datagram socket.
         let socket = UdpSocket::from(socket);
         socket.set_write_timeout(Some(TIMEOUT))?;
         let identifier = u16::try_from(gettid().as_raw() & 0xffff).unwrap_or_default();
@@ -316,88 +319,91 @@ impl IcmpSocket {
     /// the replies to every other thread, and a buffer that is full of them would look like packet loss.
     pub(super) fn accept_only_own_replies(&self) -> io::Result<()> {
         SockRef::from(&self.socket).attach_filter(&[
-            // The identifier is 4 bytes behind the IP header.
-            bpf::header(),
-            bpf::word_behind(4),
-            bpf::when(2, self.identifier.into(), 3, 4),
-            bpf::give(u16::MAX),
-            bpf::give(0),
+            // The identifier is at offset 4 of the ICMP header.
+            bpf::load_header_length(),
+            bpf::load_payload_u16(4),
+            bpf::jump_if_equal(2, self.identifier.into(), 3, 4),
+            bpf::keep_bytes(u16::MAX),
+            bpf::keep_bytes(0),
         ])
     }
 
     /// Sends the requests from index `from` on.
     pub(super) fn send(&mut self, requests: &mut [Request], from: usize) -> Sent {
-        let mut open = BTreeMap::new();
-        for (at, one) in requests.iter_mut().enumerate().skip(from) {
+        let mut pending = BTreeMap::new();
+        for (index, request) in requests.iter_mut().enumerate().skip(from) {
             self.sequence = self.sequence.wrapping_add(1);
-            let packet = request(self.identifier, self.sequence, one.size);
+            let packet = build_request(self.identifier, self.sequence, request.size);
             let sent = Instant::now();
-            match self.socket.send_to(&packet, SocketAddrV4::new(one.to, 0)) {
-                Ok(_) => drop(open.insert((one.to.into(), self.sequence), (at, sent))),
-                Err(error) => one.echo = Some(unsent(&error)),
+            match self
+                .socket
+                .send_to(&packet, SocketAddrV4::new(request.to, 0))
+            {
+                Ok(_) => {
+                    pending.insert((request.to.into(), self.sequence), (index, sent));
+                }
+                Err(error) => request.echo = Some(classify_send_error(&error)),
             }
         }
-        open
+        pending
     }
 
-    /// The size of the next packet, and when the kernel received it: the wait of this thread for CPU time is no latency.
+    /// Returns the next packet's size and arrival time. The time is the kernel's, so that waiting for the CPU does not count as latency.
     fn read(&self, into: &mut [u8], flags: MsgFlags) -> nix::Result<(usize, Instant)> {
-        let (mut buffers, mut control) = ([io::IoSliceMut::new(into)], nix::cmsg_space!(TimeSpec));
+        let mut buffers = [io::IoSliceMut::new(into)];
+        let mut control = nix::cmsg_space!(TimeSpec);
         let message = recvmsg::<()>(
             self.socket.as_raw_fd(),
             &mut buffers,
             Some(&mut control),
             flags,
         )?;
+
         let now = Instant::now();
         let arrived = message.cmsgs()?.find_map(|control| match control {
-            ControlMessageOwned::ScmTimestampns(at) => {
-                now.checked_sub(UNIX_EPOCH.checked_add(at.into())?.elapsed().ok()?)
+            ControlMessageOwned::ScmTimestampns(timestamp) => {
+                let age = UNIX_EPOCH.checked_add(timestamp.into())?.elapsed().ok()?;
+                now.checked_sub(age)
             }
             _ => None,
         });
         Ok((message.bytes, arrived.unwrap_or(now)))
     }
 
+    /// Records replies in `requests` until no echo is pending, or until the deadline.
     pub(super) fn receive(
         &self,
-        open: &mut Sent,
+        pending: &mut Sent,
         requests: &mut [Request],
         until: Instant,
     ) -> io::Result<()> {
         // The headers are enough, also those that an ICMP error quotes.
         let mut datagram = [0; 256];
-        // A thread that got no CPU time until the end still reads what has arrived, but no endless flood.
-        let mut late = 0..BUFFER / datagram.len();
-        while !open.is_empty() {
+        // A thread that got no CPU time before the deadline still reads what has arrived, but a flood must not keep it forever.
+        let mut late_reads_left = BUFFER / datagram.len();
+        while !pending.is_empty() {
             let left = until.saturating_duration_since(Instant::now());
-            let flags = if left.is_zero() {
+            let flags = if !left.is_zero() {
+                self.socket.set_read_timeout(Some(left))?;
+                MsgFlags::empty()
+            } else if late_reads_left > 0 {
+                late_reads_left -= 1;
                 MsgFlags::MSG_DONTWAIT
             } else {
-                MsgFlags::empty()
-            };
-            if !left.is_zero() {
-                self.socket.set_read_timeout(Some(left))?;
-            } else if late.next().is_none() {
                 break;
-            }
+            };
             let (size, arrived) = match self.read(&mut datagram, flags) {
                 Ok(read) => read,
                 Err(Errno::EINTR) => continue,
                 Err(_) => break,
             };
-            let Some(answer) = datagram
-                .get(..size)
-                .and_then(|bytes| answer(bytes, self.identifier))
-            else {
-                continue;
-            };
-            let Some((at, sent)) = open.remove(&(answer.of, answer.sequence)) else {
-                continue;
-            };
-            let took_us =
-                u64::try_from(arrived.duration_since(sent).as_micros()).unwrap_or(u64::MAX);
-            if let Some(request) = requests.get_mut(at) {
+
+            if let Some(answer) = parse_answer(&datagram[..size], self.identifier)
+                && let Some((index, sent)) = pending.remove(&(answer.destination, answer.sequence))
+                && let Some(request) = requests.get_mut(index)
+            {
+                let took_us =
+                    u64::try_from(arrived.duration_since(sent).as_micros()).unwrap_or(u64::MAX);
                 request.echo = Some(match answer.reply {
                     Reply::Echo => Echo::Answered { took_us },
                     Reply::TooBig { mtu } => Echo::TooBig { mtu },
@@ -409,7 +415,7 @@ impl IcmpSocket {
     }
 }
 
-fn unsent(error: &io::Error) -> Echo {
+fn classify_send_error(error: &io::Error) -> Echo {
     match error.raw_os_error() {
         Some(libc::EMSGSIZE) => Echo::TooBig { mtu: 0 },
         Some(errno) => Echo::NotSent { errno },
@@ -418,21 +424,16 @@ fn unsent(error: &io::Error) -> Echo {
 }
 
 /// An echo request (RFC 792) for a packet of this size.
-fn request(identifier: u16, sequence: u16, size: u32) -> Vec<u8> {
+fn build_request(identifier: u16, sequence: u16, size: u32) -> Vec<u8> {
     let content = usize::try_from(size.saturating_sub(HEADERS)).unwrap_or_default();
-    let mut packet = vec![8, 0, 0, 0];
+    let mut packet = vec![ECHO_REQUEST, 0, 0, 0];
     packet.extend(identifier.to_be_bytes());
     packet.extend(sequence.to_be_bytes());
+
+    // The payload is all zeros, so the header alone gives the checksum.
+    let checksum = ip::internet_checksum(&packet);
+    packet[2..4].copy_from_slice(&checksum.to_be_bytes());
     packet.resize(8 + content, 0);
-    // The payload is zero, so the checksum is that of the header.
-    let sum: u32 = [0x0800, u32::from(identifier), u32::from(sequence)]
-        .iter()
-        .sum();
-    let folded = (sum & 0xffff) + (sum >> 16);
-    let sum = !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or_default();
-    if let Some(place) = packet.get_mut(2..4) {
-        place.copy_from_slice(&sum.to_be_bytes());
-    }
     packet
 }
 
@@ -440,7 +441,7 @@ fn request(identifier: u16, sequence: u16, size: u32) -> Vec<u8> {
 #[derive(Debug, PartialEq, Eq)]
 struct Answer {
     /// The destination of the echo.
-    of: IpAddr,
+    destination: IpAddr,
     sequence: u16,
     reply: Reply,
 }
@@ -453,31 +454,35 @@ enum Reply {
 }
 
 /// Reads an IP packet with a reply to one of our echoes, or with an ICMP error about it.
-fn answer(packet: &[u8], identifier: u16) -> Option<Answer> {
-    let (source, _, _, icmp) = ip::read(packet)?;
-    match icmp.first()? {
-        0 => {
-            let sequence = ours(icmp, identifier)?;
+fn parse_answer(packet: &[u8], identifier: u16) -> Option<Answer> {
+    let ip::IpPacket {
+        from: source,
+        payload: icmp,
+        ..
+    } = ip::parse(packet)?;
+    match *icmp.first()? {
+        ECHO_REPLY => {
+            let sequence = own_sequence_number(icmp, identifier)?;
             Some(Answer {
-                of: source,
+                destination: source,
                 sequence,
                 reply: Reply::Echo,
             })
         }
-        3 => {
-            let (_, of, _, quoted) = ip::read(icmp.get(8..)?)?;
-            let sequence = ours(quoted, identifier)?;
-            if quoted.first() != Some(&8) {
+        UNREACHABLE => {
+            let quoted = ip::parse(icmp.get(8..)?)?;
+            let sequence = own_sequence_number(quoted.payload, identifier)?;
+            if quoted.payload.first() != Some(&ECHO_REQUEST) {
                 return None;
             }
-            let reply = match icmp.get(1)? {
-                4 => Reply::TooBig {
-                    mtu: word(icmp, 6)?.into(),
+            let reply = match *icmp.get(1)? {
+                FRAGMENTATION_NEEDED => Reply::TooBig {
+                    mtu: u16_at(icmp, 6)?.into(),
                 },
                 _ => Reply::Error,
             };
             Some(Answer {
-                of,
+                destination: quoted.to,
                 sequence,
                 reply,
             })
@@ -487,10 +492,11 @@ fn answer(packet: &[u8], identifier: u16) -> Option<Answer> {
 }
 
 /// The sequence number of an echo, if it is ours.
-fn ours(icmp: &[u8], identifier: u16) -> Option<u16> {
-    (word(icmp, 4)? == identifier)
-        .then(|| word(icmp, 6))
-        .flatten()
+fn own_sequence_number(icmp: &[u8], identifier: u16) -> Option<u16> {
+    if u16_at(icmp, 4)? != identifier {
+        return None;
+    }
+    u16_at(icmp, 6)
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
 //! The data plane: whether overlay packets get from this node to the others, of what size, and with what loss.
 //!
-//! In the namespace of an overlay the kernel has a neighbour entry and a forwarding entry for each endpoint on another node,
-//! which the engine added from gossip. The tables list the endpoints to probe, and an echo from an endpoint of this node to
-//! an endpoint of another node takes the path of the packets of tasks. The kernel of the other node answers it; no engine
-//! takes part and nothing is logged. No entry is added to the tables: the entries of the engine are permanent. As for any
-//! packet, the probing namespace keeps the neighbour entry for some seconds.
+//! From gossip, the engine adds a neighbour entry and a forwarding entry for each remote endpoint to an overlay's namespace.
+//! These tables list the endpoints to probe. An echo from a local endpoint to a remote one takes the same path as the packets of
+//! tasks. The other node's kernel answers it, so no engine takes part and nothing is logged.
+//!
+//! The probes add nothing to the overlay's tables, whose entries are permanent. As after any packet, the probing namespace keeps
+//! a neighbour entry for some seconds.
 
 mod burst;
 mod capture;
@@ -13,7 +14,7 @@ mod settled;
 mod tables;
 mod vxlan;
 
-use super::{Artifact, ArtifactLocation, Session, files, netlink, netns, spawn_detached, why};
+use super::{Artifact, ArtifactLocation, Session, files, io_gap, netlink, netns, spawn_detached};
 use crate::join_all;
 use nix::sched::{CloneFlags, setns};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,26 +35,36 @@ use tracing::debug;
 const MAX_OVERLAYS: usize = 8;
 /// The maximum number of probed nodes on the ingress network, and on each other overlay. The sum is below the size of the
 /// kernel's neighbour table.
-const MAX_NODES: [usize; 2] = [256, 32];
+const MAX_INGRESS_NODES: usize = 256;
+const MAX_OTHER_NODES: usize = 32;
 
-pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
+struct ProbeOptions {
+    skipped_nodes: BTreeSet<IpAddr>,
+    max_nodes: usize,
+    is_encrypted: bool,
+    sends_burst: bool,
+}
+
+pub(super) async fn collect_overlays(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Overlays>(
         "netlink and ICMP echoes in the overlays' namespaces",
     );
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
+
     let networks = match session.fact::<artifact::Networks>().await {
-        Fact::Seen(networks) => here(&networks.value),
+        Fact::Seen(networks) => local_overlays(&networks.value),
         Fact::Unseen(gap) => return vec![place.unavailable(gap.why.clone())],
     };
-    let names = match namespaces(session).await {
+    let names = match list_namespaces(session).await {
         Ok(names) => names,
         Err(_) if networks.is_empty() => BTreeMap::new(),
         Err(why) => return vec![place.unavailable(why)],
     };
     let containers = session.fact::<artifact::Containers>().await.items();
-    // Only of a large swarm the nodes to probe are chosen, which needs the node list.
+
+    // Only a large swarm is sampled, so only then is it worth waiting for the node list.
     let peers = networks
         .iter()
         .filter_map(|network| network.peers.as_ref())
@@ -61,51 +72,84 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
         .max();
     let skipped = match peers {
         Some(peers) if swarm_facts::is_probed_whole(peers) => BTreeSet::new(),
-        _ => session.not_probed().await,
+        _ => session.unprobed_addresses().await,
     };
-    let probes = networks.into_iter().enumerate().map(|(at, network)| {
+
+    let probes = networks.into_iter().enumerate().map(|(index, network)| {
         let paths = Paths::new(&network, &names, containers);
-        let (skipped, left_out) = (&skipped, skipped.clone());
-        async move {
-            let data_plane = match paths {
-                _ if at >= MAX_OVERLAYS => {
-                    Err(GapReason::NotAsked { reason: format!("only {MAX_OVERLAYS} overlays are probed") })
-                }
-                Ok(paths) => {
-                    let (most, encrypted) = (MAX_NODES[usize::from(!network.ingress)], network.encrypted);
-                    // The first overlay is enough to measure the path.
-                    match spawn_detached(move || paths.probe(&left_out, most, encrypted, at == 0)).await {
-                        Ok(plane) => settled::confirm(session, &network, plane, skipped).await,
-                        Err(why) => Err(why),
-                    }
-                }
-                Err(why) => Err(why),
-            };
-            let data_plane = data_plane.map_err(|why| settled::reason_for(&network, why));
-            let Network { id, name, ingress, encrypted, .. } = network;
-            for peer in data_plane.iter().flat_map(|plane| &plane.peers) {
-                debug!(small = ?peer.small, full = ?peer.full, "probe overlay {name} to {}:", peer.node);
-            }
-            Overlay { id, name, ingress, encrypted, data_plane }
-        }
+        probe_overlay(session, index, network, paths, &skipped)
     });
     vec![place.collected_as_json(&join_all(probes).await)]
 }
 
+async fn probe_overlay(
+    session: &Session,
+    index: usize,
+    network: Network,
+    paths: Result<Paths, GapReason>,
+    skipped: &BTreeSet<IpAddr>,
+) -> Overlay {
+    let data_plane = probe_data_plane(session, index, &network, paths, skipped)
+        .await
+        .map_err(|why| settled::reason_for(&network, why));
+
+    let name = network.name;
+    for peer in data_plane.iter().flat_map(|plane| &plane.peers) {
+        debug!(small = ?peer.small, full = ?peer.full, "probe overlay {name} to {}:", peer.node);
+    }
+    Overlay {
+        id: network.id,
+        name,
+        ingress: network.ingress,
+        encrypted: network.encrypted,
+        data_plane,
+    }
+}
+
+async fn probe_data_plane(
+    session: &Session,
+    index: usize,
+    network: &Network,
+    paths: Result<Paths, GapReason>,
+    skipped: &BTreeSet<IpAddr>,
+) -> Result<DataPlane, GapReason> {
+    if index >= MAX_OVERLAYS {
+        return Err(GapReason::NotAsked {
+            reason: format!("only {MAX_OVERLAYS} overlays are probed"),
+        });
+    }
+    let paths = paths?;
+
+    let options = ProbeOptions {
+        skipped_nodes: skipped.clone(),
+        max_nodes: if network.ingress {
+            MAX_INGRESS_NODES
+        } else {
+            MAX_OTHER_NODES
+        },
+        is_encrypted: network.encrypted,
+        // The first overlay is enough to measure loss and latency.
+        sends_burst: index == 0,
+    };
+    let plane = spawn_detached(move || paths.probe(&options)).await?;
+    settled::confirm(session, network, plane, skipped).await
+}
+
 /// The VXLAN devices in the network namespaces of the engine.
-pub(super) async fn engine_namespaces(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_engine_namespaces(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::EngineNamespaces>(
         "netlink: RTM_GETLINK in the network namespaces of the engine",
     );
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
-    // While the engine does not list its networks, its namespaces do not show what it has lost.
+    // Without the engine's list of networks, there is nothing to compare the namespaces with.
     if let Fact::Unseen(gap) = session.fact::<artifact::Networks>().await {
         return vec![place.unavailable(gap.why.clone())];
     }
+
     let rules = super::firewall::Reader::of(session).await;
-    let read = match namespaces(session).await {
+    let read = match list_namespaces(session).await {
         Ok(names) => spawn_detached(move || vxlan::read_all(&names, rules)).await,
         Err(why) => Err(why),
     };
@@ -116,39 +160,43 @@ pub(super) async fn engine_namespaces(session: &Session) -> Vec<Artifact> {
 }
 
 /// The overlays on which this node has an endpoint: the ingress network first, then encrypted ones.
-fn here(networks: &[Network]) -> Vec<Network> {
-    let of_swarm = |network: &&Network| network.driver == "overlay" && network.scope == "swarm";
-    let mut here: Vec<_> = networks
+fn local_overlays(networks: &[Network]) -> Vec<Network> {
+    let mut overlays: Vec<_> = networks
         .iter()
-        .filter(of_swarm)
+        .filter(|network| network.driver == "overlay" && network.scope == "swarm")
         .filter(|network| !network.endpoints.is_empty())
         .cloned()
         .collect();
-    here.sort_by_key(|network| (!network.ingress, !network.encrypted));
-    here
+    overlays.sort_by_key(|network| (!network.ingress, !network.encrypted));
+    overlays
 }
 
 /// The network namespaces of the engine by name.
-pub(super) async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, GapReason> {
+pub(super) async fn list_namespaces(
+    session: &Session,
+) -> Result<BTreeMap<String, PathBuf>, GapReason> {
     if !files::may_have_namespaces(session).await {
         return Ok(BTreeMap::new());
     }
     let directory = files::namespace_folder(session).await;
-    spawn_detached(move || names(&directory)).await
+    spawn_detached(move || list_namespace_files(&directory)).await
 }
 
-fn names(directory: &Path) -> Result<BTreeMap<String, PathBuf>, GapReason> {
+fn list_namespace_files(directory: &Path) -> Result<BTreeMap<String, PathBuf>, GapReason> {
     let doing = format!("read {}", directory.display());
     let entries = match std::fs::read_dir(directory) {
         // The engine creates the folder with its first container.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
-        entries => entries.map_err(|error| why(&error, &doing))?,
+        entries => entries.map_err(|error| io_gap(&error, &doing))?,
     };
-    let named = |entry: io::Result<std::fs::DirEntry>| {
-        let entry = entry.ok()?;
-        Some((entry.file_name().into_string().ok()?, entry.path()))
-    };
-    Ok(entries.filter_map(named).collect())
+
+    let mut namespaces = BTreeMap::new();
+    for entry in entries.flatten() {
+        if let Ok(name) = entry.file_name().into_string() {
+            namespaces.insert(name, entry.path());
+        }
+    }
+    Ok(namespaces)
 }
 
 /// The namespaces of one overlay.
@@ -157,8 +205,8 @@ struct Paths {
     overlay: PathBuf,
     /// The namespace of an endpoint on it, from which probes are sent.
     inside: Inside,
-    /// On the ingress network what is known of the endpoints; `None` on any other network. A task on the ingress network drops TCP to every
-    /// port that it does not publish, and the load balancer of a node does not.
+    /// Set only for the ingress network. There, a task drops TCP to any port that it does not publish, so only a node's load
+    /// balancer answers the TCP probe.
     ingress: Option<IngressEndpoints>,
 }
 
@@ -183,7 +231,7 @@ impl IngressEndpoints {
         endpoints
     }
 
-    /// The load balancer among the endpoints of a node: where none is listed, the only one that is no task.
+    /// Finds the load balancer among a node's endpoints. If none is listed, it is the only endpoint that is not a task.
     fn balancer(&self, of_node: &[Endpoint]) -> Option<IpAddr> {
         let addrs = || of_node.iter().map(|endpoint| IpAddr::from(endpoint.addr));
         if !self.balancers.is_empty() {
@@ -207,71 +255,52 @@ impl Paths {
         names: &BTreeMap<String, PathBuf>,
         containers: &[Container],
     ) -> Result<Self, GapReason> {
-        let id = network.id.as_str();
-        // `1-` and the first characters of the id; the number grows each time the engine creates the namespace.
-        let generation = |name: &str| {
-            let (number, start) = name.split_once('-')?;
-            (start.len() >= 8 && id.starts_with(start)).then(|| number.parse::<u64>().ok())?
-        };
-        let overlay = names
+        let newest = names
             .iter()
-            .filter_map(|(name, path)| Some((generation(name)?, path)))
+            .filter_map(|(name, path)| Some((bridge_generation(name, network)?, path)))
             .max();
         let missing = |what: &str| GapReason::Unreachable {
             what: format!("{what} of {} has no namespace", network.name),
         };
-        let overlay = overlay.ok_or_else(|| missing("the bridge"))?.1.clone();
-        let balancer = |name: &str| {
-            if network.ingress {
-                return name == "ingress_sbox";
-            }
-            name.strip_prefix("lb_")
-                .is_some_and(|start| start.len() >= 8 && id.starts_with(start))
-        };
-        let on_it = |container: &&Container| {
-            container.pid != 0
-                && container
-                    .attachments
-                    .iter()
-                    .any(|at| at.network == network.id)
-        };
-        let inside = match names.iter().find(|(name, _)| balancer(name)) {
-            Some((_, path)) => Inside::Sandbox(path.clone()),
-            None => match containers.iter().find(on_it) {
-                Some(container) => Inside::Task(Box::new(container.clone())),
-                None => return Err(missing("an endpoint")),
-            },
-        };
+        let (_, overlay) = newest.ok_or_else(|| missing("the bridge"))?;
+
+        let inside =
+            if let Some((_, path)) = names.iter().find(|(name, _)| is_balancer_of(name, network)) {
+                Inside::Sandbox(path.clone())
+            } else if let Some(container) = containers
+                .iter()
+                .find(|container| runs_on(container, network))
+            {
+                Inside::Task(Box::new(container.clone()))
+            } else {
+                return Err(missing("an endpoint"));
+            };
+
         let ingress = network.ingress.then(|| IngressEndpoints::new(network));
         Ok(Self {
-            overlay,
+            overlay: overlay.clone(),
             inside,
             ingress,
         })
     }
 
     /// Reads the tables of the overlay and probes the other nodes. This thread stays in a namespace of the overlay.
-    fn probe(
-        &self,
-        skipped: &BTreeSet<IpAddr>,
-        most: usize,
-        encrypted: bool,
-        burst: bool,
-    ) -> Result<DataPlane, GapReason> {
-        let overlay = open(&self.overlay)?;
-        let enter_inside = self.inside.open()?;
-        let sending = |error: io::Error| why(&error, "send ICMP echoes");
-        let mut underlay = echo::Underlay::here().map_err(sending)?;
-        enter(&overlay)?;
+    fn probe(&self, options: &ProbeOptions) -> Result<DataPlane, GapReason> {
+        let overlay = open_namespace(&self.overlay)?;
+        let inside = self.inside.open()?;
+        let send_gap = |error: io::Error| io_gap(&error, "send ICMP echoes");
+        let mut underlay = echo::Underlay::here().map_err(send_gap)?;
+        enter_namespace(&overlay)?;
 
         let Tables {
             device,
             endpoints,
             mut unforwarded,
         } = read_tables()?;
-        enter_inside()?;
-        let links =
-            netlink::links().map_err(|error| why(&error, "read the interfaces of the overlay"))?;
+
+        inside.enter()?;
+        let links = netlink::list_interfaces()
+            .map_err(|error| io_gap(&error, "read the interfaces of the overlay"))?;
         let mtu = endpoints
             .iter()
             .filter_map(|endpoint| mtu_towards(endpoint, &links))
@@ -279,29 +308,32 @@ impl Paths {
             .unwrap_or_default();
         let mut nodes: BTreeMap<IpAddr, Vec<Endpoint>> = BTreeMap::new();
         for endpoint in endpoints {
-            if mtu_towards(&endpoint, &links).is_some() && !skipped.contains(&endpoint.node) {
+            if mtu_towards(&endpoint, &links).is_some()
+                && !options.skipped_nodes.contains(&endpoint.node)
+            {
                 nodes.entry(endpoint.node).or_default().push(endpoint);
             }
         }
 
-        // The endpoints that answer a SYN to a closed port with a reset; `None` for all. They answer everything, so they are probed first.
-        let answering: Option<BTreeSet<IpAddr>> = self.ingress.as_ref().map(|known| {
+        // Prefer the endpoints that answer TCP as well. On the ingress network only the load balancers do, and elsewhere all do.
+        let balancers: Option<BTreeSet<IpAddr>> = self.ingress.as_ref().map(|known| {
             nodes
                 .values()
                 .filter_map(|node| known.balancer(node))
                 .collect::<BTreeSet<_>>()
         });
         let answers_tcp = |addr: Ipv4Addr| {
-            answering
+            balancers
                 .as_ref()
-                .is_none_or(|some| some.contains(&addr.into()))
+                .is_none_or(|balancers| balancers.contains(&addr.into()))
         };
         for endpoints in nodes.values_mut() {
             endpoints.sort_by_cached_key(|endpoint| !answers_tcp(endpoint.addr));
         }
-        let not_probed = nodes.len().saturating_sub(most);
-        let nodes: Vec<_> = nodes.into_values().take(most).collect();
-        let encapsulation = if encrypted {
+        let not_probed = nodes.len().saturating_sub(options.max_nodes);
+        let nodes: Vec<_> = nodes.into_values().take(options.max_nodes).collect();
+
+        let encapsulation = if options.is_encrypted {
             capture::Encapsulation::Esp
         } else {
             capture::Encapsulation::Vxlan {
@@ -309,10 +341,10 @@ impl Paths {
                 vni: device.vni,
             }
         };
-        let mut peers = echo::probe(&nodes, mtu, encapsulation, &mut underlay).map_err(sending)?;
+        let mut peers = echo::probe(&nodes, mtu, encapsulation, &mut underlay).map_err(send_gap)?;
         if !unforwarded.is_empty() || peers.iter().any(|peer| !peer.small.answered()) {
             // An endpoint that was added or removed meanwhile does not count.
-            enter(&overlay)?;
+            enter_namespace(&overlay)?;
             let now = read_tables()?;
             peers.retain(|peer| {
                 now.endpoints
@@ -321,9 +353,10 @@ impl Paths {
             });
             unforwarded.retain(|addr| now.unforwarded.contains(addr));
         }
-        if burst {
-            enter_inside()?;
-            burst::measure(&mut peers, answers_tcp).map_err(sending)?;
+
+        if options.sends_burst {
+            inside.enter()?;
+            burst::measure(&mut peers, answers_tcp).map_err(send_gap)?;
         }
         Ok(DataPlane {
             vni: device.vni,
@@ -336,40 +369,75 @@ impl Paths {
     }
 }
 
-fn open(path: &Path) -> Result<File, GapReason> {
-    File::open(path).map_err(|error| why(&error, &format!("open {}", path.display())))
+/// A bridge's namespace is named like `1-` and the start of the network's ID. The number grows each time the engine recreates it.
+fn bridge_generation(namespace: &str, network: &Network) -> Option<u64> {
+    let (number, short_id) = namespace.split_once('-')?;
+    if !is_short_id_of(short_id, network) {
+        return None;
+    }
+    number.parse().ok()
 }
 
-fn enter(namespace: &File) -> Result<(), GapReason> {
+fn is_balancer_of(namespace: &str, network: &Network) -> bool {
+    if network.ingress {
+        return namespace == "ingress_sbox";
+    }
+    namespace
+        .strip_prefix("lb_")
+        .is_some_and(|short_id| is_short_id_of(short_id, network))
+}
+
+fn is_short_id_of(short_id: &str, network: &Network) -> bool {
+    short_id.len() >= 8 && network.id.as_str().starts_with(short_id)
+}
+
+fn runs_on(container: &Container, network: &Network) -> bool {
+    container.pid != 0
+        && container
+            .attachments
+            .iter()
+            .any(|attachment| attachment.network == network.id)
+}
+
+fn open_namespace(path: &Path) -> Result<File, GapReason> {
+    File::open(path).map_err(|error| io_gap(&error, &format!("open {}", path.display())))
+}
+
+fn enter_namespace(namespace: &File) -> Result<(), GapReason> {
     setns(namespace, CloneFlags::CLONE_NEWNET)
-        .map_err(|errno| why(&errno.into(), "enter a network namespace of the overlay"))
+        .map_err(|errno| io_gap(&errno.into(), "enter a network namespace of the overlay"))
 }
 
-/// Moves the calling thread into a network namespace.
-type Enter = Box<dyn Fn() -> Result<(), GapReason>>;
+enum OpenNamespace {
+    Sandbox(File),
+    Task(netns::Process),
+}
 
 impl Inside {
-    fn open(&self) -> Result<Enter, GapReason> {
-        Ok(match self {
-            Self::Sandbox(path) => {
-                let sandbox = open(path)?;
-                Box::new(move || enter(&sandbox))
-            }
-            Self::Task(container) => {
-                let task = netns::Process::open(container)?;
-                Box::new(move || task.enter())
-            }
-        })
+    fn open(&self) -> Result<OpenNamespace, GapReason> {
+        match self {
+            Self::Sandbox(path) => open_namespace(path).map(OpenNamespace::Sandbox),
+            Self::Task(container) => netns::Process::open(container).map(OpenNamespace::Task),
+        }
+    }
+}
+
+impl OpenNamespace {
+    fn enter(&self) -> Result<(), GapReason> {
+        match self {
+            Self::Sandbox(file) => enter_namespace(file),
+            Self::Task(process) => process.enter(),
+        }
     }
 }
 
 fn read_tables() -> Result<Tables, GapReason> {
-    tables::read().map_err(|error| why(&error, "read the overlay's tables over netlink"))
+    tables::read().map_err(|error| io_gap(&error, "read the overlay's tables over netlink"))
 }
 
 /// The MTU of the interface in whose subnet an endpoint is; `None` if it is in none.
 fn mtu_towards(endpoint: &Endpoint, links: &[Interface]) -> Option<u32> {
-    let covers = |own: &Address| own.prefix < 32 && own.covers(endpoint.addr.into());
+    let covers = |address: &Address| address.prefix < 32 && address.covers(endpoint.addr.into());
     Some(
         links
             .iter()

@@ -1,5 +1,5 @@
-//! Tells a missing forwarding entry from an overlay that changes. The engine lists the endpoints first, and the tables of the
-//! kernel are read a moment later.
+//! Distinguishes a missing forwarding entry from an overlay that is changing. The engine's endpoints are listed first and the
+//! kernel's tables are read a moment later, so the two can differ without a fault.
 
 use crate::Session;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ const CATCH_UP: Duration = Duration::from_millis(200);
 /// The engine lists a new overlay first, and has made its namespaces within this time.
 const SETUP_GRACE: SignedDuration = SignedDuration::from_secs(30);
 
-/// Why an overlay could not be probed. For a new one, it is too early to tell.
+/// A failure to probe a new overlay only means that the engine is still setting it up.
 pub(super) fn reason_for(network: &Network, failure: GapReason) -> GapReason {
     let age = network
         .created
@@ -33,20 +33,21 @@ pub(super) fn reason_for(network: &Network, failure: GapReason) -> GapReason {
     }
 }
 
-/// Passes the data plane on, unless it lacks the entries of endpoints that were being removed.
+/// Fails if the entries that the data plane lacks may belong to endpoints that were just being removed.
 pub(super) async fn confirm(
     session: &Session,
     network: &Network,
     plane: DataPlane,
     skipped: &BTreeSet<IpAddr>,
 ) -> Result<DataPlane, GapReason> {
-    let lacking = without_entry(network, &plane, skipped);
+    let lacking = records_without_entry(network, &plane, skipped);
     // A node stays on the ingress network, whatever its tasks do.
     if network.ingress || plane.not_probed > 0 || lacking.is_empty() {
         return Ok(plane);
     }
+
     tokio::time::sleep(CATCH_UP).await;
-    match inspect(session, network).await {
+    match inspect_again(session, network).await {
         Some(later) if still_lists(&later, &lacking) => Ok(plane),
         _ => Err(GapReason::Undecidable {
             what: format!(
@@ -58,7 +59,7 @@ pub(super) async fn confirm(
 }
 
 /// The endpoints on other nodes to which no forwarding entry leads.
-fn without_entry<'a>(
+fn records_without_entry<'a>(
     network: &'a Network,
     plane: &DataPlane,
     skipped: &BTreeSet<IpAddr>,
@@ -68,9 +69,10 @@ fn without_entry<'a>(
     let local = records.iter().find(|record| {
         !record.name.ends_with("-endpoint") && network.endpoints.contains(&record.name)
     });
-    let here = local.and_then(|record| record.host);
+    let this_node = local.and_then(|record| record.host);
+
     let lacks_entry = |node: IpAddr| {
-        Some(node) != here
+        Some(node) != this_node
             && !skipped.contains(&node)
             && plane.peers.iter().all(|peer| peer.node != node)
     };
@@ -86,7 +88,7 @@ fn still_lists(network: &Network, records: &[&EndpointRecord]) -> bool {
 }
 
 /// `None` if the network is gone, or the answer would come too late for the other overlays.
-async fn inspect(session: &Session, network: &Network) -> Option<Network> {
+async fn inspect_again(session: &Session, network: &Network) -> Option<Network> {
     let path = format!("/networks/{}?verbose=true", network.id);
     let answer = session.engine().await.ok()?.json(&path);
     let answer = tokio::time::timeout(session.options.deadline / 4, answer)
@@ -128,7 +130,7 @@ mod tests {
             unforwarded: vec![],
         };
         let before = network(&records);
-        let lacking = without_entry(&before, &plane, &BTreeSet::new());
+        let lacking = records_without_entry(&before, &plane, &BTreeSet::new());
         assert_eq!(lacking, [&records[2], &records[3]]);
         assert!(still_lists(&before, &lacking));
         assert!(!still_lists(&network(&records[..3]), &lacking));

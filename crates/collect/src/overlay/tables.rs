@@ -1,7 +1,9 @@
 //! The tables of an overlay in the kernel: the VXLAN device, its forwarding entries and its neighbour entries.
 
 use crate::netlink::{dump, link_messages};
-use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo};
+use netlink_packet_route::link::{
+    InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage,
+};
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::protocols::NETLINK_ROUTE;
@@ -9,7 +11,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// The VXLAN device of an overlay. An overlay with several subnets has one device for each, with another VNI.
+/// The VXLAN device of an overlay. An overlay with several subnets has one device for each, with its own VNI.
+#[derive(Clone)]
 pub(super) struct Device {
     pub(super) name: String,
     pub(super) vni: u32,
@@ -25,7 +28,6 @@ pub(super) struct Endpoint {
     pub(super) mac: Vec<u8>,
 }
 
-/// What the namespace of an overlay has.
 pub(super) struct Tables {
     pub(super) device: Device,
     /// The remote endpoints, by node and address.
@@ -37,28 +39,28 @@ pub(super) struct Tables {
 /// The tables in the network namespace of this thread.
 pub(super) fn read() -> io::Result<Tables> {
     let devices = devices()?;
-    let device = devices.values().next();
+    let device = devices.values().next().cloned();
     let device = device.ok_or_else(|| {
         io::Error::new(io::ErrorKind::NotFound, "the namespace has no VXLAN device")
     })?;
-    let device = Device {
-        name: device.name.clone(),
-        ..*device
-    };
-    let remote: BTreeMap<Vec<u8>, IpAddr> = entries(AddressFamily::Bridge)?
-        .into_iter()
-        .filter(|entry| devices.contains_key(&entry.header.ifindex))
-        .filter_map(|entry| {
-            let (addr, mac) = pair(&entry)?;
-            Some((mac, ip(addr)?))
-        })
-        .collect();
-    let (mut endpoints, mut unforwarded) = (Vec::new(), Vec::new());
-    for entry in entries(AddressFamily::Inet)? {
-        let Some((NeighbourAddress::Inet(addr), mac)) = pair(&entry) else {
+
+    let mut node_by_mac: BTreeMap<Vec<u8>, IpAddr> = BTreeMap::new();
+    for entry in list_entries(AddressFamily::Bridge)? {
+        if devices.contains_key(&entry.header.ifindex)
+            && let Some((addr, mac)) = address_and_mac(&entry)
+            && let Some(node) = to_ip_addr(addr)
+        {
+            node_by_mac.insert(mac, node);
+        }
+    }
+
+    let mut endpoints = Vec::new();
+    let mut unforwarded = Vec::new();
+    for entry in list_entries(AddressFamily::Inet)? {
+        let Some((NeighbourAddress::Inet(addr), mac)) = address_and_mac(&entry) else {
             continue;
         };
-        match remote.get(&mac) {
+        match node_by_mac.get(&mac) {
             Some(node) => endpoints.push(Endpoint {
                 node: *node,
                 addr: *addr,
@@ -68,6 +70,7 @@ pub(super) fn read() -> io::Result<Tables> {
             None => {}
         }
     }
+
     unforwarded.sort();
     endpoints.sort();
     endpoints.dedup();
@@ -82,56 +85,65 @@ pub(super) fn read() -> io::Result<Tables> {
 pub(super) fn devices() -> io::Result<BTreeMap<u32, Device>> {
     let mut devices = BTreeMap::new();
     for link in link_messages()? {
-        let vxlan = link
-            .attributes
-            .iter()
-            .find_map(|attribute| match attribute {
-                LinkAttribute::LinkInfo(infos) => infos.iter().find_map(|info| match info {
-                    LinkInfo::Data(InfoData::Vxlan(vxlan)) => Some(vxlan),
-                    _ => None,
-                }),
-                _ => None,
-            });
-        let Some(vxlan) = vxlan else { continue };
-        let name = link
-            .attributes
-            .iter()
-            .find_map(|attribute| match attribute {
-                LinkAttribute::IfName(name) => Some(name.clone()),
-                _ => None,
-            });
-        let up = link.header.flags.contains(LinkFlags::Up);
-        let mut device = Device {
-            name: name.unwrap_or_default(),
-            vni: 0,
-            port: 0,
-            up,
-        };
-        for info in vxlan {
-            match info {
-                InfoVxlan::Id(vni) => device.vni = *vni,
-                InfoVxlan::Port(port) => device.port = *port,
-                _ => {}
-            }
+        if let Some(device) = parse_vxlan_device(&link) {
+            devices.insert(link.header.index, device);
         }
-        devices.insert(link.header.index, device);
     }
     Ok(devices)
 }
 
-fn entries(family: AddressFamily) -> io::Result<Vec<NeighbourMessage>> {
-    let mut question = NeighbourMessage::default();
-    question.header.family = family;
-    let answer = dump(NETLINK_ROUTE, RouteNetlinkMessage::GetNeighbour(question))?;
-    let entry = |message| match message {
-        RouteNetlinkMessage::NewNeighbour(entry) => Some(entry),
-        _ => None,
+fn vxlan_settings(attribute: &LinkAttribute) -> Option<&Vec<InfoVxlan>> {
+    let LinkAttribute::LinkInfo(infos) = attribute else {
+        return None;
     };
-    Ok(answer.into_iter().filter_map(entry).collect())
+    infos.iter().find_map(|info| match info {
+        LinkInfo::Data(InfoData::Vxlan(settings)) => Some(settings),
+        _ => None,
+    })
+}
+
+fn parse_vxlan_device(link: &LinkMessage) -> Option<Device> {
+    let vxlan = link.attributes.iter().find_map(vxlan_settings)?;
+    let name = link
+        .attributes
+        .iter()
+        .find_map(|attribute| match attribute {
+            LinkAttribute::IfName(name) => Some(name.clone()),
+            _ => None,
+        });
+
+    let up = link.header.flags.contains(LinkFlags::Up);
+    let mut device = Device {
+        name: name.unwrap_or_default(),
+        vni: 0,
+        port: 0,
+        up,
+    };
+    for info in vxlan {
+        match info {
+            InfoVxlan::Id(vni) => device.vni = *vni,
+            InfoVxlan::Port(port) => device.port = *port,
+            _ => {}
+        }
+    }
+    Some(device)
+}
+
+fn list_entries(family: AddressFamily) -> io::Result<Vec<NeighbourMessage>> {
+    let mut request = NeighbourMessage::default();
+    request.header.family = family;
+
+    let mut entries = Vec::new();
+    for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetNeighbour(request))? {
+        if let RouteNetlinkMessage::NewNeighbour(entry) = message {
+            entries.push(entry);
+        }
+    }
+    Ok(entries)
 }
 
 /// The address and the MAC address of an entry, if it has both.
-fn pair(entry: &NeighbourMessage) -> Option<(&NeighbourAddress, Vec<u8>)> {
+fn address_and_mac(entry: &NeighbourMessage) -> Option<(&NeighbourAddress, Vec<u8>)> {
     let addr = entry
         .attributes
         .iter()
@@ -150,7 +162,7 @@ fn pair(entry: &NeighbourMessage) -> Option<(&NeighbourAddress, Vec<u8>)> {
 }
 
 /// The address of a forwarding entry, which comes as bytes because its family is AF_BRIDGE.
-fn ip(addr: &NeighbourAddress) -> Option<IpAddr> {
+fn to_ip_addr(addr: &NeighbourAddress) -> Option<IpAddr> {
     match addr {
         NeighbourAddress::Inet(addr) => Some((*addr).into()),
         NeighbourAddress::Inet6(addr) => Some((*addr).into()),

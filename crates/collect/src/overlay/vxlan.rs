@@ -1,8 +1,8 @@
 //! The VXLAN devices of the host and of every network namespace of the engine. A VNI can exist once for each UDP port, so a
 //! stale device prevents the engine from creating the overlay.
 
-use super::{enter, open, tables};
-use crate::{firewall, netlink, why};
+use super::{enter_namespace, open_namespace, tables};
+use crate::{firewall, io_gap, netlink};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::thread;
@@ -16,24 +16,27 @@ use swarm_facts::overlay::{
 /// The maximum number of namespaces that are read.
 const MAX_NAMESPACES: usize = 512;
 /// The engine creates an interface, connects it to the bridge and sets it up within this time.
-const SET_UP: Duration = Duration::from_millis(400);
+const SETUP_TIME: Duration = Duration::from_millis(400);
 
-/// All namespaces and devices. This thread ends in another network namespace.
+/// Reads the devices of every namespace. The calling thread stays in the last one.
 pub(super) fn read_all(
     namespaces: &BTreeMap<String, PathBuf>,
     rules: firewall::Reader,
 ) -> Result<EngineNamespaces, GapReason> {
     let mut found = EngineNamespaces::default();
-    read(None, &mut found.vxlans)?;
+    add_devices(None, &mut found.vxlans)?;
 
-    let (mut entered, mut refusal) = (0, None);
+    let mut entered = 0;
+    let mut refusal = None;
     for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
-        // A namespace may be removed meanwhile.
-        match open(path).and_then(|namespace| enter(&namespace)) {
-            Ok(()) => read(Some(name), &mut found.vxlans)?,
+        match open_namespace(path).and_then(|namespace| enter_namespace(&namespace)) {
+            Ok(()) => add_devices(Some(name), &mut found.vxlans)?,
             Err(why @ GapReason::Denied { .. }) => return Err(why),
             Err(why) => {
-                refusal = path.exists().then_some(why).or(refusal);
+                // A namespace that was removed meanwhile is not a failure.
+                if path.exists() {
+                    refusal = Some(why);
+                }
                 continue;
             }
         }
@@ -43,23 +46,20 @@ pub(super) fn read_all(
         }
     }
 
-    // One dead file is left over from a crash. If all are dead, this process does not see the engine's mounts.
-    if let Some(why) = refusal.filter(|_| entered == 0 && namespaces.len() > 1) {
+    // A single dead file may be left over from a crash. If several files are all dead, this process cannot see the engine's mounts.
+    if entered == 0
+        && namespaces.len() > 1
+        && let Some(why) = refusal
+    {
         return Err(why);
     }
 
-    // When its last task ends, an overlay loses its device, and a moment later its namespace.
-    let has_device = |name: &String| {
-        found
-            .vxlans
-            .iter()
-            .any(|it| it.up && it.namespace.as_ref() == Some(name))
-    };
+    // When its last task ends, an overlay loses its device a moment before its namespace, so wait for the namespace to go.
     if namespaces
         .keys()
-        .any(|name| is_overlay(name) && !has_device(name))
+        .any(|name| is_overlay(name) && !has_active_device(name, &found.vxlans))
     {
-        thread::sleep(SET_UP);
+        thread::sleep(SETUP_TIME);
     }
     found.names = namespaces
         .iter()
@@ -69,45 +69,54 @@ pub(super) fn read_all(
     Ok(found)
 }
 
-/// Adds what keeps packets from the bridge of the overlay with this namespace, now and [`SET_UP`] later.
+fn has_active_device(namespace: &str, devices: &[VxlanDevice]) -> bool {
+    devices
+        .iter()
+        .any(|device| device.up && device.namespace.as_deref() == Some(namespace))
+}
+
+/// Records the interfaces and firewall rules that keep packets from crossing an overlay's bridge.
 fn read_overlay(
     namespace: &str,
     rules: firewall::Reader,
     found: &mut EngineNamespaces,
 ) -> Result<(), GapReason> {
-    let read = || match netlink::links() {
-        Ok(links) => Ok((idle(namespace, &links), narrow(namespace, &links))),
-        Err(error) => Err(why(
-            &error,
-            "read the interfaces of an overlay over netlink",
-        )),
-    };
-    let (mut idle, mut narrow) = read()?;
-    // A busy node can take twice as long.
+    let links = read_links()?;
+    let mut idle = find_idle_interfaces(namespace, &links);
+    let mut narrow = find_narrow_ports(namespace, &links);
+
+    // The engine may still be setting an interface up, so keep only the problems that persist. A busy node can take twice as long.
     for _ in 0..2 {
         if idle.is_empty() && narrow.is_empty() {
             break;
         }
-        thread::sleep(SET_UP);
-        let later = read()?;
-        idle.retain(|one| later.0.contains(one));
-        narrow.retain(|one| later.1.contains(one));
+        thread::sleep(SETUP_TIME);
+        let links = read_links()?;
+        let still_idle = find_idle_interfaces(namespace, &links);
+        let still_narrow = find_narrow_ports(namespace, &links);
+        idle.retain(|interface| still_idle.contains(interface));
+        narrow.retain(|interface| still_narrow.contains(interface));
     }
     found.idle.extend(idle);
     found.narrow.extend(narrow);
-    let sees_bridge =
-        std::fs::read("/proc/sys/net/bridge/bridge-nf-call-iptables").is_ok_and(|it| it == b"1\n");
-    let firewall = sees_bridge.then(|| rules.filters()).flatten();
-    found
-        .filtered
-        .extend(firewall.map(|firewall| FilteredOverlay {
+
+    let filters_bridges = std::fs::read("/proc/sys/net/bridge/bridge-nf-call-iptables")
+        .is_ok_and(|value| value == b"1\n");
+    if filters_bridges && let Some(firewall) = rules.filters() {
+        found.filtered.push(FilteredOverlay {
             namespace: namespace.to_owned(),
             firewall,
-        }));
+        });
+    }
     Ok(())
 }
 
-/// Its name is `1-` and the start of the network's ID. Other namespaces belong to containers and load balancers.
+fn read_links() -> Result<Vec<Interface>, GapReason> {
+    netlink::list_interfaces()
+        .map_err(|error| io_gap(&error, "read the interfaces of an overlay over netlink"))
+}
+
+/// An overlay's namespace is named like `1-` and the start of the network's ID. The others belong to containers and load balancers.
 fn is_overlay(namespace: &str) -> bool {
     namespace
         .split_once('-')
@@ -118,45 +127,49 @@ fn is_port(link: &Interface) -> bool {
     ["veth", "vxlan"].contains(&link.kind.as_str())
 }
 
-fn idle(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
-    // A bridge that is down disables its ports.
-    let is_blocked = |port: &Interface| {
-        port.blocked
+fn find_idle_interfaces(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
+    let mut idle = Vec::new();
+    for link in links {
+        // A bridge that is down disables its ports, so a blocked port counts only if its bridge is up.
+        let blocked = link.blocked
             && links
                 .iter()
-                .any(|bridge| bridge.up && Some(bridge.index) == port.master)
-    };
-    let is_idle = |interface: &&Interface| {
-        if is_port(interface) {
-            !interface.up || interface.master.is_none() || is_blocked(interface)
+                .any(|bridge| bridge.up && Some(bridge.index) == link.master);
+        let is_idle = if is_port(link) {
+            !link.up || link.master.is_none() || blocked
         } else {
-            interface.kind == "bridge" && !interface.up
+            link.kind == "bridge" && !link.up
+        };
+        if is_idle {
+            idle.push(IdleInterface {
+                namespace: namespace.to_owned(),
+                name: link.name.clone(),
+                up: link.up,
+                blocked,
+            });
         }
-    };
-    let idle = |interface: &Interface| IdleInterface {
-        namespace: namespace.to_owned(),
-        name: interface.name.clone(),
-        up: interface.up,
-        blocked: is_blocked(interface),
-    };
-    links.iter().filter(is_idle).map(idle).collect()
+    }
+    idle
 }
 
-fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
-    let ports = || links.iter().filter(|link| is_port(link));
-    let others = ports().map(|it| it.mtu).max().unwrap_or_default();
-    let narrow = |interface: &Interface| NarrowInterface {
-        namespace: namespace.to_owned(),
-        name: interface.name.clone(),
-        mtu: interface.mtu,
-        others,
-    };
-    ports().filter(|it| it.mtu < others).map(narrow).collect()
+/// Finds the ports of the bridge that have a smaller MTU than the others.
+fn find_narrow_ports(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
+    let ports = links.iter().filter(|link| is_port(link));
+    let largest_mtu = ports.clone().map(|port| port.mtu).max().unwrap_or_default();
+    ports
+        .filter(|port| port.mtu < largest_mtu)
+        .map(|port| NarrowInterface {
+            namespace: namespace.to_owned(),
+            name: port.name.clone(),
+            mtu: port.mtu,
+            others: largest_mtu,
+        })
+        .collect()
 }
 
-fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), GapReason> {
+fn add_devices(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), GapReason> {
     let devices =
-        tables::devices().map_err(|error| why(&error, "read VXLAN devices over netlink"))?;
+        tables::devices().map_err(|error| io_gap(&error, "read VXLAN devices over netlink"))?;
     found.extend(devices.into_values().map(|device| VxlanDevice {
         namespace: namespace.cloned(),
         name: device.name,

@@ -1,6 +1,6 @@
 //! ICMP echoes.
 
-use super::{BURST_ECHOES, BURST_INTERVAL, outcome};
+use super::{BURST_ECHOES, BURST_INTERVAL, classify_errno};
 use crate::join_all;
 use std::net::IpAddr;
 use std::sync::OnceLock;
@@ -31,10 +31,11 @@ impl Echoes {
             IpAddr::V4(_) => (&self.v4, ICMP::V4),
             IpAddr::V6(_) => (&self.v6, ICMP::V6),
         };
-        let client = match cell.get_or_init(|| open(kind)) {
+        let client = match cell.get_or_init(|| open_client(kind)) {
             Ok(client) => client,
             Err(errno) => return Outcome::NotSent { errno: *errno },
         };
+
         let number = self.sequence.fetch_add(1, Ordering::Relaxed);
         let mut pinger = client.pinger(addr, PingIdentifier(identifier())).await;
         pinger.timeout(deadline / TRIES);
@@ -48,7 +49,7 @@ impl Echoes {
                     };
                 }
                 Err(SurgeError::IOError(error)) => {
-                    return sending(error.raw_os_error().unwrap_or(libc::EIO));
+                    return classify_send_error(error.raw_os_error().unwrap_or(libc::EIO));
                 }
                 Err(_) => {}
             }
@@ -56,19 +57,20 @@ impl Echoes {
         Outcome::Filtered
     }
 
-    /// The loss and the round-trip times of a peer that answered within `first_us` microseconds. So many echoes leave together.
+    /// Measures loss and round-trip times of a peer whose first echo took `first_us`. The echoes leave `group` at a time.
     pub(super) async fn burst(&self, addr: IpAddr, first_us: u64, group: u32) -> Option<Burst> {
         let first = self.one_burst(addr, first_us, group).await?;
-        // On a host that is short of CPU time, replies near the timeout count as lost.
+
+        // On a host that is short of CPU time, slow replies look lost, so measure again with a timeout that fits them.
         if first.lost() > 0 && Duration::from_micros(first.rtt_us) > MIN_ECHO_TIMEOUT / 3 {
             return self.one_burst(addr, first.rtt_us, group).await;
         }
-        let again = if first.is_slow() {
-            self.one_burst(addr, first_us, group).await
-        } else {
-            None
-        };
-        Some(again.map_or(first, |again| first.or_faster(again)))
+        if first.is_slow()
+            && let Some(second) = self.one_burst(addr, first_us, group).await
+        {
+            return Some(first.or_faster(second));
+        }
+        Some(first)
     }
 
     async fn one_burst(&self, addr: IpAddr, first_us: u64, group: u32) -> Option<Burst> {
@@ -80,23 +82,28 @@ impl Echoes {
         let timeout = MIN_ECHO_TIMEOUT
             .max(Duration::from_micros(first_us.saturating_mul(4)))
             .min(MAX_ECHO_TIMEOUT);
-        let echoes = (0..BURST_ECHOES).map(|at| async move {
-            // Even a sleep of no time lasts until the next tick of the timer.
-            if at >= group {
-                tokio::time::sleep(BURST_INTERVAL * (at / group)).await;
+
+        let echoes = (0..BURST_ECHOES).map(|index| async move {
+            // The first group skips the sleep, because even a zero sleep lasts until the timer's next tick.
+            if index >= group {
+                tokio::time::sleep(BURST_INTERVAL * (index / group)).await;
             }
-            let number = self.sequence.fetch_add(1, Ordering::Relaxed);
-            let mut pinger = client.pinger(addr, PingIdentifier(identifier())).await;
-            pinger.timeout(timeout);
-            let began = Instant::now();
-            match pinger.ping(PingSequence(number), &[0; 32]).await {
-                Ok((packet, _)) if is_reply(&packet) => {
-                    u64::try_from(began.elapsed().as_micros()).ok()
-                }
-                _ => None,
-            }
+            self.measure_echo(client, addr, timeout).await
         });
         Some(Burst::of(&join_all(echoes).await))
+    }
+
+    /// Returns the round-trip time in microseconds, or `None` if the echo is lost.
+    async fn measure_echo(&self, client: &Client, addr: IpAddr, timeout: Duration) -> Option<u64> {
+        let number = self.sequence.fetch_add(1, Ordering::Relaxed);
+        let mut pinger = client.pinger(addr, PingIdentifier(identifier())).await;
+        pinger.timeout(timeout);
+
+        let began = Instant::now();
+        match pinger.ping(PingSequence(number), &[0; 32]).await {
+            Ok((packet, _)) if is_reply(&packet) => u64::try_from(began.elapsed().as_micros()).ok(),
+            _ => None,
+        }
     }
 }
 
@@ -109,14 +116,14 @@ fn is_reply(packet: &IcmpPacket) -> bool {
 }
 
 /// A ping socket if the system allows it, otherwise a raw one, which needs a privilege.
-fn open(kind: ICMP) -> Result<Client, i32> {
+fn open_client(kind: ICMP) -> Result<Client, i32> {
     let config = Config::builder().kind(kind).build();
     Client::new(&config).map_err(|error| error.raw_os_error().unwrap_or(libc::EPERM))
 }
 
 /// An echo cannot be refused; such an errno comes from this node.
-fn sending(errno: i32) -> Outcome {
-    match outcome(errno) {
+fn classify_send_error(errno: i32) -> Outcome {
+    match classify_errno(errno) {
         Outcome::Refused { errno } => Outcome::NotSent { errno },
         other => other,
     }

@@ -1,4 +1,4 @@
-//! Tries again the gossip connections that the engine logged as failed. A worker may know another worker only from such a line.
+//! Retries the gossip connections that the engine has logged as failed. A worker may know another worker only from such a line.
 
 use super::tcp;
 use crate::{Artifact, ArtifactLocation, Session, join_all};
@@ -12,11 +12,12 @@ use swarm_facts::{FactGroup, SignedDuration, Timestamp, artifact};
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(3);
 const MAX_ADDRESSES: usize = 8;
 
-pub(crate) async fn gossip_reopened(session: &Session) -> Vec<Artifact> {
-    if session.elsewhere().is_some() || !session.options.needs.contains(&FactGroup::EngineLog) {
+pub(crate) async fn collect_gossip_reopened(session: &Session) -> Vec<Artifact> {
+    if session.off_node_gap().is_some() || !session.options.needs.contains(&FactGroup::EngineLog) {
         return Vec::new();
     }
-    // Parsing a busy log takes longer than the rest of a run, and few logs name the port.
+
+    // Parsing a busy log takes longer than the rest of a run, so first search its raw text for the port.
     let port = format!(":{GOSSIP_PORT}");
     let mut texts = session
         .artifacts(FactGroup::EngineLog)
@@ -26,15 +27,15 @@ pub(crate) async fn gossip_reopened(session: &Session) -> Vec<Artifact> {
     if !texts.any(|text| memchr::memmem::find(text, port.as_bytes()).is_some()) {
         return Vec::new();
     }
-    let (log, now) = (
-        session.fact::<artifact::EngineLog>().await,
-        Timestamp::now(),
-    );
+
+    let log = session.fact::<artifact::EngineLog>().await;
+    let now = Timestamp::now();
     let lines = log.peek().into_iter().flat_map(|log| &log.lines);
     let recent = lines
         .filter(|line| line.program == Program::Engine && line.age(now) <= MAX_LINE_AGE.as_secs());
     let mut dialled: BTreeSet<SocketAddr> =
         recent.filter_map(|line| Some(line.dialled()?.0)).collect();
+
     let probed = session.peer_addresses().await;
     dialled.retain(|addr| addr.port() == GOSSIP_PORT && !probed.contains(&addr.ip()));
     if dialled.is_empty() {

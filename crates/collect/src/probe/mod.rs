@@ -4,7 +4,7 @@ mod icmp;
 mod logged;
 pub(super) mod tcp;
 
-pub(super) use logged::gossip_reopened;
+pub(super) use logged::collect_gossip_reopened;
 
 use super::join::manager::greet;
 use super::{Artifact, ArtifactLocation, Session};
@@ -20,43 +20,43 @@ use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{Fact, FactGroup, artifact};
 use tracing::debug;
 
-/// A burst: the number of echoes to each node, on the underlay and over an overlay.
+/// The number of echoes in a burst to one node, both on the underlay and over an overlay.
 pub(super) const BURST_ECHOES: u32 = 10;
-/// The time between two groups of them. Every run waits for the whole burst.
+/// The time between two groups of echoes. It is short, because every run waits for the whole burst.
 pub(super) const BURST_INTERVAL: Duration = Duration::from_millis(1);
 /// The number of concurrent probes, each with up to two sockets: a process usually may open 1024 files.
 const AT_ONCE: usize = 384;
 
-/// How many echoes of a burst leave together for each of so many nodes. The replies have to fit into the buffer of a socket,
-/// which by default holds about 200.
-pub(super) fn burst_group(nodes: usize) -> u32 {
+/// Chooses how many echoes each node gets at a time. All replies must fit into a socket's buffer, which holds about 200 by default.
+pub(super) fn burst_group_size(nodes: usize) -> u32 {
     const IN_FLIGHT: usize = 96;
     u32::try_from(IN_FLIGHT / nodes.max(1))
         .unwrap_or(1)
         .clamp(1, BURST_ECHOES)
 }
 
-pub(super) async fn probes(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_probes(session: &Session) -> Vec<Artifact> {
     let place =
         ArtifactLocation::of::<artifact::Probes>("connections and ICMP echoes to the other nodes");
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return vec![place.unavailable(why)];
     }
+
     let peers = session.peers().await.to_vec();
     let deadline = session.options.probe_deadline;
     let (mut probes, is_working, in_gossip) = tokio::join!(
-        probe(peers, deadline, lossless(session)),
+        probe_peers(peers, deadline, lossless_nodes(session)),
         is_working(session),
         gossip_members(session)
     );
 
-    // A handshake costs time, so it is tried only where the swarm gives reason to doubt who answers.
+    // A handshake costs time, so identify a manager only if the swarm shows signs of trouble.
     let has_left_gossip = |addr| !in_gossip.is_empty() && !in_gossip.contains(&addr);
     let doubtful = probes
         .iter_mut()
         .filter(|probe| !is_working || has_left_gossip(probe.peer.addr));
     stream::iter(doubtful)
-        .for_each_concurrent(AT_ONCE, |probe| identify(probe, deadline))
+        .for_each_concurrent(AT_ONCE, |probe| identify_manager(probe, deadline))
         .await;
 
     vec![place.collected_as_json(&probes)]
@@ -69,7 +69,10 @@ async fn is_working(session: &Session) -> bool {
         session.fact::<artifact::Info>(),
     )
     .await;
-    matches!(info, Ok(Fact::Seen(info)) if info.swarm.state == LocalState::Active && info.swarm.error.is_empty())
+    let Ok(Fact::Seen(info)) = info else {
+        return false;
+    };
+    info.swarm.state == LocalState::Active && info.swarm.error.is_empty()
 }
 
 /// The nodes on the ingress network, if the run reads the networks anyway and the engine lists them in time.
@@ -93,15 +96,11 @@ async fn gossip_members(session: &Session) -> BTreeSet<IpAddr> {
 }
 
 /// Notes which node answers at an open manager port.
-async fn identify(probe: &mut Probe, deadline: Duration) {
+async fn identify_manager(probe: &mut Probe, deadline: Duration) {
     let Some(port) = probe.peer.manager_port else {
         return;
     };
-    if probe.attempt
-        == (Attempt::Connect {
-            protocol: Protocol::Tcp,
-            port,
-        })
+    if probe.attempt == tcp_attempt(port)
         && probe.outcome == Outcome::Open
         && let TlsHandshake::Tls(answer) = greet((probe.peer.addr, port).into(), deadline / 2).await
         && let Some(certificate) = answer.certificate
@@ -112,7 +111,7 @@ async fn identify(probe: &mut Probe, deadline: Duration) {
 }
 
 /// The nodes that answered a whole burst over an overlay in time. That burst has tested their underlay, too.
-async fn lossless(session: &Session) -> BTreeSet<IpAddr> {
+async fn lossless_nodes(session: &Session) -> BTreeSet<IpAddr> {
     if !session.options.needs.contains(&FactGroup::Overlays) {
         return BTreeSet::new();
     }
@@ -123,51 +122,46 @@ async fn lossless(session: &Session) -> BTreeSet<IpAddr> {
     let Ok(Fact::Seen(overlays)) = overlays.await else {
         return BTreeSet::new();
     };
+
     let peers = overlays
         .iter()
         .flat_map(|overlay| &overlay.data_plane)
         .flat_map(|plane| &plane.peers);
     peers
-        .filter(|peer| peer.burst.is_some_and(|it| it.lost() == 0 && !it.is_slow()))
+        .filter(|peer| {
+            peer.burst
+                .is_some_and(|burst| burst.lost() == 0 && !burst.is_slow())
+        })
         .map(|peer| peer.node)
         .collect::<BTreeSet<_>>()
 }
 
-/// All probes of these peers, each with the deadline. Those that are known to be lossless get no burst.
-async fn probe(
+/// Runs all probes of these peers, each within `deadline`. Peers that are known to be lossless get no burst.
+async fn probe_peers(
     peers: Vec<Peer>,
     deadline: Duration,
     lossless: impl Future<Output = BTreeSet<IpAddr>>,
 ) -> Vec<Probe> {
-    let lossless = &lossless.shared();
+    let lossless = lossless.shared();
     let echoes = icmp::Echoes::default();
-    let group = burst_group(peers.len());
-    let attempts = peers.into_iter().flat_map(|peer| {
-        let attempts = attempts(&peer);
-        attempts
+    let group = burst_group_size(peers.len());
+
+    let attempts = peers.iter().flat_map(|peer| {
+        attempts_for(peer)
             .into_iter()
-            .map(move |attempt| (peer.clone(), attempt))
+            .map(move |attempt| (peer, attempt))
     });
-    let echoes = &echoes;
-    let probes = attempts.map(|(peer, attempt)| async move {
-        let began = Instant::now();
-        let outcome = match attempt {
-            Attempt::Echo => echoes.echo(peer.addr, deadline).await,
-            Attempt::Connect { port, .. } => {
-                tcp::connect_despite_loss((peer.addr, port).into(), deadline).await
-            }
-        };
-        let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let burst = match (attempt, &outcome) {
-            (Attempt::Echo, Outcome::Open) if !lossless.clone().await.contains(&peer.addr) => {
-                echoes.burst(peer.addr, took_us, group).await
-            }
-            _ => None,
-        };
-        debug!(took = ?Duration::from_micros(took_us), "probe node {}, {attempt}: {outcome}", peer.addr);
-        Probe { peer, attempt, outcome, took_us, burst, answered_by: None, answered_for: None }
-    });
-    let mut probes: Vec<_> = stream::iter(probes)
+    let mut probes: Vec<_> = stream::iter(attempts)
+        .map(|(peer, attempt)| {
+            run_attempt(
+                peer.clone(),
+                attempt,
+                &echoes,
+                deadline,
+                group,
+                lossless.clone(),
+            )
+        })
         .buffer_unordered(AT_ONCE)
         .collect()
         .await;
@@ -175,19 +169,57 @@ async fn probe(
     probes
 }
 
-fn attempts(peer: &Peer) -> Vec<Attempt> {
-    let connect = |port| Attempt::Connect {
-        protocol: Protocol::Tcp,
-        port,
+async fn run_attempt(
+    peer: Peer,
+    attempt: Attempt,
+    echoes: &icmp::Echoes,
+    deadline: Duration,
+    group: u32,
+    lossless: impl Future<Output = BTreeSet<IpAddr>>,
+) -> Probe {
+    let began = Instant::now();
+    let outcome = match attempt {
+        Attempt::Echo => echoes.echo(peer.addr, deadline).await,
+        Attempt::Connect { port, .. } => {
+            tcp::connect_despite_loss((peer.addr, port).into(), deadline).await
+        }
     };
-    let ports = peer.manager_port.into_iter().chain([GOSSIP_PORT]);
-    std::iter::once(Attempt::Echo)
-        .chain(ports.map(connect))
-        .collect()
+    let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+
+    let answers_echo = attempt == Attempt::Echo && outcome == Outcome::Open;
+    let burst = if answers_echo && !lossless.await.contains(&peer.addr) {
+        echoes.burst(peer.addr, took_us, group).await
+    } else {
+        None
+    };
+
+    debug!(took = ?Duration::from_micros(took_us), "probe node {}, {attempt}: {outcome}", peer.addr);
+    Probe {
+        peer,
+        attempt,
+        outcome,
+        took_us,
+        burst,
+        answered_by: None,
+        answered_for: None,
+    }
 }
 
-/// The meaning of an errno.
-pub(super) fn outcome(errno: i32) -> Outcome {
+fn attempts_for(peer: &Peer) -> Vec<Attempt> {
+    let mut attempts = vec![Attempt::Echo];
+    attempts.extend(peer.manager_port.map(tcp_attempt));
+    attempts.push(tcp_attempt(GOSSIP_PORT));
+    attempts
+}
+
+fn tcp_attempt(port: u16) -> Attempt {
+    Attempt::Connect {
+        protocol: Protocol::Tcp,
+        port,
+    }
+}
+
+pub(super) fn classify_errno(errno: i32) -> Outcome {
     match errno {
         libc::ECONNREFUSED | libc::ECONNRESET => Outcome::Refused { errno },
         libc::ETIMEDOUT => Outcome::Filtered,

@@ -1,6 +1,6 @@
 //! TCP probes.
 
-use super::outcome;
+use super::classify_errno;
 use socket2::SockRef;
 use std::io;
 use std::net::SocketAddr;
@@ -16,19 +16,15 @@ use tracing::debug;
 /// the peer takes part: its SYN-ACK is the answer. Our ACK is delayed and replaced by a reset, so that the program never sees
 /// the connection.
 pub(crate) async fn connect(addr: SocketAddr, deadline: Duration) -> Outcome {
-    connect_with(
-        if addr.is_ipv4() {
-            TcpSocket::new_v4()
-        } else {
-            TcpSocket::new_v6()
-        },
-        addr,
-        deadline,
-    )
-    .await
+    let socket = if addr.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    };
+    connect_with(socket, addr, deadline).await
 }
 
-/// The same from a given socket.
+/// Like [`connect`], but from a given socket.
 pub(crate) async fn connect_with(
     socket: io::Result<TcpSocket>,
     addr: SocketAddr,
@@ -37,34 +33,34 @@ pub(crate) async fn connect_with(
     let began = Instant::now();
     let result = match timeout(deadline, async { half_open(socket?, addr).await }).await {
         Ok(Ok(_)) => Outcome::Open,
-        Ok(Err(error)) => outcome(error.raw_os_error().unwrap_or(libc::EIO)),
+        Ok(Err(error)) => classify_errno(error.raw_os_error().unwrap_or(libc::EIO)),
         Err(_) => Outcome::Filtered,
     };
     debug!(took = ?began.elapsed(), "probe tcp {addr}: {result}");
     result
 }
 
-/// The same for a port of another node. The kernel repeats a SYN only after a second, and one lost packet is no blocked port.
+/// Like [`connect`], but a lost packet does not make the port look blocked. The kernel would repeat the SYN only after a second.
 ///
-/// The first connection waits until the deadline, for slow paths. Beside it further ones are tried, one at a time.
+/// The first connection waits until the deadline, in case the path is slow. Meanwhile, further ones are tried one at a time.
 pub(crate) async fn connect_despite_loss(addr: SocketAddr, deadline: Duration) -> Outcome {
-    const SYNS: u32 = 8;
-    let repeated = async {
-        tokio::time::sleep(deadline / SYNS).await;
-        for _ in 1..SYNS {
-            // A host that has just come up refuses a later connection, and has not dropped the first one.
-            if let answer @ (Outcome::Open | Outcome::Refused { .. }) =
-                connect(addr, deadline / SYNS).await
-            {
-                return Some(answer);
-            }
-        }
-        None
-    };
     tokio::select! {
         outcome = connect(addr, deadline) => outcome,
-        Some(answer) = repeated => answer,
+        Some(answer) = retry_until_answered(addr, deadline) => answer,
     }
+}
+
+async fn retry_until_answered(addr: SocketAddr, deadline: Duration) -> Option<Outcome> {
+    const SYNS: u32 = 8;
+    tokio::time::sleep(deadline / SYNS).await;
+    for _ in 1..SYNS {
+        // A refusal counts too: the host may have just come up, so the silence before it was not a firewall's.
+        let outcome = connect(addr, deadline / SYNS).await;
+        if matches!(outcome, Outcome::Open | Outcome::Refused { .. }) {
+            return Some(outcome);
+        }
+    }
+    None
 }
 
 async fn half_open(socket: TcpSocket, addr: SocketAddr) -> io::Result<TcpStream> {

@@ -55,7 +55,7 @@ fn outcomes(
             .enable_all()
             .build()
             .unwrap();
-        let probes = runtime.block_on(probe(vec![peer], DEADLINE, async { BTreeSet::new() }));
+        let probes = runtime.block_on(probe_peers(vec![peer], DEADLINE, async { BTreeSet::new() }));
         // No connection reached the program that listens.
         listener.set_nonblocking(true).unwrap();
         assert_eq!(
@@ -219,7 +219,8 @@ fn a_thousand_silent_peers_are_probed_together_and_sorted() {
             .enable_all()
             .build()
             .unwrap();
-        let mut probing = std::pin::pin!(probe(peers, DEADLINE / 3, async { BTreeSet::new() }));
+        let mut probing =
+            std::pin::pin!(probe_peers(peers, DEADLINE / 3, async { BTreeSet::new() }));
         let mut most_connections = 0;
         let probes = runtime.block_on(std::future::poll_fn(|context| {
             let progress = probing.as_mut().poll(context);

@@ -21,15 +21,16 @@ pub(super) struct Unaccepted {
 }
 
 pub(super) fn at_ipv6_sockets() -> io::Result<Vec<Unaccepted>> {
-    let question = SockDiagMessage::InetRequest(InetRequest {
+    let request = SockDiagMessage::InetRequest(InetRequest {
         family: libc::AF_INET6 as u8,
         protocol: libc::IPPROTO_TCP as u8,
         extensions: ExtensionFlags::INFO,
         states: StateFlags::ESTABLISHED | StateFlags::CLOSE_WAIT,
         socket_id: SocketId::new_v6(),
     });
+
     let mut waiting = Vec::new();
-    for message in netlink::dump(NETLINK_SOCK_DIAG, question)? {
+    for message in netlink::dump(NETLINK_SOCK_DIAG, request)? {
         // A connection gets its inode when it is accepted.
         if let SockDiagMessage::InetResponse(socket) = message
             && socket.header.inode == 0
@@ -50,6 +51,7 @@ fn unread_seconds(socket: &InetResponse) -> Option<u32> {
     if socket.header.recv_queue <= 1 {
         return None;
     }
+
     let milliseconds = socket.nlas.iter().find_map(|attribute| match attribute {
         Nla::TcpInfo(info) => info.get(LAST_DATA_RECEIVED..)?.first_chunk(),
         _ => None,

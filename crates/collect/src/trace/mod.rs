@@ -24,11 +24,11 @@ const MAX_FOLLOWED: usize = 3;
 /// The most tasks that are probed from their own node.
 const MAX_TASKS: usize = 16;
 
-/// The losses on this node; no artifact where there is none.
-pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Artifact> {
+/// Traces the failed probes and requests. Returns no artifact if nothing is lost on this node.
+pub(super) async fn collect_losses(session: &Session, clients: &[Client]) -> Option<Artifact> {
     let place =
         ArtifactLocation::of::<artifact::Losses>("a probe, watched in each network namespace");
-    let unanswered = unanswered(clients);
+    let unanswered = unanswered_probes(clients);
     if unanswered.is_empty() && !session.options.has_requests() {
         return None;
     }
@@ -44,14 +44,19 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
     );
     let node = Node {
         host: snapshot.hosts.first()?,
-        files: overlay::namespaces(session).await.ok()?,
+        files: overlay::list_namespaces(session).await.ok()?,
     };
     let containers = node.host.containers.items();
+
     let mut ways = Vec::new();
     for (client, target) in unanswered.into_iter().take(MAX_FOLLOWED) {
         let client = containers.iter().find(|container| container.id == *client);
-        ways.extend(client.map(|client| node.way(task(client), target)));
+        if let Some(client) = client {
+            ways.push(node.way(task_namespace(client), target));
+        }
     }
+
+    // Prefer a request that could not connect.
     let request = request::outcomes(session)
         .await
         .sent()
@@ -63,20 +68,10 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
     if let Some(request) = request
         && request.front.reply == Reply::Unreachable
     {
-        let mut way = node.way(Namespace::Node, request.front.addr);
-        for ingress in node
-            .host
-            .networks
-            .items()
-            .iter()
-            .filter(|network| network.ingress)
-        {
-            way.watched.extend(node.of_network(ingress));
-        }
-        way.watched.extend(proxy.map(task));
-        ways.push(way);
+        ways.push(node.way_through_mesh(request.front.addr, proxy));
     }
-    // A client on another node sees only that its packets leave. The rest of their way shows here.
+
+    // A client on another node sees only that its packets leave, so trace the last hop to each local task.
     if request::may_have_failed(session).await {
         ways.extend(
             containers
@@ -85,6 +80,7 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
                 .take(MAX_TASKS),
         );
     }
+
     let rules = firewall::Reader::of(session).await;
     let followed = join_all(
         ways.into_iter()
@@ -99,7 +95,7 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
 }
 
 /// The probes that got no answer, each with the container that sent it.
-fn unanswered(clients: &[Client]) -> Vec<(&ContainerId, SocketAddr)> {
+fn unanswered_probes(clients: &[Client]) -> Vec<(&ContainerId, SocketAddr)> {
     let mut unanswered = Vec::new();
     for client in clients {
         let probes = client
@@ -124,9 +120,10 @@ async fn lost_replies(proxy: &Container, session: &Session) -> Option<Loss> {
     if proxy.ports.is_empty() {
         return None;
     }
-    let (namespace, addr) = (task(proxy), outer_address(proxy)?);
+    let namespace = task_namespace(proxy);
+    let addr = outer_address(proxy)?;
     let peers = session.peer_addresses().await;
-    spawn_detached(move || Ok(routing::to_clients(namespace, addr, &peers)))
+    spawn_detached(move || Ok(routing::find_loss_towards_clients(namespace, addr, &peers)))
         .await
         .ok()?
 }
@@ -135,24 +132,42 @@ fn is_answer(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Open | Outcome::Refused { .. })
 }
 
-fn task(container: &Container) -> Namespace {
+fn is_bridge(namespace: &Namespace) -> bool {
+    matches!(
+        namespace,
+        Namespace::Network {
+            is_balancer: false,
+            ..
+        }
+    )
+}
+
+fn is_balancer(namespace: &Namespace) -> bool {
+    matches!(
+        namespace,
+        Namespace::Network {
+            is_balancer: true,
+            ..
+        }
+    )
+}
+
+fn task_namespace(container: &Container) -> Namespace {
     Namespace::Task {
         service: container.service_name.clone(),
         pid: container.pid,
     }
 }
 
-/// Its address on docker_gwbridge, which is none of its attachments.
+/// Finds the container's address on docker_gwbridge, which the engine does not list among its attachments.
 fn outer_address(container: &Container) -> Option<IpAddr> {
-    let own = container
-        .netns
-        .get()
-        .ok()?
+    let netns = container.netns.get().ok()?;
+    netns
         .interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
-        .map(|own| own.addr);
-    own.filter(|addr| addr.is_ipv4() && !addr.is_loopback())
+        .map(|address| address.addr)
+        .filter(|addr| addr.is_ipv4() && !addr.is_loopback())
         .find(|addr| !has_address(container, *addr))
 }
 
@@ -168,7 +183,7 @@ struct Way {
     origin: Namespace,
     target: SocketAddr,
     watched: Vec<Namespace>,
-    /// Whether no probe has failed here yet.
+    /// Whether the target has not been probed yet. If so, a plain probe comes first.
     is_untried: bool,
 }
 
@@ -187,7 +202,7 @@ impl Node<'_> {
             .iter()
             .filter(|network| network.cidrs().any(|subnet| subnet.covers(target.ip())));
         let mut watched: Vec<Namespace> = networks
-            .flat_map(|network| self.of_network(network))
+            .flat_map(|network| self.namespaces_of(network))
             .collect();
         watched.extend(
             self.host
@@ -195,7 +210,7 @@ impl Node<'_> {
                 .items()
                 .iter()
                 .filter(|container| has_address(container, target.ip()))
-                .map(task),
+                .map(task_namespace),
         );
         watched.push(Namespace::Node);
         watched.retain(|namespace| *namespace != origin);
@@ -207,48 +222,58 @@ impl Node<'_> {
         }
     }
 
-    /// The bridge and the load balancer of a network.
-    fn of_network(&self, network: &Network) -> impl Iterator<Item = Namespace> {
-        self.files.iter().filter_map(move |(file, path)| {
-            let is_balancer = file
-                .strip_prefix("lb_")
-                .map_or(network.ingress && file == "ingress_sbox", |id| {
-                    network.id.as_str().starts_with(id)
-                });
-            let namespace = || Namespace::Network {
-                name: network.name.clone(),
-                is_balancer,
-                path: path.display().to_string(),
-            };
-            (is_balancer || network.has_namespace(file)).then(namespace)
-        })
+    /// The way from the node to a published port, which passes the ingress network and ends in the proxy.
+    fn way_through_mesh(&self, target: SocketAddr, proxy: Option<&Container>) -> Way {
+        let mut way = self.way(Namespace::Node, target);
+        for network in self.host.networks.items() {
+            if network.ingress {
+                way.watched.extend(self.namespaces_of(network));
+            }
+        }
+        way.watched.extend(proxy.map(task_namespace));
+        way
     }
 
-    /// From the load balancer of its first network to a port on which a task listens.
+    /// The bridge and the load balancer of a network.
+    fn namespaces_of(&self, network: &Network) -> Vec<Namespace> {
+        let mut namespaces = Vec::new();
+        for (file, path) in &self.files {
+            let is_balancer = match file.strip_prefix("lb_") {
+                Some(short_id) => network.id.as_str().starts_with(short_id),
+                None => network.ingress && file == "ingress_sbox",
+            };
+            if is_balancer || network.has_namespace(file) {
+                namespaces.push(Namespace::Network {
+                    name: network.name.clone(),
+                    is_balancer,
+                    path: path.display().to_string(),
+                });
+            }
+        }
+        namespaces
+    }
+
+    /// The way from the load balancer of a task's first network to a port on which the task listens.
     fn last_hop(&self, container: &Container) -> Option<Way> {
         let port = sockets(&container.netns.get().ok()?.listeners)
             .find(|socket| socket.addr.is_unspecified())?
             .port;
-        container.attachments.iter().find_map(|attachment| {
-            let network = self
-                .host
-                .networks
-                .items()
+
+        let networks = self.host.networks.items();
+        for attachment in &container.attachments {
+            let network = networks
                 .iter()
-                .find(|network| network.id == attachment.network && !network.ingress)?;
-            let balancer = self.of_network(network).find(|namespace| {
-                matches!(
-                    namespace,
-                    Namespace::Network {
-                        is_balancer: true,
-                        ..
-                    }
-                )
-            })?;
-            Some(Way {
-                is_untried: true,
-                ..self.way(balancer, SocketAddr::new(attachment.addr?, port))
-            })
-        })
+                .find(|network| network.id == attachment.network && !network.ingress);
+            if let Some(network) = network
+                && let Some(balancer) = self.namespaces_of(network).into_iter().find(is_balancer)
+                && let Some(addr) = attachment.addr
+            {
+                return Some(Way {
+                    is_untried: true,
+                    ..self.way(balancer, SocketAddr::new(addr, port))
+                });
+            }
+        }
+        None
     }
 }

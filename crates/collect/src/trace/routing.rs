@@ -4,32 +4,39 @@ use crate::netlink;
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use std::net::{IpAddr, Ipv4Addr};
-use swarm_facts::host::Route;
+use swarm_facts::host::{PolicyRule, Route};
 use swarm_facts::loss::{Loss, Namespace, Obstacle};
 
 /// An address behind the default route (RFC 5737). Nothing is sent to it.
 const OUTSIDE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));
 
-/// The interface through which a packet leaves, and whether its destination is a local address.
-fn look_up(from: Option<IpAddr>, to: IpAddr) -> Option<(u32, bool)> {
-    let mut question = RouteMessage::default();
-    question.header.address_family = AddressFamily::Inet;
-    question.header.destination_prefix_length = 32;
-    question
+struct Egress {
+    /// The index of the interface through which a packet leaves.
+    interface: u32,
+    is_local_destination: bool,
+}
+
+fn look_up(from: Option<IpAddr>, to: IpAddr) -> Option<Egress> {
+    let mut request = RouteMessage::default();
+    request.header.address_family = AddressFamily::Inet;
+    request.header.destination_prefix_length = 32;
+    request
         .attributes
         .push(RouteAttribute::Destination(RouteAddress::from(to)));
     if let Some(from) = from {
-        question.header.source_prefix_length = 32;
-        question
+        request.header.source_prefix_length = 32;
+        request
             .attributes
             .push(RouteAttribute::Source(RouteAddress::from(from)));
         // A forwarded packet arrives on the interface that leads to its source.
-        if let (interface, false) = look_up(None, from)? {
-            question.attributes.push(RouteAttribute::Iif(interface));
+        let back = look_up(None, from)?;
+        if !back.is_local_destination {
+            request.attributes.push(RouteAttribute::Iif(back.interface));
         }
     }
+
     let RouteNetlinkMessage::NewRoute(route) =
-        netlink::ask(RouteNetlinkMessage::GetRoute(question))
+        netlink::query(RouteNetlinkMessage::GetRoute(request))
             .ok()?
             .pop()?
     else {
@@ -39,56 +46,54 @@ fn look_up(from: Option<IpAddr>, to: IpAddr) -> Option<(u32, bool)> {
         .attributes
         .iter()
         .find_map(|attribute| match attribute {
-            RouteAttribute::Oif(interface) => {
-                Some((*interface, route.header.kind == RouteType::Local))
-            }
+            RouteAttribute::Oif(interface) => Some(Egress {
+                interface: *interface,
+                is_local_destination: route.header.kind == RouteType::Local,
+            }),
             _ => None,
         })
 }
 
-/// Why the kernel finds no route, if it finds none.
-pub(super) fn obstacle(from: Option<IpAddr>, to: IpAddr) -> Option<Obstacle> {
+/// Explains why the kernel has no route for a packet. Returns `None` if it has one.
+pub(super) fn find_obstacle(from: Option<IpAddr>, to: IpAddr) -> Option<Obstacle> {
     if look_up(from, to).is_some() {
         return None;
     }
-    let rule = netlink::plain_rules().ok()?.into_iter().find(|rule| {
-        let has_source = rule
-            .from
-            .is_none_or(|sources| from.is_some_and(|from| sources.covers(from)));
-        !rule.kind.leads()
-            && !rule.is_by_flow()
-            && has_source
-            && rule.to.is_none_or(|targets| targets.covers(to))
-    });
-    let routes = netlink::main_table().ok()?;
-    let route = Route::to(to, &routes)
-        .filter(|route| !route.kind.leads())
-        .cloned();
-    Some(
-        rule.map(Obstacle::Rule)
-            .or(route.map(Obstacle::Route))
-            .unwrap_or(Obstacle::NoRoute(to)),
-    )
+
+    let rules = netlink::list_plain_rules().ok()?;
+    let routes = netlink::list_main_routes().ok()?;
+    if let Some(rule) = rules.into_iter().find(|rule| rejects(rule, from, to)) {
+        return Some(Obstacle::Rule(rule));
+    }
+    match Route::to(to, &routes) {
+        Some(route) if !route.kind.leads() => Some(Obstacle::Route(route.clone())),
+        _ => Some(Obstacle::NoRoute(to)),
+    }
 }
 
-/// What stands between a task with a published port and its clients. A request from the node itself does not take that way.
-pub(super) fn to_clients(task: Namespace, addr: IpAddr, peers: &[IpAddr]) -> Option<Loss> {
+fn rejects(rule: &PolicyRule, from: Option<IpAddr>, to: IpAddr) -> bool {
+    let matches_source = rule
+        .from
+        .is_none_or(|sources| from.is_some_and(|from| sources.covers(from)));
+    let matches_destination = rule.to.is_none_or(|targets| targets.covers(to));
+    !rule.kind.leads() && !rule.is_by_flow() && matches_source && matches_destination
+}
+
+/// Checks the routes between a task with a published port and its outside clients. A request from the node itself does not use them.
+pub(super) fn find_loss_towards_clients(
+    task: Namespace,
+    addr: IpAddr,
+    peers: &[IpAddr],
+) -> Option<Loss> {
     let mut clients = [OUTSIDE]
         .into_iter()
         .chain(peers.iter().copied().filter(IpAddr::is_ipv4));
-    let (client, (uplink, _)) =
-        clients.find_map(|client| Some((client, look_up(None, client)?)))?;
-    let detour = || {
-        let (interface, _) =
-            look_up(Some(addr), client).filter(|(interface, _)| *interface != uplink)?;
-        netlink::link_names()
-            .ok()?
-            .remove(&interface)
-            .map(Obstacle::Detour)
-    };
-    let obstacle = obstacle(None, addr)
-        .or_else(|| obstacle(Some(addr), client))
-        .or_else(detour)?;
+    let (client, uplink) =
+        clients.find_map(|client| Some((client, look_up(None, client)?.interface)))?;
+
+    let obstacle = find_obstacle(None, addr)
+        .or_else(|| find_obstacle(Some(addr), client))
+        .or_else(|| find_detour(addr, client, uplink))?;
     Some(Loss {
         origin: task,
         target: (client, 0).into(),
@@ -97,4 +102,14 @@ pub(super) fn to_clients(task: Namespace, addr: IpAddr, peers: &[IpAddr]) -> Opt
         obstacle: Some(obstacle),
         firewall: None,
     })
+}
+
+/// Finds replies that leave through another interface than the node's own packets to the client.
+fn find_detour(task: IpAddr, client: IpAddr, uplink: u32) -> Option<Obstacle> {
+    let interface = look_up(Some(task), client)?.interface;
+    if interface == uplink {
+        return None;
+    }
+    let name = netlink::link_names().ok()?.remove(&interface)?;
+    Some(Obstacle::Detour(name))
 }

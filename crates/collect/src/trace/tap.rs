@@ -1,6 +1,7 @@
-//! A packet socket that sees the headers of one probe, by its source port, also inside VXLAN.
+//! A packet socket that captures one probe, also inside VXLAN. It recognises the probe by its source port.
 
-use crate::ip::{self, word};
+use super::is_balancer;
+use crate::ip::{self, u16_at};
 use crate::{bpf, netlink};
 use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg, setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
@@ -13,7 +14,7 @@ use swarm_facts::loss::{Namespace, Sighting};
 const TCP: u8 = 6;
 const UDP: u8 = 17;
 /// The headers of UDP, VXLAN and Ethernet before the inner packet.
-const TUNNEL: usize = 30;
+const TUNNEL_HEADERS: usize = 30;
 const SNAP: u16 = 128;
 const MAX_PACKETS: usize = 64;
 
@@ -25,29 +26,33 @@ pub(super) struct Tap {
 }
 
 impl Tap {
-    /// Opens it in the namespace of this thread.
+    /// Opens a tap in this thread's namespace.
     pub(super) fn open(namespace: Namespace, port: u16) -> io::Result<Self> {
-        const INNER_PORTS: u32 = TUNNEL as u32 + 20;
-        const NO: u8 = 11;
-        const YES: u8 = 12;
-        let socket = bpf::watch(
+        const INNER_PORTS: u32 = TUNNEL_HEADERS as u32 + 20;
+        const DROP: u8 = 11;
+        const ACCEPT: u8 = 12;
+
+        let socket = bpf::open_packet_socket(
             Type::DGRAM,
             &[
-                bpf::header(),
-                bpf::byte(9),
-                bpf::when(2, TCP.into(), 3, 7),
-                bpf::word_behind(0),
-                bpf::when(4, port.into(), YES, 5),
-                bpf::word_behind(2),
-                bpf::when(6, port.into(), YES, NO),
-                bpf::word_behind(INNER_PORTS),
-                bpf::when(8, port.into(), YES, 9),
-                bpf::word_behind(INNER_PORTS + 2),
-                bpf::when(10, port.into(), YES, NO),
-                bpf::give(0),
-                bpf::give(SNAP),
+                bpf::load_header_length(),
+                bpf::load_u8(9),
+                bpf::jump_if_equal(2, TCP.into(), 3, 7),
+                // 3: the source and destination ports of plain TCP.
+                bpf::load_payload_u16(0),
+                bpf::jump_if_equal(4, port.into(), ACCEPT, 5),
+                bpf::load_payload_u16(2),
+                bpf::jump_if_equal(6, port.into(), ACCEPT, DROP),
+                // 7: the same ports inside VXLAN.
+                bpf::load_payload_u16(INNER_PORTS),
+                bpf::jump_if_equal(8, port.into(), ACCEPT, 9),
+                bpf::load_payload_u16(INNER_PORTS + 2),
+                bpf::jump_if_equal(10, port.into(), ACCEPT, DROP),
+                bpf::keep_bytes(0),
+                bpf::keep_bytes(SNAP),
             ],
         )?;
+
         setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
         Ok(Self {
             socket,
@@ -57,14 +62,14 @@ impl Tap {
         })
     }
 
-    /// What it has seen, each with its time.
+    /// Returns the captured packets, each with its time.
     pub(super) fn sightings(&self) -> Vec<(TimeSpec, Sighting)> {
-        (0..MAX_PACKETS).filter_map(|_| self.next()).collect()
+        (0..MAX_PACKETS).filter_map(|_| self.receive()).collect()
     }
 
-    fn next(&self) -> Option<(TimeSpec, Sighting)> {
-        const SYN: u8 = 2;
-        let (mut packet, mut control) = ([0; SNAP as usize], nix::cmsg_space!(TimeSpec));
+    fn receive(&self) -> Option<(TimeSpec, Sighting)> {
+        let mut packet = [0; SNAP as usize];
+        let mut control = nix::cmsg_space!(TimeSpec);
         let mut buffers = [IoSliceMut::new(&mut packet)];
         let message = recvmsg::<LinkAddr>(
             self.socket.as_raw_fd(),
@@ -73,46 +78,53 @@ impl Tap {
             MsgFlags::MSG_DONTWAIT,
         )
         .ok()?;
+
         let ControlMessageOwned::ScmTimestampns(time) = message.cmsgs().ok()?.next()? else {
             return None;
         };
         let link = message.address?;
-        let (tunnel, inner) = match ip::read(&packet)? {
-            (_, node, UDP, content) => (Some(node), ip::read(content.get(TUNNEL..)?)?),
-            plain => (None, plain),
-        };
-        let (from, to, TCP, segment) = inner else {
-            return None;
-        };
-        let is_reply = word(segment, 2)? == self.port;
-        // A bridge floods a packet for an unknown address to namespaces that it is not meant for.
-        let is_stray = link.pkttype() == libc::PACKET_OTHERHOST
-            && matches!(
-                self.namespace,
-                Namespace::Network {
-                    is_balancer: true,
-                    ..
-                }
-            );
-        if is_stray || segment.get(13)? & SYN == 0 || !is_reply && word(segment, 0)? != self.port {
+        Some((time, self.parse_sighting(&packet, link)?))
+    }
+
+    /// Returns `None` unless the packet is the probe's SYN or the SYN-ACK to it.
+    fn parse_sighting(&self, packet: &[u8], link: LinkAddr) -> Option<Sighting> {
+        const TCP_FLAGS_OFFSET: usize = 13;
+        const SYN: u8 = 2;
+
+        let mut packet = ip::parse(packet)?;
+        let mut tunnel = None;
+        if packet.protocol == UDP {
+            tunnel = Some(packet.to);
+            packet = ip::parse(packet.payload.get(TUNNEL_HEADERS..)?)?;
+        }
+        if packet.protocol != TCP {
             return None;
         }
+
+        let segment = packet.payload;
+        let is_request = u16_at(segment, 0)? == self.port;
+        let is_reply = u16_at(segment, 2)? == self.port;
+        let has_syn = segment.get(TCP_FLAGS_OFFSET)? & SYN != 0;
+        let is_probe = has_syn && (is_request || is_reply);
+        // A bridge floods a packet for an unknown address to namespaces that it is not meant for.
+        let is_stray = link.pkttype() == libc::PACKET_OTHERHOST && is_balancer(&self.namespace);
+        if !is_probe || is_stray {
+            return None;
+        }
+
         let interface = self
             .interfaces
             .get(&u32::try_from(link.ifindex()).ok()?)?
             .clone();
         let leaves = link.pkttype() == libc::PACKET_OUTGOING;
-        Some((
-            time,
-            Sighting {
-                namespace: self.namespace.clone(),
-                interface,
-                leaves,
-                is_reply,
-                from,
-                to,
-                tunnel,
-            },
-        ))
+        Some(Sighting {
+            namespace: self.namespace.clone(),
+            interface,
+            leaves,
+            is_reply,
+            from: packet.from,
+            to: packet.to,
+            tunnel,
+        })
     }
 }

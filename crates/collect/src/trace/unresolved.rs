@@ -1,4 +1,4 @@
-//! Finds a task that does not answer ARP. No packet leaves its clients, so they look like the place of the fault.
+//! Finds a task that does not answer ARP. Its clients then send no packet at all, so the fault would seem to be theirs.
 
 use crate::{bpf, neighbour, netlink};
 use nix::ifaddrs::getifaddrs;
@@ -12,17 +12,17 @@ use swarm_facts::host::Address;
 use swarm_facts::loss::Namespace;
 
 /// Both ends are on this node, where the kernel answers at once.
-const ANSWERED_WITHIN: Duration = Duration::from_millis(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(30);
 const MAX_FRAMES: usize = 256;
 
-/// What follows the two MAC addresses of a frame with ARP for IPv4, up to the last byte of the operation (RFC 826).
+/// The fixed part of an ARP frame for IPv4, from the EtherType to the high byte of the operation (RFC 826).
 const ARP: [u8; 9] = [0x08, 0x06, 0, 1, 0x08, 0x00, 6, 4, 0];
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
 
 type Mac = [u8; 6];
 
-/// The task with the address that `origin` fails to resolve, if a request is seen to arrive there and no reply to leave.
+/// If `origin` cannot resolve `target`, this returns the task with that address, provided that it receives a request and ignores it.
 pub(super) fn find(
     origin: &Namespace,
     target: IpAddr,
@@ -37,29 +37,31 @@ pub(super) fn find(
     let IpAddr::V4(wanted) = target else {
         return Ok(None);
     };
-    let Some((link, from)) = interface(|own| own.covers(target)) else {
+    let Some((link, from)) = find_interface(|address| address.covers(target)) else {
         return Ok(None);
     };
+
     let sender = Socket::new(Domain::PACKET, Type::RAW, None)?;
     for task in watched
         .iter()
         .filter(|namespace| matches!(namespace, Namespace::Task { .. }))
     {
         enter(task)?;
-        if let Some((_, owner)) = interface(|own| own.addr == target) {
-            let (tap, request) = (tap()?, request(from, wanted, owner));
-            // The kernel repeats its own request only once a second.
+        if let Some((_, owner)) = find_interface(|address| address.addr == target) {
+            let tap = open_arp_tap()?;
+            let request = build_arp_request(from, wanted, owner);
+            // The kernel repeats its own request only once a second, so send one now.
             sendto(sender.as_raw_fd(), &request, &link, MsgFlags::MSG_DONTWAIT)?;
-            std::thread::sleep(ANSWERED_WITHIN);
+            std::thread::sleep(ANSWER_TIMEOUT);
             return Ok(is_ignored(&request, wanted, &tap).then(|| task.clone()));
         }
     }
     Ok(None)
 }
 
-/// The interface with such an address in the namespace of this thread.
-fn interface(fits: impl Fn(&Address) -> bool) -> Option<(LinkAddr, Mac)> {
-    let name = netlink::links()
+/// Finds the interface in this thread's namespace that has a matching address.
+fn find_interface(fits: impl Fn(&Address) -> bool) -> Option<(LinkAddr, Mac)> {
+    let name = netlink::list_interfaces()
         .ok()?
         .into_iter()
         .find(|link| link.addresses.iter().any(&fits))?
@@ -71,12 +73,14 @@ fn interface(fits: impl Fn(&Address) -> bool) -> Option<(LinkAddr, Mac)> {
     Some((link, link.addr()?))
 }
 
-/// A request that changes no ARP cache, which would hide a fault of the client. It has no sender address (RFC 5227), and the
-/// reply goes to the owner of the wanted address, so the bridge drops it.
-fn request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
-    let (everyone, no_address, unknown) = ([0xff; 6], [0; 4], [0; 6]);
+/// The request must not change any ARP cache, because that could hide a fault of the client. So it has no sender IP (RFC 5227),
+/// and its sender MAC is the owner's own, which makes the bridge drop the reply.
+fn build_arp_request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
+    let broadcast = [0xff; 6];
+    let no_address = [0; 4];
+    let unknown = [0; 6];
     let parts: [&[u8]; 8] = [
-        &everyone,
+        &broadcast,
         &from,
         &ARP,
         &[REQUEST],
@@ -88,17 +92,17 @@ fn request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
     parts.concat()
 }
 
-/// Sees ARP in both directions, in the namespace of this thread.
-fn tap() -> io::Result<Socket> {
+/// Captures ARP in both directions, in this thread's namespace.
+fn open_arp_tap() -> io::Result<Socket> {
     const ETHER_TYPE: u32 = 12;
-    let is_arp = bpf::when(1, libc::ETH_P_ARP as u32, 2, 3);
-    bpf::watch(
+    let is_arp = bpf::jump_if_equal(1, libc::ETH_P_ARP as u32, 2, 3);
+    bpf::open_packet_socket(
         Type::RAW,
         &[
-            bpf::word(ETHER_TYPE),
+            bpf::load_u16(ETHER_TYPE),
             is_arp,
-            bpf::give(u16::MAX),
-            bpf::give(0),
+            bpf::keep_bytes(u16::MAX),
+            bpf::keep_bytes(0),
         ],
     )
 }
@@ -110,7 +114,8 @@ fn is_ignored(request: &[u8], wanted: Ipv4Addr, tap: &Socket) -> bool {
         if recv(tap.as_raw_fd(), &mut frame, MsgFlags::MSG_DONTWAIT).is_err() {
             return has_arrived;
         }
-        let (operation, sender) = (frame[21], &frame[28..32]);
+        let operation = frame[21];
+        let sender = &frame[28..32];
         if operation == REPLY && sender == wanted.octets() {
             return false;
         }

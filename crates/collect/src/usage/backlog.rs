@@ -3,9 +3,9 @@
 
 use crate::netns::Process;
 
-/// How many connections were dropped that way since the task started.
-pub(super) fn overflows(process: &Process) -> u64 {
-    counter(&process.table("net/netstat"), "ListenOverflows").unwrap_or_default()
+/// How many connections a full queue has dropped since the task started.
+pub(super) fn count_overflows(process: &Process) -> u64 {
+    parse_counter(&process.table("net/netstat"), "ListenOverflows").unwrap_or_default()
 }
 
 /// Whether several connections are waiting at one socket now.
@@ -14,20 +14,20 @@ pub(super) fn is_queued(process: &Process) -> bool {
         process
             .table(name)
             .lines()
-            .filter_map(waiting)
+            .filter_map(parse_queue_length)
             .any(|count| count > 1)
     })
 }
 
 /// The table has a line of names, and below it a line of values.
-fn counter(table: &str, name: &str) -> Option<u64> {
+fn parse_counter(table: &str, name: &str) -> Option<u64> {
     let mut lines = table.lines().filter(|line| line.starts_with("TcpExt:"));
     let column = lines.next()?.split(' ').position(|word| word == name)?;
     lines.next()?.split(' ').nth(column)?.parse().ok()
 }
 
 /// For a listening socket, the receive queue counts connections.
-fn waiting(line: &str) -> Option<u64> {
+fn parse_queue_length(line: &str) -> Option<u64> {
     let [_, _, _, "0A", queues, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
         return None;
     };
@@ -48,12 +48,12 @@ mod tests {
         let mut own = table
             .lines()
             .filter(|line| line.contains(&format!(":{:04X} ", addr.port())));
-        assert_eq!(own.find_map(waiting), Some(3));
+        assert_eq!(own.find_map(parse_queue_length), Some(3));
     }
 
     #[test]
     fn a_counter_is_found_below_its_name() {
         let table = "TcpExt: TW ListenOverflows\nTcpExt: 9 41\nIpExt: InOctets\nIpExt: 7\n";
-        assert_eq!(counter(table, "ListenOverflows"), Some(41));
+        assert_eq!(parse_counter(table, "ListenOverflows"), Some(41));
     }
 }

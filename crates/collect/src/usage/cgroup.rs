@@ -10,7 +10,7 @@ const MAX_PROCESSES: usize = 128;
 /// Version 1 writes a number near 2^63 for no limit.
 const UNLIMITED: u64 = 1 << 60;
 
-/// The folder of each controller. In version 2 they are the same, and in version 1 one that is turned off has none.
+/// The folder of each controller. In cgroup v2 all are the same. In v1, a disabled controller has none.
 pub(super) struct Cgroup {
     cpu: Option<PathBuf>,
     memory: Option<PathBuf>,
@@ -31,12 +31,10 @@ impl Throttling {
         self.throttled >= 20
     }
 
-    /// The share is that since the first reading, or since the start of the task where that covers too few periods.
+    /// Computes the percentage of throttled periods since `before`. If too few periods have passed, it counts from the task's start.
     pub(super) fn since(self, before: Self) -> Gauge {
-        let (periods, hits) = (
-            self.periods.saturating_sub(before.periods),
-            self.throttled.saturating_sub(before.throttled),
-        );
+        let periods = self.periods.saturating_sub(before.periods);
+        let hits = self.throttled.saturating_sub(before.throttled);
         let used = if periods >= 3 {
             hits * 100 / periods
         } else {
@@ -53,28 +51,25 @@ impl Throttling {
 
 impl Cgroup {
     pub(super) fn find(process: &Process, container: &ContainerId) -> Option<Self> {
-        Self::listed(
+        Self::parse(
             &process.table("cgroup"),
             container.as_str(),
             Path::new("/sys/fs/cgroup"),
         )
     }
 
-    fn listed(table: &str, container: &str, root: &Path) -> Option<Self> {
-        let lines = || {
-            table
-                .lines()
-                .filter_map(|line| line.split_once(':')?.1.split_once(":/"))
-                .filter(|(_, path)| path.contains(container))
-        };
-        let folder = |controller: &str| {
-            let own = lines()
-                .find(|(controllers, _)| controllers.split(',').any(|name| name == controller));
-            let (controllers, path) =
-                own.or_else(|| lines().find(|(controllers, _)| controllers.is_empty()))?;
-            Some(root.join(controllers).join(path))
-        };
-        lines().next()?;
+    /// Parses `/proc/PID/cgroup`, whose lines have the form `ID:CONTROLLERS:/PATH`.
+    fn parse(table: &str, container: &str, root: &Path) -> Option<Self> {
+        let hierarchies: Vec<_> = table
+            .lines()
+            .filter_map(|line| line.split_once(':')?.1.split_once(":/"))
+            .filter(|(_, path)| path.contains(container))
+            .collect();
+        if hierarchies.is_empty() {
+            return None;
+        }
+
+        let folder = |controller| controller_folder(controller, &hierarchies, root);
         Some(Self {
             cpu: folder("cpu"),
             memory: folder("memory"),
@@ -92,7 +87,7 @@ impl Cgroup {
     /// The reason, if this process may not read the control group.
     pub(super) fn denial(&self) -> Option<GapReason> {
         let path = self.any_folder()?.join("cgroup.procs");
-        let why = crate::why(
+        let why = crate::io_gap(
             &std::fs::File::open(&path).err()?,
             &format!("read {}", path.display()),
         );
@@ -103,7 +98,7 @@ impl Cgroup {
         let Some(folder) = self.any_folder() else {
             return Vec::new();
         };
-        text(folder, &["cgroup.procs"])
+        read_first(folder, &["cgroup.procs"])
             .lines()
             .filter_map(|pid| pid.parse().ok())
             .take(MAX_PROCESSES)
@@ -112,34 +107,40 @@ impl Cgroup {
 
     pub(super) fn throttling(&self) -> Option<Throttling> {
         let folder = self.cpu.as_ref()?;
-        let limit = text(folder, &["cpu.max", "cpu.cfs_quota_us"]);
-        let quota = number(&limit)?;
-        let period = limit.split_once(' ').map_or_else(
-            || number(&text(folder, &["cpu.cfs_period_us"])),
-            |(_, period)| number(period),
-        )?;
-        let counters = text(folder, &["cpu.stat"]);
+        let limit = read_first(folder, &["cpu.max", "cpu.cfs_quota_us"]);
+        let quota = parse_number(&limit)?;
+        // v2 has the period in the same file as the quota.
+        let period = match limit.split_once(' ') {
+            Some((_, period)) => parse_number(period)?,
+            None => parse_number(&read_first(folder, &["cpu.cfs_period_us"]))?,
+        };
+
+        let counters = read_first(folder, &["cpu.stat"]);
         Some(Throttling {
             millicpus: quota * 1000 / period.max(1),
-            periods: field(&counters, "nr_periods")?,
-            throttled: field(&counters, "nr_throttled")?,
+            periods: parse_field(&counters, "nr_periods")?,
+            throttled: parse_field(&counters, "nr_throttled")?,
         })
     }
 
     pub(super) fn memory(&self) -> Option<Gauge> {
         let folder = self.memory.as_ref()?;
-        let limit = number(&text(folder, &["memory.max", "memory.limit_in_bytes"]))?;
-        let counters = text(folder, &["memory.stat"]);
-        let used = field(&counters, "anon").or(field(&counters, "total_rss"))?;
-        let events = text(folder, &["memory.events", "memory.oom_control"]);
+        let limit = parse_number(&read_first(
+            folder,
+            &["memory.max", "memory.limit_in_bytes"],
+        ))?;
+        let counters = read_first(folder, &["memory.stat"]);
+        let used = parse_field(&counters, "anon").or(parse_field(&counters, "total_rss"))?;
+
+        let events = read_first(folder, &["memory.events", "memory.oom_control"]);
         // `oom_kill` also counts the victims of a node that ran out of memory. Version 1 has only the peak to tell them apart.
-        let was_at_limit = match field(&events, "oom") {
+        let was_at_limit = match parse_field(&events, "oom") {
             Some(times) => times > 0,
-            None => number(&text(folder, &["memory.max_usage_in_bytes"]))
+            None => parse_number(&read_first(folder, &["memory.max_usage_in_bytes"]))
                 .is_none_or(|peak| peak >= limit - limit / 20),
         };
         let hits = if was_at_limit {
-            field(&events, "oom_kill").unwrap_or(0)
+            parse_field(&events, "oom_kill").unwrap_or(0)
         } else {
             0
         };
@@ -153,26 +154,43 @@ impl Cgroup {
 
     pub(super) fn processes(&self) -> Option<Gauge> {
         let folder = self.pids.as_ref()?;
-        let limit = number(&text(folder, &["pids.max"]))?;
-        let hits = field(&text(folder, &["pids.events"]), "max").unwrap_or(0);
+        let limit = parse_number(&read_first(folder, &["pids.max"]))?;
+        let hits = parse_field(&read_first(folder, &["pids.events"]), "max").unwrap_or(0);
         Some(Gauge {
             resource: Resource::Processes,
-            used: number(&text(folder, &["pids.current"]))?,
+            used: parse_number(&read_first(folder, &["pids.current"]))?,
             limit,
             hits,
         })
     }
 }
 
-/// The first of these files that exists.
-fn text(folder: &Path, names: &[&str]) -> String {
+/// Prefers the v1 hierarchy that names the controller. The v2 hierarchy names none.
+fn controller_folder(
+    controller: &str,
+    hierarchies: &[(&str, &str)],
+    root: &Path,
+) -> Option<PathBuf> {
+    let v1 = hierarchies
+        .iter()
+        .find(|(controllers, _)| controllers.split(',').any(|name| name == controller));
+    let v2 = hierarchies
+        .iter()
+        .find(|(controllers, _)| controllers.is_empty());
+    let (controllers, path) = v1.or(v2)?;
+    Some(root.join(controllers).join(path))
+}
+
+/// Reads the first of these files that exists, because v1 and v2 use different names.
+fn read_first(folder: &Path, names: &[&str]) -> String {
     names
         .iter()
         .find_map(|name| std::fs::read_to_string(folder.join(name)).ok())
         .unwrap_or_default()
 }
 
-fn number(text: &str) -> Option<u64> {
+/// Parses the first word. Returns `None` if it means "no limit".
+fn parse_number(text: &str) -> Option<u64> {
     text.split_whitespace()
         .next()?
         .parse()
@@ -181,9 +199,9 @@ fn number(text: &str) -> Option<u64> {
 }
 
 /// The number after a name at the start of a line.
-pub(super) fn field(text: &str, name: &str) -> Option<u64> {
+pub(super) fn parse_field(text: &str, name: &str) -> Option<u64> {
     text.lines()
-        .find_map(|line| number(line.strip_prefix(name)?.strip_prefix([' ', '\t'])?))
+        .find_map(|line| parse_number(line.strip_prefix(name)?.strip_prefix([' ', '\t'])?))
 }
 
 #[cfg(test)]
@@ -205,7 +223,7 @@ mod tests {
         ] {
             std::fs::write(folder.join(name), text).unwrap();
         }
-        let cgroup = Cgroup::listed("0::/docker-abc.scope\n", "abc", root.path()).unwrap();
+        let cgroup = Cgroup::parse("0::/docker-abc.scope\n", "abc", root.path()).unwrap();
         let cpu = cgroup.throttling().unwrap();
         assert_eq!(
             cpu.since(cpu),
@@ -244,7 +262,7 @@ mod tests {
             "memory.oom_control",
             "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n",
         );
-        let cgroup = Cgroup::listed("4:memory:/abc\n", "abc", root.path()).unwrap();
+        let cgroup = Cgroup::parse("4:memory:/abc\n", "abc", root.path()).unwrap();
         for (peak, hits) in [("2048\n", 0), ("4096\n", 2)] {
             write("memory.max_usage_in_bytes", peak);
             assert_eq!(cgroup.memory().unwrap().hits, hits);

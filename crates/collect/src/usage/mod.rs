@@ -1,4 +1,4 @@
-//! What the tasks of this node use, beside their limits.
+//! Measures the resources that this node's tasks use, and their limits.
 
 mod backlog;
 mod cgroup;
@@ -20,13 +20,19 @@ const MAX_LISTED: usize = 32;
 /// How long a task that may be throttled is watched: four periods of the scheduler.
 const THROTTLING_WINDOW: Duration = Duration::from_millis(420);
 
-pub(super) async fn usage(session: &Session) -> Vec<Artifact> {
+pub(super) async fn collect_usage(session: &Session) -> Vec<Artifact> {
     let place =
         ArtifactLocation::of::<artifact::Usage>("the control groups and processes of the tasks");
     vec![match measure(session).await {
-        Ok(all) => place.collected_as_json(&all),
+        Ok(usages) => place.collected_as_json(&usages),
         Err(why) => place.unavailable(why),
     }]
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Detail {
+    GaugesOnly,
+    WithProcessesAndConnections,
 }
 
 /// A task with the first reading of its counters.
@@ -35,6 +41,8 @@ struct Watched {
     cgroup: Cgroup,
     before: Option<Throttling>,
     overflows: u64,
+    /// The usage at the start, for a task that may be gone by the second reading.
+    early_usage: Option<Usage>,
 }
 
 impl Watched {
@@ -48,7 +56,8 @@ impl Watched {
         let Some(cgroup) = Cgroup::find(&process, &container.id) else {
             return Ok(None);
         };
-        // On the network of the host, the counter is that of all programs of the node.
+
+        // On the host's network the counter covers all programs of the node, so it says nothing about the task.
         let is_on_host = container
             .attachments
             .iter()
@@ -56,18 +65,27 @@ impl Watched {
         let overflows = if is_on_host {
             0
         } else {
-            backlog::overflows(&process)
+            backlog::count_overflows(&process)
         };
         Ok(Some(Self {
             before: cgroup.throttling(),
             overflows,
+            early_usage: None,
             cgroup,
             container,
         }))
     }
 
-    fn read(&self, is_listed: bool) -> Option<Usage> {
-        let (process, pids) = (Process::open(&self.container).ok()?, self.cgroup.pids());
+    /// A throttled thread counts as runnable, so an idle task is not worth waiting for.
+    fn may_be_throttled(&self) -> bool {
+        self.before.is_some_and(Throttling::is_frequent)
+            && processes::has_runnable_thread(&self.cgroup.pids())
+    }
+
+    fn read(&self, detail: Detail) -> Option<Usage> {
+        let is_listed = detail == Detail::WithProcessesAndConnections;
+        let process = Process::open(&self.container).ok()?;
+        let pids = self.cgroup.pids();
         let cpu = self
             .before
             .and_then(|before| Some(self.cgroup.throttling()?.since(before)));
@@ -75,24 +93,26 @@ impl Watched {
             cpu,
             self.cgroup.memory(),
             self.cgroup.processes(),
-            processes::open_files(&pids),
+            processes::measure_open_files(&pids),
         ];
+
         Some(Usage {
             gauges: limited
                 .into_iter()
                 .flatten()
-                .chain(processes::spaces(&process))
+                .chain(processes::measure_tmpfs_mounts(&process))
                 .collect(),
             is_overloaded: self.overflows > 0
-                && (backlog::overflows(&process) > self.overflows || backlog::is_queued(&process)),
-            stopped: processes::stopped(&pids),
+                && (backlog::count_overflows(&process) > self.overflows
+                    || backlog::is_queued(&process)),
+            stopped: processes::stopped_pids(&pids),
             processes: if is_listed {
-                processes::by_name(&pids)
+                processes::count_by_name(&pids)
             } else {
                 Vec::new()
             },
             connections: if is_listed {
-                processes::connections(&process)
+                processes::count_connections(&process)
             } else {
                 Vec::new()
             },
@@ -108,9 +128,10 @@ impl Watched {
 }
 
 async fn measure(session: &Session) -> Result<Vec<Usage>, GapReason> {
-    if let Some(why) = session.elsewhere() {
+    if let Some(why) = session.off_node_gap() {
         return Err(why);
     }
+
     let containers = session
         .fact::<artifact::Containers>()
         .await
@@ -118,46 +139,50 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, GapReason> {
         .map_err(|gap| gap.why)?
         .value
         .clone();
-    let running = containers
-        .into_iter()
-        .filter(|container| container.pid != 0)
-        .take(MAX_TASKS);
-    let (watched, early) = spawn_detached(move || {
-        let watched: Vec<Watched> = running
-            .filter_map(|task| Watched::start(task).transpose())
-            .collect::<Result<_, _>>()?;
-        // The health check of an overloaded task may end it while the request is still waiting.
-        let early: Vec<Option<Usage>> = watched
-            .iter()
-            .map(|task| (task.overflows > 0).then(|| task.read(false))?)
-            .collect();
-        Ok((watched, early))
-    })
-    .await?;
+    let watched = spawn_detached(move || start_watching(containers)).await?;
+
+    // The user's requests run between the two readings.
     let began = Instant::now();
-    let (may_fail, focus) = (
-        request::may_have_failed(session).await,
-        session.options.focus.clone(),
-    );
+    let may_have_failed = request::may_have_failed(session).await;
+    let focus = session.options.focus.clone();
     spawn_detached(move || {
-        // A throttled thread counts as runnable, so an idle task costs no wait.
-        let may_be_throttled = |task: &Watched| {
-            task.before.is_some_and(Throttling::is_frequent)
-                && processes::any_runs(&task.cgroup.pids())
-        };
-        if watched.iter().any(may_be_throttled) {
+        if watched.iter().any(Watched::may_be_throttled) {
             std::thread::sleep(THROTTLING_WINDOW.saturating_sub(began.elapsed()));
         }
-        let (mut all, mut listed) = (Vec::new(), 0);
-        for (task, early) in watched.iter().zip(early) {
-            let is_asked = focus.as_ref().is_some_and(|name| {
-                swarm_facts::service::is_meant(name, &task.container.service_name)
-            });
-            let is_listed = (may_fail || is_asked) && listed < MAX_LISTED;
-            listed += usize::from(is_listed);
-            all.extend(task.read(is_listed).or(early));
-        }
-        Ok(all)
+        Ok(read_usages(watched, focus.as_deref(), may_have_failed))
     })
     .await
+}
+
+fn start_watching(containers: Vec<Container>) -> Result<Vec<Watched>, GapReason> {
+    let running = containers
+        .into_iter()
+        .filter(|container| container.pid != 0);
+    let mut watched = Vec::new();
+    for container in running.take(MAX_TASKS) {
+        watched.extend(Watched::start(container)?);
+    }
+
+    // The health check of an overloaded task may end it while the request is still waiting, so read it now as well.
+    for task in watched.iter_mut().filter(|task| task.overflows > 0) {
+        task.early_usage = task.read(Detail::GaugesOnly);
+    }
+    Ok(watched)
+}
+
+fn read_usages(watched: Vec<Watched>, focus: Option<&str>, may_have_failed: bool) -> Vec<Usage> {
+    let mut usages = Vec::new();
+    let mut listed = 0;
+    for task in watched {
+        let is_asked = focus
+            .is_some_and(|name| swarm_facts::service::is_meant(name, &task.container.service_name));
+        let detail = if (may_have_failed || is_asked) && listed < MAX_LISTED {
+            listed += 1;
+            Detail::WithProcessesAndConnections
+        } else {
+            Detail::GaugesOnly
+        };
+        usages.extend(task.read(detail).or(task.early_usage));
+    }
+    usages
 }

@@ -15,7 +15,7 @@ const MAX_FOLDERS: usize = 64;
 /// The most paths that are tried, and the most folders that are listed for wildcards.
 const MAX_LOOKUPS: usize = 4_096;
 
-/// Where the files are: in a container, or among the configs of a service.
+/// A source of files: a container, or the configs of a service.
 pub(super) trait Storage {
     fn names_in(&self, folder: &str) -> Vec<String>;
     fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason>;
@@ -43,7 +43,7 @@ impl Storage for Files {
     fn content(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
         Ok(self
             .iter()
-            .find(|(own, _)| own == path)
+            .find(|(stored_path, _)| stored_path == path)
             .map(|(_, text)| text.clone().into_bytes()))
     }
 }
@@ -63,11 +63,10 @@ pub(super) struct Reader<'s> {
 
 impl<'s> Reader<'s> {
     pub(super) fn new(storage: &'s dyn Storage) -> Self {
-        let (seen, followed) = Default::default();
         Self {
             storage,
-            seen,
-            followed,
+            seen: BTreeSet::new(),
+            followed: BTreeSet::new(),
             files: 0,
             bytes: 0,
             lookups: 0,
@@ -75,33 +74,34 @@ impl<'s> Reader<'s> {
         }
     }
 
-    /// The main files of a program, followed by all that they include.
-    pub(super) fn of_program(&mut self, program: &Program) -> Files {
+    /// Reads the main files of a program, followed by the files that they include.
+    pub(super) fn read_program_files(&mut self, program: &Program) -> Files {
         let mut files = Vec::new();
         for paths in program.main_files() {
-            let mut found = paths.iter().map(|path| self.read_all(path));
+            let mut found = paths.iter().map(|path| self.read_matching(path));
             files.extend(found.find(|main| !main.is_empty()).unwrap_or_default());
         }
         self.with_includes(program.proxy, files)
     }
 
-    /// These files, followed by all that they include.
+    /// Appends the files that `files` include, recursively.
     pub(super) fn with_includes(&mut self, proxy: Proxy, mut files: Files) -> Files {
         let mut next = 0;
         while let Some((path, text)) = files.get(next) {
-            // A relative path begins beside the main file of nginx, and beside the importing file of Caddy.
-            let beside = if proxy == Proxy::Nginx {
+            // nginx resolves a relative path against its main file, and Caddy against the importing file.
+            let base_file = if proxy == Proxy::Nginx {
                 &files[0].0
             } else {
                 path
             };
             let patterns: Vec<String> = includes(proxy, text)
                 .into_iter()
-                .map(|pattern| included_path(beside, pattern))
+                .map(|pattern| included_path(base_file, pattern))
                 .collect();
+
             for pattern in patterns {
                 if self.followed.insert(pattern.clone()) {
-                    files.extend(self.read_all(&pattern));
+                    files.extend(self.read_matching(&pattern));
                 }
             }
             next += 1;
@@ -109,8 +109,8 @@ impl<'s> Reader<'s> {
         files
     }
 
-    /// The route files of Traefik. A pattern with a wildcard also applies to the folders below its own.
-    pub(super) fn below(&mut self, pattern: &str) -> Files {
+    /// Reads Traefik's route files. A pattern with a wildcard also applies to subfolders.
+    pub(super) fn read_tree(&mut self, pattern: &str) -> Files {
         let pattern = included_path("/", pattern);
         let Some((folder, name)) = pattern
             .rsplit_once('/')
@@ -121,7 +121,9 @@ impl<'s> Reader<'s> {
         let Ok(wanted) = glob::Pattern::new(name) else {
             return Vec::new();
         };
-        let (mut files, mut waiting) = (Vec::new(), vec![folder.to_owned()]);
+
+        let mut files = Vec::new();
+        let mut waiting = vec![folder.to_owned()];
         for _ in 0..MAX_FOLDERS {
             let Some(folder) = waiting.pop() else { break };
             for name in self.storage.names_in(&folder) {
@@ -136,35 +138,41 @@ impl<'s> Reader<'s> {
         files
     }
 
-    /// The files that a path with wildcards stands for.
-    fn read_all(&mut self, pattern: &str) -> Files {
+    /// Reads the files that match a path with wildcards.
+    fn read_matching(&mut self, pattern: &str) -> Files {
         let mut paths = vec![String::new()];
         for part in pattern.split('/').skip(1) {
-            if !part.contains(['*', '?', '[']) {
-                paths = paths
-                    .into_iter()
+            paths = if part.contains(['*', '?', '[']) {
+                self.expand_wildcard(&paths, part)
+            } else {
+                paths
+                    .iter()
                     .map(|folder| format!("{folder}/{part}"))
-                    .collect();
-                continue;
-            }
-            let is_included = matches_include(part);
-            for folder in std::mem::take(&mut paths) {
-                if paths.len() > MAX_LOOKUPS || !self.may_look_up() {
-                    break;
-                }
-                let names = self
-                    .storage
-                    .names_in(&folder)
-                    .into_iter()
-                    .filter(|name| is_included(name));
-                paths.extend(names.map(|name| format!("{folder}/{name}")));
-            }
+                    .collect()
+            };
         }
         paths.iter().filter_map(|path| self.read(path)).collect()
     }
 
+    /// Lists the entries of `folders` whose name matches `pattern`.
+    fn expand_wildcard(&mut self, folders: &[String], pattern: &str) -> Vec<String> {
+        let is_included = matches_include(pattern);
+        let mut paths = Vec::new();
+        for folder in folders {
+            if paths.len() > MAX_LOOKUPS || !self.spend_lookup() {
+                break;
+            }
+            for name in self.storage.names_in(folder) {
+                if is_included(&name) {
+                    paths.push(format!("{folder}/{name}"));
+                }
+            }
+        }
+        paths
+    }
+
     /// Counts one access, and returns whether the limits allow it.
-    fn may_look_up(&mut self) -> bool {
+    fn spend_lookup(&mut self) -> bool {
         self.lookups += 1;
         let is_allowed =
             self.lookups <= MAX_LOOKUPS && self.files < MAX_FILES && self.bytes <= MAX_TOTAL_BYTES;
@@ -178,10 +186,11 @@ impl<'s> Reader<'s> {
     }
 
     fn read(&mut self, path: &str) -> Option<(String, String)> {
-        if self.seen.contains(path) || !self.may_look_up() {
+        if self.seen.contains(path) || !self.spend_lookup() {
             return None;
         }
         self.seen.insert(path.to_owned());
+
         match self.storage.content(path) {
             Ok(content) => {
                 let text = String::from_utf8_lossy(&content?).into_owned();
@@ -209,7 +218,7 @@ mod tests {
             .map(|(path, text)| ((*path).to_owned(), (*text).to_owned()))
             .collect();
         Reader::new(&stored)
-            .of_program(&Program::assumed(proxy))
+            .read_program_files(&Program::assumed(proxy))
             .into_iter()
             .map(|(path, _)| path)
             .collect()

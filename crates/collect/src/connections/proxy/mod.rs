@@ -7,7 +7,7 @@ mod program;
 mod rejections;
 
 use super::directory::Directory;
-use super::inspected::Inspected;
+use super::inspected::{Inspected, find_variable};
 use crate::netns::Process;
 use files::Reader;
 use processes::Processes;
@@ -28,7 +28,7 @@ pub(super) use rejections::note_rejections;
 /// The most routes of a proxy that are kept.
 const MAX_ROUTES: usize = 2_000;
 
-/// What the main file of the usual images of nginx includes.
+/// The includes in the main file of the common nginx images.
 const USUAL_INCLUDES: &str =
     "include conf.d/*.conf; include http.d/*.conf; include sites-enabled/*;";
 /// The official image of nginx fills these in at its start, and includes the result.
@@ -37,14 +37,14 @@ const TEMPLATES: &str = "include /etc/nginx/templates/*.conf.template;";
 /// Paths, each with the text of its file.
 pub(super) type Files = Vec<(String, String)>;
 
-/// All of it is empty for a container that is no proxy.
+/// The files and routes of a container's proxies. Empty if the container runs none.
 #[derive(Default)]
 pub(super) struct Configuration {
     pub(super) files: Vec<(Proxy, Files)>,
     /// The file with the static configuration of a Traefik, and its options.
     pub(super) static_file: Option<(String, Vec<String>)>,
     pub(super) table: Option<RouteTable>,
-    /// Why it is not known whether the program of some files runs.
+    /// Set if there are files of a proxy, but it is unknown whether the proxy runs.
     pub(super) doubt: Option<GapReason>,
 }
 
@@ -61,14 +61,9 @@ impl Configuration {
         let mut reader = Reader::new(process);
         let mut configuration = Self::default();
         for program in &programs {
-            configuration.add(program.proxy, reader.of_program(program));
+            configuration.add(program.proxy, reader.read_program_files(program));
         }
-        let has_proxy_files = || {
-            PROXY_FILES
-                .iter()
-                .any(|(_, path)| process.modified(path).is_some())
-        };
-        if programs.is_empty() && !processes.is_complete && has_proxy_files() {
+        if programs.is_empty() && !processes.is_complete && has_proxy_files(process) {
             let what =
                 "the container has the files of a proxy, and not all of its processes could be read".into();
             configuration.doubt = Some(GapReason::Undecidable { what });
@@ -82,7 +77,7 @@ impl Configuration {
         };
         let table = if program.proxy == Proxy::Traefik {
             let variables = inspected.config.env.as_deref().unwrap_or_default();
-            let read = |path: &str| super::files::text(process, path);
+            let read = |path: &str| super::files::read_text(process, path);
             Some(configuration.read_traefik(
                 program,
                 variables,
@@ -96,32 +91,27 @@ impl Configuration {
         let Some(mut table) = table else {
             return configuration;
         };
+
         if program.proxy == Proxy::Caddy && program.has_word("docker-proxy") {
             caddy::add_labels(&mut table, &directory.labelled());
         }
         table.unread = reader.unread.or(table.unread);
-        loaded::compare(
+        loaded::note_loaded_routes(
             &mut table, process, &processes, inspected, listeners, directory,
         );
         if program.proxy == Proxy::Traefik {
             traefik_obstacles::note_unhealthy(&mut table, &directory.unhealthy());
         }
-        configuration.table = Some(bounded(table));
+        configuration.table = Some(limit_routes(table));
         configuration
     }
 
-    /// What the configs and the arguments of a service on another node show.
+    /// Derives the configuration of a service on another node from its configs and arguments.
     pub(super) fn of_service(service: &Service, texts: &Files, labelled: &[Labelled<'_>]) -> Self {
         let mut configuration = Self::default();
         let started = Program::of_service(service);
-        let is_started = started.is_some();
-        let of_files = || texts.iter().find_map(|(path, _)| Proxy::of_path(path));
-        let assumed = || {
-            program::in_image(&service.image)
-                .or_else(of_files)
-                .map(Program::assumed)
-        };
-        let Some(program) = started.or_else(assumed) else {
+        let is_known_to_run = started.is_some();
+        let Some(program) = started.or_else(|| guess_program(service, texts)) else {
             return configuration;
         };
 
@@ -132,12 +122,7 @@ impl Configuration {
                 .iter()
                 .map(|(name, value)| format!("{name}={value}"))
                 .collect();
-            let read = |path: &str| {
-                texts
-                    .iter()
-                    .find(|(own, _)| own == path)
-                    .map(|(_, text)| text.clone())
-            };
+            let read = |path: &str| find_text(texts, path);
             let mut table =
                 configuration.read_traefik(&program, &variables, read, &mut reader, labelled);
             traefik_obstacles::note_wildcards(&mut table, || {
@@ -148,16 +133,17 @@ impl Configuration {
             let files = if program.proxy == Proxy::Nginx {
                 nginx_configs(&program, &mut reader)
             } else {
-                reader.of_program(&program)
+                reader.read_program_files(&program)
             };
             if files.is_empty() {
                 return configuration;
             }
-            let table = without_templates(program.proxy, &files);
+            let table = routes_without_templates(program.proxy, &files);
             configuration.add(program.proxy, files);
             table
         };
-        if !is_started {
+
+        if !is_known_to_run {
             let what = format!(
                 "{} runs on another node, and neither its image nor its command shows whether a proxy reads its files",
                 service.name
@@ -169,7 +155,7 @@ impl Configuration {
             table.routes.clear();
             table.unread = Some(doubt.clone());
         }
-        configuration.table = table.map(bounded);
+        configuration.table = table.map(limit_routes);
         configuration
     }
 
@@ -182,11 +168,7 @@ impl Configuration {
         reader: &mut Reader<'_>,
         labelled: &[Labelled<'_>],
     ) -> RouteTable {
-        let variable = |name: &str| {
-            variables
-                .iter()
-                .find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
-        };
+        let variable = |name: &str| find_variable(variables, name);
         self.static_file = traefik_files(&program.words, variable)
             .into_iter()
             .find_map(|path| {
@@ -197,12 +179,10 @@ impl Configuration {
             Some((_, options)) => options.clone(),
             None => traefik_flags(&program.words, variables),
         };
-        self.add(
-            Proxy::Traefik,
-            traefik_routes(&options)
-                .map(|pattern| reader.below(&pattern))
-                .unwrap_or_default(),
-        );
+
+        if let Some(pattern) = traefik_routes(&options) {
+            self.add(Proxy::Traefik, reader.read_tree(&pattern));
+        }
         traefik::declared(options, self.files_of(Proxy::Traefik), labelled)
     }
 
@@ -215,19 +195,18 @@ impl Configuration {
     pub(super) fn files_of(&self, proxy: Proxy) -> &[(String, String)] {
         self.files
             .iter()
-            .find(|(own, _)| *own == proxy)
+            .find(|(owner, _)| *owner == proxy)
             .map_or(&[], |(_, files)| files)
     }
 
     /// The text of a file that a program reads.
     pub(super) fn text(&self, path: &str) -> Option<String> {
-        let mut files = self.files.iter().flat_map(|(_, files)| files);
-        files
-            .find(|(own, _)| own == path)
-            .map(|(_, text)| text.clone())
+        self.files
+            .iter()
+            .find_map(|(_, files)| find_text(files, path))
     }
 
-    /// Removes the servers that only a file of a proxy names which nothing is known to read. A logged failure shows that one is used.
+    /// Removes the servers that come from proxy files which no proxy is known to read. A server with a logged failure is in use, so it stays.
     pub(super) fn remove_unused(&self, dependencies: &mut Vec<Dependency>) {
         let read: BTreeSet<&String> = self
             .files
@@ -239,42 +218,58 @@ impl Configuration {
             _ if dependency.failure.is_some() => true,
             Origin::File { proxy: Some(_), .. } => self.doubt.is_none(),
             Origin::File { at, .. } => {
-                let is_of_proxy =
+                let is_proxy_file =
                     Proxy::of_path(&at.path).is_some() || at.path.starts_with("/etc/traefik/");
-                !is_of_proxy || read.contains(&at.path)
+                !is_proxy_file || read.contains(&at.path)
             }
             _ => true,
         });
     }
 
-    /// Adds the servers in its files, and the other backends of its routes.
+    /// Adds the servers that the files name, and the other backends of the routes.
     pub(super) fn add_upstreams(&self, dependencies: &mut Vec<Dependency>) {
         for (proxy, files) in &self.files {
-            if *proxy == Proxy::Prometheus {
-                dependencies.extend(prometheus_targets(files));
-            } else if self
+            // Of several proxies in one container, only the first has its routes stored.
+            let has_stored_routes = self
                 .table
                 .as_ref()
-                .is_none_or(|table| table.proxy != *proxy)
+                .is_some_and(|table| table.proxy == *proxy);
+            if *proxy == Proxy::Prometheus {
+                dependencies.extend(prometheus_targets(files));
+            } else if !has_stored_routes && let Some(table) = RouteTable::from_files(*proxy, files)
             {
-                // Of several proxies in one container, only the first has its routes stored.
-                dependencies.extend(
-                    RouteTable::from_files(*proxy, files)
-                        .iter()
-                        .flat_map(RouteTable::servers_in_files),
-                );
+                dependencies.extend(table.servers_in_files());
             }
         }
+
         if let Some(table) = &self.table {
             table.add_dependencies(dependencies);
         }
     }
 }
 
-/// The configs of a service that nginx reads. The files of its image are not seen, so a made-up main file comes first, which
-/// includes what that of the image does.
+fn has_proxy_files(process: &Process) -> bool {
+    PROXY_FILES
+        .iter()
+        .any(|(_, path)| process.modified(path).is_some())
+}
+
+/// Guesses the proxy from the name of the image, or from the paths of the configs.
+fn guess_program(service: &Service, configs: &Files) -> Option<Program> {
+    program::proxy_in_image(&service.image)
+        .or_else(|| configs.iter().find_map(|(path, _)| Proxy::of_path(path)))
+        .map(Program::assumed)
+}
+
+fn find_text(files: &Files, wanted: &str) -> Option<String> {
+    let (_, text) = files.iter().find(|(path, _)| path == wanted)?;
+    Some(text.clone())
+}
+
+/// Finds the configs of a service that nginx reads. The image's own files are not available, so the list starts with a made-up
+/// main file that has the image's usual includes.
 fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
-    let mut files = reader.of_program(program);
+    let mut files = reader.read_program_files(program);
     let (folder, includes) = match files.first() {
         Some((main, _)) => (
             main.rsplit_once('/').map_or("", |(folder, _)| folder),
@@ -284,12 +279,14 @@ fn nginx_configs(program: &Program, reader: &mut Reader<'_>) -> Files {
     };
     let made_up = (format!("{folder}/"), format!("{includes} {TEMPLATES}"));
     files.insert(0, made_up);
+
     let files = reader.with_includes(Proxy::Nginx, files);
-    if files.len() > 1 { files } else { Vec::new() }
+    let found_configs = files.len() > 1;
+    if found_configs { files } else { Vec::new() }
 }
 
 /// A template has variables in place of its names and addresses, so only its fixed servers count.
-fn without_templates(proxy: Proxy, files: &Files) -> Option<RouteTable> {
+fn routes_without_templates(proxy: Proxy, files: &Files) -> Option<RouteTable> {
     let whole = RouteTable::from_files(proxy, files)?;
     let plain: Files = files
         .iter()
@@ -305,7 +302,7 @@ fn without_templates(proxy: Proxy, files: &Files) -> Option<RouteTable> {
     })
 }
 
-fn bounded(mut table: RouteTable) -> RouteTable {
+fn limit_routes(mut table: RouteTable) -> RouteTable {
     if table.routes.len() > MAX_ROUTES {
         let what = format!(
             "the proxy has {} routes, and swarm-doctor reads {MAX_ROUTES}",

@@ -18,14 +18,14 @@ const STATE: usize = 0;
 const PARENT: usize = 1;
 const START: usize = 19;
 
-/// A process and those below it, the parents first.
+/// A process and its descendants, parents first.
 pub(super) struct Processes {
-    pub(super) all: Vec<Running>,
-    /// Whether none was left out.
+    pub(super) all: Vec<RunningProcess>,
+    /// False if a limit was reached, or if no process could be read.
     pub(super) is_complete: bool,
 }
 
-pub(super) struct Running {
+pub(super) struct RunningProcess {
     /// The name of its executable, as the kernel has it.
     pub(super) name: String,
     folder_in_proc: PathBuf,
@@ -34,33 +34,38 @@ pub(super) struct Running {
 }
 
 impl Processes {
-    /// Reads them from `proc`, which is `/proc` outside of tests.
+    /// Reads the process tree of `first`. Only tests pass anything other than `/proc` as `proc`.
     pub(super) fn below(first: u32, proc: &Path) -> Self {
         let lists_children = proc.join(format!("{first}/task/{first}/children")).exists();
         let mut by_parent = if lists_children {
             BTreeMap::new()
         } else {
-            all_by_parent(proc)
+            children_by_parent(proc)
         };
-        let (mut pids, mut all, mut threads) = (vec![first], Vec::new(), 0);
+
+        let mut pids = vec![first];
+        let mut all = Vec::new();
+        let mut threads = 0;
         let mut next = 0;
         while next < pids.len().min(MAX_PROCESSES) {
             let pid = pids[next];
             next += 1;
             let folder = proc.join(pid.to_string());
             pids.extend(by_parent.remove(&pid).unwrap_or_default());
+
             // A child is listed under the thread that started it.
-            for thread in numbers_in(&folder.join("task")).take(MAX_THREADS - threads) {
+            for thread in list_pids(&folder.join("task")).take(MAX_THREADS - threads) {
                 threads += 1;
-                let children = text(&folder.join(format!("task/{thread}/children")));
+                let children = read_proc_file(&folder.join(format!("task/{thread}/children")));
                 pids.extend(
                     children
                         .split_whitespace()
                         .filter_map(|pid| pid.parse::<u32>().ok()),
                 );
             }
-            all.extend(Running::read(folder));
+            all.extend(RunningProcess::read(folder));
         }
+
         let is_complete = !all.is_empty() && next == pids.len() && threads < MAX_THREADS;
         Self { all, is_complete }
     }
@@ -68,18 +73,13 @@ impl Processes {
     /// When the youngest worker of nginx started. Each reload replaces the workers.
     pub(super) fn newest_nginx_worker(&self) -> Option<Timestamp> {
         const TICKS_PER_SECOND: f64 = 100.0;
-        let is_worker = |process: &&Running| {
-            process
-                .words()
-                .first()
-                .is_some_and(|title| title.starts_with("nginx: worker"))
-        };
         let newest = self
             .all
             .iter()
-            .filter(is_worker)
+            .filter(|process| process.is_nginx_worker())
             .filter_map(|worker| worker.start)
             .max()?;
+
         let uptime: f64 = fs::read_to_string("/proc/uptime")
             .ok()?
             .split(' ')
@@ -91,11 +91,11 @@ impl Processes {
     }
 }
 
-impl Running {
+impl RunningProcess {
     /// `None` for a process that has ended, and for a zombie.
     fn read(folder_in_proc: PathBuf) -> Option<Self> {
-        let stat = text(&folder_in_proc.join("stat"));
-        let (name, fields) = name_and_fields(&stat)?;
+        let stat = read_proc_file(&folder_in_proc.join("stat"));
+        let (name, fields) = parse_stat(&stat)?;
         let start = fields.get(START).and_then(|ticks| ticks.parse().ok());
         (*fields.get(STATE)? != "Z").then(|| Self {
             name: name.to_owned(),
@@ -104,16 +104,21 @@ impl Running {
         })
     }
 
-    /// Its command line.
-    pub(super) fn words(&self) -> Vec<String> {
-        let line = text(&self.folder_in_proc.join("cmdline"));
+    pub(super) fn command_line(&self) -> Vec<String> {
+        let line = read_proc_file(&self.folder_in_proc.join("cmdline"));
         line.split('\0')
             .filter(|word| !word.is_empty())
             .map(str::to_owned)
             .collect()
     }
 
-    /// Its working directory in the container.
+    fn is_nginx_worker(&self) -> bool {
+        self.command_line()
+            .first()
+            .is_some_and(|title| title.starts_with("nginx: worker"))
+    }
+
+    /// The path is relative to the container's root.
     pub(super) fn working_dir(&self) -> Option<String> {
         fs::read_link(self.folder_in_proc.join("cwd"))
             .ok()?
@@ -124,12 +129,12 @@ impl Running {
 }
 
 /// The children of each process of the node, for a kernel without `CONFIG_PROC_CHILDREN`.
-fn all_by_parent(proc: &Path) -> BTreeMap<u32, Vec<u32>> {
+fn children_by_parent(proc: &Path) -> BTreeMap<u32, Vec<u32>> {
     let mut by_parent: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-    for pid in numbers_in(proc).take(MAX_ON_NODE) {
-        let stat = text(&proc.join(format!("{pid}/stat")));
+    for pid in list_pids(proc).take(MAX_ON_NODE) {
+        let stat = read_proc_file(&proc.join(format!("{pid}/stat")));
         if let Some(parent) =
-            name_and_fields(&stat).and_then(|(_, fields)| fields.get(PARENT)?.parse().ok())
+            parse_stat(&stat).and_then(|(_, fields)| fields.get(PARENT)?.parse().ok())
         {
             by_parent.entry(parent).or_default().push(pid);
         }
@@ -137,18 +142,18 @@ fn all_by_parent(proc: &Path) -> BTreeMap<u32, Vec<u32>> {
     by_parent
 }
 
-fn name_and_fields(stat: &str) -> Option<(&str, Vec<&str>)> {
+fn parse_stat(stat: &str) -> Option<(&str, Vec<&str>)> {
     let (name, rest) = stat.split_once('(')?.1.rsplit_once(')')?;
     Some((name, rest.split_whitespace().collect()))
 }
 
-fn numbers_in(folder: &Path) -> impl Iterator<Item = u32> + use<> {
+fn list_pids(folder: &Path) -> impl Iterator<Item = u32> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 /// Empty for a process that has ended.
-fn text(path: &Path) -> String {
+fn read_proc_file(path: &Path) -> String {
     let mut content = Vec::new();
     match File::open(path).and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut content)) {
         Ok(_) => String::from_utf8_lossy(&content).into_owned(),

@@ -4,7 +4,7 @@ use super::processes::Processes;
 use swarm_facts::connection::{PROXY_FILES, Proxy, included_path};
 use swarm_facts::service::{Service, base_name};
 
-/// The commands of Caddy that read no file unless they are told to.
+/// These Caddy commands read a file only if an option names one.
 const CADDY_WITHOUT_FILE: [&str; 5] = [
     "docker-proxy",
     "file-server",
@@ -22,7 +22,7 @@ pub(super) struct Program {
 }
 
 impl Program {
-    /// Each such program among the processes of a container. Its first process has the options that count.
+    /// Finds the proxies among a container's processes. The first process of each has the options, so later ones are skipped.
     pub(super) fn among(processes: &Processes) -> Vec<Self> {
         let mut programs: Vec<Self> = Vec::new();
         for process in &processes.all {
@@ -32,7 +32,8 @@ impl Program {
             if programs.iter().any(|known| known.proxy == proxy) {
                 continue;
             }
-            let mut words = process.words();
+
+            let mut words = process.command_line();
             if proxy == Proxy::Nginx {
                 // nginx replaces its arguments with one title, which repeats them.
                 words = words
@@ -53,27 +54,20 @@ impl Program {
     /// The program that the command or the image of a service starts. `None` if they do not show that one runs.
     pub(super) fn of_service(service: &Service) -> Option<Self> {
         let words = command_words(service);
-        if let Some((at, proxy)) = words
-            .iter()
-            .enumerate()
-            .find_map(|(at, word)| Some((at, started_by(word)?)))
-            && (at == 0 || !words[0].starts_with('-'))
-        {
+        if let Some((position, proxy)) = find_proxy_in_command(&words) {
             return Some(Self {
-                proxy,
-                words: words[at..].to_vec(),
-                working_dir: String::new(),
+                words: words[position..].to_vec(),
+                ..Self::assumed(proxy)
             });
         }
-        let proxy = in_image(&service.image)?;
-        let leads_to_proxy = |first: &String| {
-            let is_of_caddy = first == "run" || CADDY_WITHOUT_FILE.contains(&first.as_str());
-            first.starts_with('-') || first.ends_with(".sh") || proxy == Proxy::Caddy && is_of_caddy
-        };
-        words.first().is_none_or(leads_to_proxy).then_some(Self {
-            proxy,
+
+        let proxy = proxy_in_image(&service.image)?;
+        let runs_proxy = words
+            .first()
+            .is_none_or(|first| image_starts_proxy(proxy, first));
+        runs_proxy.then_some(Self {
             words,
-            working_dir: String::new(),
+            ..Self::assumed(proxy)
         })
     }
 
@@ -90,16 +84,16 @@ impl Program {
         self.words.iter().any(|word| word == wanted)
     }
 
-    /// The paths at which its main file may be, of which the first that exists counts. HAProxy may have several such files.
+    /// Lists the candidate paths for each main file. The first candidate that exists counts. Only HAProxy usually has several main files.
     pub(super) fn main_files(&self) -> Vec<Vec<String>> {
-        let in_working_dir = |path: &str| included_path(&format!("{}/", self.working_dir), path);
         let mut named = match self.proxy {
             Proxy::Nginx => return vec![self.nginx_files()],
             Proxy::Traefik => return Vec::new(),
-            Proxy::Caddy => self.values(&["config", "c", "conf", "caddyfile-path"]),
-            Proxy::Haproxy => self.values(&["f"]),
-            Proxy::Prometheus => self.values(&["config.file", "promscrape.config"]),
+            Proxy::Caddy => self.option_values(&["config", "c", "conf", "caddyfile-path"]),
+            Proxy::Haproxy => self.option_values(&["f"]),
+            Proxy::Prometheus => self.option_values(&["config.file", "promscrape.config"]),
         };
+
         if self.proxy == Proxy::Caddy && named.is_empty() {
             if CADDY_WITHOUT_FILE
                 .iter()
@@ -114,57 +108,62 @@ impl Program {
         if named.is_empty() {
             return vec![self.usual_files()];
         }
-        let with_folder = |path: String| match self.proxy {
-            Proxy::Haproxy => vec![path.clone(), format!("{path}/*.cfg")],
-            _ => vec![path],
-        };
-        named
-            .into_iter()
-            .map(in_working_dir)
-            .map(with_folder)
-            .collect()
+
+        let mut files = Vec::new();
+        for path in named {
+            let path = resolve_in(&self.working_dir, path);
+            files.push(match self.proxy {
+                // HAProxy's `-f` takes a file or a folder.
+                Proxy::Haproxy => vec![path.clone(), format!("{path}/*.cfg")],
+                _ => vec![path],
+            });
+        }
+        files
     }
 
-    /// A relative path begins at the prefix of nginx, which is that of `-p` or one that was compiled in.
+    /// nginx resolves a relative path against its prefix, which is set by `-p` or compiled in.
     fn nginx_files(&self) -> Vec<String> {
         const USUAL_PREFIXES: [&str; 3] = [
             "/etc/nginx",
             "/usr/share/nginx",
             "/usr/local/openresty/nginx",
         ];
+
         let prefix = self
-            .values(&["p"])
+            .option_values(&["p"])
             .pop()
-            .map(|prefix| included_path(&format!("{}/", self.working_dir), prefix));
-        let below = |prefix: &str, path: &str| included_path(&format!("{prefix}/"), path);
-        match (self.values(&["c"]).pop(), prefix) {
-            (Some(path), Some(prefix)) => vec![below(&prefix, path)],
+            .map(|prefix| resolve_in(&self.working_dir, prefix));
+
+        match (self.option_values(&["c"]).pop(), prefix) {
+            (Some(path), Some(prefix)) => vec![resolve_in(&prefix, path)],
             (Some(path), None) => USUAL_PREFIXES
                 .iter()
-                .map(|prefix| below(prefix, path))
+                .map(|prefix| resolve_in(prefix, path))
                 .collect(),
-            (None, Some(prefix)) => {
-                [vec![below(&prefix, "conf/nginx.conf")], self.usual_files()].concat()
-            }
+            (None, Some(prefix)) => [
+                vec![resolve_in(&prefix, "conf/nginx.conf")],
+                self.usual_files(),
+            ]
+            .concat(),
             (None, None) => self.usual_files(),
         }
     }
 
     fn usual_files(&self) -> Vec<String> {
-        let own = PROXY_FILES
+        let known_files = PROXY_FILES
             .into_iter()
             .filter(|(proxy, _)| *proxy == self.proxy);
-        let mut paths: Vec<String> = own.map(|(_, path)| path.to_owned()).collect();
+        let mut paths: Vec<String> = known_files.map(|(_, path)| path.to_owned()).collect();
         if self.words.iter().any(|word| word.contains("openresty")) {
             paths.sort_by_key(|path| !path.contains("openresty"));
         }
         paths
     }
 
-    /// The values of the options with these names, after a blank or an equals sign.
-    fn values(&self, names: &[&str]) -> Vec<&str> {
+    /// Finds the values of these options, written as `-name value` or `-name=value`.
+    fn option_values(&self, names: &[&str]) -> Vec<&str> {
         let mut values = Vec::new();
-        for (at, word) in self
+        for (position, word) in self
             .words
             .iter()
             .enumerate()
@@ -173,7 +172,7 @@ impl Program {
             let option = word.trim_start_matches('-');
             let (name, value) = match option.split_once('=') {
                 Some((name, value)) => (name, Some(value)),
-                None => (option, self.words.get(at + 1).map(String::as_str)),
+                None => (option, self.words.get(position + 1).map(String::as_str)),
             };
             if names.contains(&name) {
                 values.extend(value);
@@ -183,12 +182,39 @@ impl Program {
     }
 }
 
+fn resolve_in(folder: &str, path: &str) -> String {
+    included_path(&format!("{folder}/"), path)
+}
+
+/// Finds the first word that starts a proxy, and its position.
+fn find_proxy_in_command(words: &[String]) -> Option<(usize, Proxy)> {
+    let (position, proxy) = words
+        .iter()
+        .enumerate()
+        .find_map(|(position, word)| Some((position, proxy_started_by(word)?)))?;
+    // After a leading option, a word such as `/traefik` is only an argument of the image's entrypoint.
+    let is_argument = position > 0 && words[0].starts_with('-');
+    if is_argument {
+        None
+    } else {
+        Some((position, proxy))
+    }
+}
+
+/// Whether a proxy's image still starts the proxy if its command begins with `first_word`.
+fn image_starts_proxy(proxy: Proxy, first_word: &str) -> bool {
+    let is_caddy_command = first_word == "run" || CADDY_WITHOUT_FILE.contains(&first_word);
+    first_word.starts_with('-')
+        || first_word.ends_with(".sh")
+        || (proxy == Proxy::Caddy && is_caddy_command)
+}
+
 /// The program that an image is named after.
-pub(super) fn in_image(image: &str) -> Option<Proxy> {
+pub(super) fn proxy_in_image(image: &str) -> Option<Proxy> {
     Proxy::in_image(image).or(proxy_called(base_name(image)))
 }
 
-/// The kernel keeps 15 bytes of a name.
+/// The kernel truncates a process name to 15 bytes, hence `victoria-metric`.
 fn proxy_called(executable: &str) -> Option<Proxy> {
     match executable {
         "nginx" | "nginx-debug" | "openresty" => Some(Proxy::Nginx),
@@ -202,8 +228,8 @@ fn proxy_called(executable: &str) -> Option<Proxy> {
     }
 }
 
-/// The program that a word of a command starts. `/etc/nginx` is a folder.
-fn started_by(word: &str) -> Option<Proxy> {
+/// A path counts as a program only in the root or in a `bin` folder, because `/etc/nginx` is not one.
+fn proxy_started_by(word: &str) -> Option<Proxy> {
     let (folder, name) = word.rsplit_once('/').unwrap_or(("", word));
     if folder.is_empty() || folder.ends_with("bin") {
         proxy_called(name)
@@ -212,9 +238,10 @@ fn started_by(word: &str) -> Option<Proxy> {
     }
 }
 
-/// The command of a service, with the script of `sh -c` in words.
+/// Returns the command of a service, with the script of `sh -c` split into words.
 fn command_words(service: &Service) -> Vec<String> {
-    let (mut words, mut is_script) = (Vec::new(), false);
+    let mut words = Vec::new();
+    let mut is_script = false;
     for word in service.command.iter().chain(&service.args) {
         if is_script {
             words.extend(

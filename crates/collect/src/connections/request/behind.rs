@@ -1,13 +1,14 @@
 //! Looks inside the proxy: which route takes a request, and what its backends answer if the request has failed.
 
-use super::get::{Answered, get};
+use super::get::{HttpAnswer, http_get};
 use crate::connections::directory::Directory;
-use crate::connections::inside::listeners;
-use crate::connections::inspected::{Inspected, inspected};
+use crate::connections::elsewhere::read_configs;
+use crate::connections::inside::list_listeners;
+use crate::connections::inspected::{Inspected, inspect_container};
 use crate::connections::listed::RunningContainer;
 use crate::connections::proxy::Configuration;
 use crate::netns::Process;
-use crate::{Session, join_all, spawn_detached, why};
+use crate::{Session, io_gap, join_all, spawn_detached};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use swarm_facts::connection::refusal::Failed;
 use swarm_facts::connection::request::{Backend, Reply, Routed, Routing, Url};
 use swarm_facts::connection::routes::Route;
 use swarm_facts::connection::{Dependency, Proxy, nginx_route};
+use swarm_facts::container::Attachment;
 use swarm_facts::{ContainerId, GapReason};
 
 /// How long a backend may take.
@@ -26,7 +28,7 @@ const MAX_TASKS: usize = 4;
 const NOT_HTTP_PORTS: [u16; 8] = [22, 1883, 3306, 5432, 5672, 6379, 11211, 27017];
 const TLS_PORTS: [u16; 3] = [443, 8443, 9443];
 /// The settings with which a proxy demands the PROXY protocol or a client certificate.
-const FOR_BALANCERS: [&str; 6] = [
+const BALANCER_SETTINGS: [&str; 6] = [
     "proxy_protocol",
     "accept-proxy",
     "ssl_verify_client on",
@@ -35,7 +37,7 @@ const FOR_BALANCERS: [&str; 6] = [
     "clientAuthType",
 ];
 
-/// A proxy that requests enter. Each URL that its methods take has the port inside the container.
+/// The proxy behind a published port. Its methods expect URLs with the port inside the container.
 pub(super) struct FrontProxy {
     pub(super) configuration: Configuration,
     /// Its container, if it runs on this node.
@@ -50,16 +52,15 @@ impl FrontProxy {
         session: &Session,
         container: &RunningContainer,
     ) -> Result<Self, GapReason> {
-        let (id, directory) = (
-            container.id.clone(),
-            Arc::clone(Directory::of(session).await),
-        );
-        let inspected = inspected(session, &id).await?;
+        let id = container.id.clone();
+        let directory = Arc::clone(Directory::of(session).await);
+        let inspected = inspect_container(session, &id).await?;
         let labelled = directory.routes_of(&inspected.config.image, container.workload());
+
         spawn_detached(move || {
             let process = Process::new(inspected.state.pid, &id)?;
             let configuration =
-                Configuration::read(&process, &inspected, &listeners(&process)?, &directory);
+                Configuration::read(&process, &inspected, &list_listeners(&process)?, &directory);
             Ok(Self {
                 configuration,
                 container: Some((id, inspected)),
@@ -70,18 +71,14 @@ impl FrontProxy {
         .await
     }
 
-    pub(super) async fn elsewhere(session: &Session, name: &str) -> Option<Self> {
+    pub(super) async fn on_other_node(session: &Session, name: &str) -> Option<Self> {
         let directory = Arc::clone(Directory::of(session).await);
         let service = directory.service(name)?;
         let is_proxy = Proxy::in_image(&service.image).is_some();
-        let configs = service
-            .configs
-            .iter()
-            .filter(|config| is_proxy || Proxy::of_path(&config.path).is_some());
-        let texts = configs
-            .take(crate::connections::elsewhere::MAX_CONFIGS)
-            .map(|file| crate::swarm_config::config(session, file));
-        let texts = join_all(texts).await.into_iter().flatten().collect();
+        let texts = read_configs(session, service, |path| {
+            is_proxy || Proxy::of_path(path).is_some()
+        })
+        .await;
         let configuration =
             Configuration::of_service(service, &texts, &directory.labelled_services());
         Some(Self {
@@ -99,7 +96,7 @@ impl FrontProxy {
             .map_or(&[], |table| &table.routes)
     }
 
-    fn taking(&self, url: &Url) -> Vec<&Route> {
+    fn matching_routes(&self, url: &Url) -> Vec<&Route> {
         self.configuration
             .table
             .iter()
@@ -109,19 +106,11 @@ impl FrontProxy {
 
     /// The servers that may be meant for a URL that no route takes.
     fn meant_for(&self, url: &Url) -> BTreeSet<(&str, u16)> {
-        // A wrong quote in a rule, or a provider that is off, may be the very fault. The table then lacks the host.
-        let mentions_host = |server: &&Dependency| {
-            let labels = self
-                .directory
-                .service(&server.host)
-                .into_iter()
-                .flat_map(|own| own.labels.values());
-            let rules = labels.filter(|rule| rule.contains("Host("));
-            rules
-                .flat_map(|rule| rule.split(['`', '\'', '"', '(', ')']))
-                .any(|word| url.is_for(word))
-        };
-        let mentioning = self.labelled.iter().filter(mentions_host);
+        // A wrong quote in a rule or a disabled provider keeps the host out of the table, so search the labels first.
+        let mentioning = self
+            .labelled
+            .iter()
+            .filter(|server| self.labels_mention_host(&server.host, url));
         let servers: BTreeSet<_> = mentioning
             .filter_map(|server| Some((server.host.as_str(), server.port?)))
             .collect();
@@ -131,24 +120,37 @@ impl FrontProxy {
         }
     }
 
-    /// The backends that may serve a URL, not yet asked, and the line of an nginx that decides so.
+    fn labels_mention_host(&self, service: &str, url: &Url) -> bool {
+        let Some(service) = self.directory.service(service) else {
+            return false;
+        };
+        service
+            .labels
+            .values()
+            .filter(|rule| rule.contains("Host("))
+            .flat_map(|rule| rule.split(['`', '\'', '"', '(', ')']))
+            .any(|word| url.is_for(word))
+    }
+
+    /// Finds the backends that may serve a URL, without contacting them. For nginx, also returns the line that routes the URL.
     pub(super) fn backends(&self, url: &Url) -> (Vec<Backend>, Option<Routing>) {
         let routing = nginx_route(self.configuration.files_of(Proxy::Nginx), url);
-        let mut routes = self.taking(url);
+        let mut routes = self.matching_routes(url);
         if let Some(Routing { routed, file, line }) = &routing {
             if *routed != Routed::Forwarded {
                 return (Vec::new(), routing);
             }
-            let is_there = |route: &&Route| {
+            let is_on_that_line = |route: &&Route| {
                 route
                     .file
                     .as_ref()
                     .is_some_and(|at| (&at.path, at.line) == (file, *line))
             };
-            if !routes.iter().any(is_there) {
-                routes = self.routes().iter().filter(is_there).collect();
+            if !routes.iter().any(is_on_that_line) {
+                routes = self.routes().iter().filter(is_on_that_line).collect();
             }
         }
+
         let servers: BTreeSet<(&str, u16)> = if routes.is_empty() {
             self.meant_for(url)
         } else {
@@ -158,24 +160,21 @@ impl FrontProxy {
                 .map(|backend| (backend.host.as_str(), backend.port))
                 .collect()
         };
-        let of_http = servers
+        let backends = servers
             .into_iter()
             .filter(|(_, port)| !NOT_HTTP_PORTS.contains(port))
-            .take(MAX_BACKENDS);
-        (
-            of_http
-                .map(|(host, port)| Backend {
-                    host: host.to_owned(),
-                    port,
-                    tasks: Vec::new(),
-                })
-                .collect(),
-            routing,
-        )
+            .take(MAX_BACKENDS)
+            .map(|(host, port)| Backend {
+                host: host.to_owned(),
+                port,
+                tasks: Vec::new(),
+            })
+            .collect();
+        (backends, routing)
     }
 
-    /// Whether it has sites of other names only, and no route that forwards the requests for any name.
-    pub(super) fn lacks_site(&self, url: &Url, answered: &Answered) -> bool {
+    /// Whether the proxy only has sites with other names, and no catch-all route that forwards.
+    pub(super) fn lacks_site(&self, url: &Url, answered: &HttpAnswer) -> bool {
         let Some(table) = self
             .configuration
             .table
@@ -184,33 +183,26 @@ impl FrontProxy {
         else {
             return false;
         };
-        let may_serve = |route: &Route| {
-            let has_pattern = route
-                .hosts
-                .iter()
-                .any(|host| host.starts_with('~') || host.ends_with('*'));
-            let takes_any = route.hosts.is_empty() && !route.backends.is_empty();
-            route.names_host(url) || has_pattern || takes_any
-        };
         if url.host.parse::<IpAddr>().is_ok() || url.host == "localhost" {
             return false;
         }
+
         let mut routes = table.routes.iter().filter(|route| route.has_port(url.port));
         match table.proxy {
-            // Caddy answers with an empty page, and has no certificate.
+            // For an unknown site, Caddy sends an empty page, or fails the handshake because it has no certificate.
             Proxy::Caddy => {
                 let is_empty =
                     answered.exchange.reply == Reply::Status(200) && answered.length == Some(0);
-                (is_empty || answered.exchange.reply == Reply::NoHandshake)
-                    && !routes.any(|route| {
-                        route.is_loaded != Some(false)
-                            && (may_serve(route) || route.hosts.is_empty())
-                    })
+                let looks_unknown = is_empty || answered.exchange.reply == Reply::NoHandshake;
+                let has_site = routes
+                    .filter(|route| route.is_loaded != Some(false))
+                    .any(|route| may_serve(route, url) || route.hosts.is_empty());
+                looks_unknown && !has_site
             }
-            // The only server of an nginx is meant for any name.
+            // If nginx has only one server block, that block is meant for every name.
             Proxy::Nginx => {
                 let sites: BTreeSet<_> = routes.clone().map(|route| &route.hosts).collect();
-                sites.len() > 1 && !routes.any(may_serve)
+                sites.len() > 1 && !routes.any(|route| may_serve(route, url))
             }
             _ => false,
         }
@@ -224,11 +216,15 @@ impl FrontProxy {
             .flat_map(|(_, files)| files)
             .flat_map(|(_, text)| text.lines());
         let mut code = lines.filter_map(|line| line.split('#').next());
-        code.any(|line| FOR_BALANCERS.iter().any(|setting| line.contains(setting)))
+        code.any(|line| {
+            BALANCER_SETTINGS
+                .iter()
+                .any(|setting| line.contains(setting))
+        })
     }
 
-    /// Whether the proxy may have answered by itself, so that the request must not be taken around it.
-    pub(super) fn may_have_refused(&self, url: &Url, answered: &Answered) -> bool {
+    /// Whether the proxy itself may have refused the request. If so, the doctor must not bypass it and ask the backends.
+    pub(super) fn may_have_refused(&self, url: &Url, answered: &HttpAnswer) -> bool {
         let failed = Failed {
             url,
             reply: answered.exchange.reply,
@@ -242,11 +238,16 @@ impl FrontProxy {
         if others.any(|(proxy, files)| failed.may_be_refused_by(*proxy, files)) {
             return true;
         }
+
         let Some(table) = &self.configuration.table else {
             return false;
         };
         let is_forwarded = matches!(failed.reply, Reply::Status(502 | 504) | Reply::Cut(_));
-        let is_guarded = !is_forwarded && self.taking(url).iter().any(|route| route.is_guarded);
+        let is_guarded = !is_forwarded
+            && self
+                .matching_routes(url)
+                .iter()
+                .any(|route| route.is_guarded);
         let files = self.configuration.files_of(table.proxy);
         match table.proxy {
             Proxy::Traefik => {
@@ -263,44 +264,62 @@ impl FrontProxy {
     }
 
     /// Sends the request to each task of the backends, from inside the proxy.
-    pub(super) async fn ask(&self, backends: &mut Vec<Backend>, url: &Url) {
+    pub(super) async fn ask_backends(&self, backends: &mut Vec<Backend>, url: &Url) {
         let Some((id, inspected)) = &self.container else {
             return;
         };
-        let (id, pid, attachments) = (id.clone(), inspected.state.pid, inspected.attachments());
-        let (unasked, url, directory) =
-            (backends.clone(), url.clone(), Arc::clone(&self.directory));
+        let id = id.clone();
+        let pid = inspected.state.pid;
+        let attachments = inspected.attachments();
+        let unasked = backends.clone();
+        let url = url.clone();
+        let directory = Arc::clone(&self.directory);
+
         let asked = spawn_detached(move || {
             Process::new(pid, &id)?.enter()?;
-            let ask = async |Backend { host, port, .. }| {
-                let addrs = directory
-                    .tasks(&host, &attachments)
-                    .into_iter()
-                    .take(MAX_TASKS);
-                let answers = addrs.map(|addr| {
-                    get(
-                        &url,
-                        SocketAddr::new(addr, port),
-                        TLS_PORTS.contains(&port),
-                        BACKEND_LIMIT,
-                    )
-                });
-                let tasks = join_all(answers)
-                    .await
-                    .into_iter()
-                    .flatten()
-                    .map(|answered| answered.exchange)
-                    .collect();
-                Backend { host, port, tasks }
-            };
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_all()
                 .build();
-            let runtime = runtime.map_err(|error| why(&error, "ask the backends"))?;
-            Ok(runtime.block_on(join_all(unasked.into_iter().map(ask))))
+            let runtime = runtime.map_err(|error| io_gap(&error, "ask the backends"))?;
+            let requests = unasked
+                .into_iter()
+                .map(|backend| ask_tasks(backend, &url, &directory, &attachments));
+            Ok(runtime.block_on(join_all(requests)))
         });
         if let Ok(answered) = asked.await {
             *backends = answered;
         }
     }
+}
+
+fn may_serve(route: &Route, url: &Url) -> bool {
+    let has_pattern = route
+        .hosts
+        .iter()
+        .any(|host| host.starts_with('~') || host.ends_with('*'));
+    let is_catch_all = route.hosts.is_empty() && !route.backends.is_empty();
+    route.names_host(url) || has_pattern || is_catch_all
+}
+
+async fn ask_tasks(
+    mut backend: Backend,
+    url: &Url,
+    directory: &Directory,
+    attachments: &[Attachment],
+) -> Backend {
+    let port = backend.port;
+    let uses_tls = TLS_PORTS.contains(&port);
+    let requests = directory
+        .tasks(&backend.host, attachments)
+        .into_iter()
+        .take(MAX_TASKS)
+        .map(|addr| http_get(url, SocketAddr::new(addr, port), uses_tls, BACKEND_LIMIT));
+
+    let answers = join_all(requests).await;
+    backend.tasks = answers
+        .into_iter()
+        .flatten()
+        .map(|answered| answered.exchange)
+        .collect();
+    backend
 }

@@ -1,7 +1,7 @@
 //! One GET to one address. It asks no DNS server, carries no credentials and keeps no body.
 
 use crate::{millis, tls};
-use reqwest::header::{HOST, LOCATION, SET_COOKIE};
+use reqwest::header::{HOST, HeaderName, LOCATION, SET_COOKIE};
 use reqwest::{Client, Response};
 use std::error::Error;
 use std::io::{self, ErrorKind};
@@ -11,25 +11,24 @@ use swarm_facts::GapReason;
 use swarm_facts::connection::request::{Exchange, Redirects, Reply, Url};
 use tracing::debug;
 
-/// The most bytes of a body that are read. That many have shown that full-size packets pass.
+/// Reading this much of a body is enough to show that full-size packets pass.
 const MAX_BODY_BYTES: usize = 1 << 20;
 
 /// The title of a page is looked for in this many bytes.
 const MAX_HEAD_BYTES: usize = 32 << 10;
 const MAX_REDIRECTS: usize = 8;
 
-/// What came back.
-pub(super) struct Answered {
+pub(super) struct HttpAnswer {
     pub(super) exchange: Exchange,
     /// The length that the server gave for the body.
     pub(super) length: Option<u64>,
-    /// What tells the page from that of another site.
+    /// A few letters that distinguish this page from another site's.
     pub(super) signature: String,
     location: Option<String>,
     sets_cookie: bool,
 }
 
-/// The way of a request through the redirects of its site.
+/// The redirects that a request has followed so far.
 #[derive(Default)]
 pub(super) struct Trail {
     pub(super) redirects: Redirects,
@@ -39,14 +38,16 @@ pub(super) struct Trail {
 
 impl Trail {
     /// The URL to request after this answer, if there is one.
-    pub(super) fn next(&mut self, url: &Url, answered: &Answered) -> Option<Url> {
+    pub(super) fn next(&mut self, url: &Url, answered: &HttpAnswer) -> Option<Url> {
         if !answered.exchange.is_redirect() || self.visited.len() >= MAX_REDIRECTS {
             return None;
         }
         let next = url.redirected(answered.location.as_ref()?)?;
+
         self.visited.push(url.clone());
         self.has_cookie |= answered.sets_cookie;
         if self.visited.contains(&next) {
+            // A browser would send the cookie back, and might then leave the loop.
             self.redirects.is_loop = !self.has_cookie;
             return None;
         }
@@ -55,16 +56,13 @@ impl Trail {
 }
 
 /// Sends the request for `url` to `addr`, over TLS if `tls` says so.
-pub(super) async fn get(
+pub(super) async fn http_get(
     url: &Url,
     addr: SocketAddr,
     tls: bool,
     limit: Duration,
-) -> Result<Answered, GapReason> {
-    let not_sent = |error: &dyn Error| GapReason::Unreachable {
-        what: format!("set up the request: {error}"),
-    };
-    let (config, chain) = tls::recording().map_err(|error| not_sent(&error))?;
+) -> Result<HttpAnswer, GapReason> {
+    let (config, chain) = tls::recording_config().map_err(|error| setup_gap(&error))?;
     let client = Client::builder()
         .tls_backend_preconfigured(config)
         .no_proxy()
@@ -74,8 +72,9 @@ pub(super) async fn get(
         .connect_timeout(limit / 2)
         .timeout(limit)
         .build()
-        .map_err(|error| not_sent(&error))?;
-    // Only a name is looked up in the table above. An address in the URL need not be one of this swarm.
+        .map_err(|error| setup_gap(&error))?;
+
+    // `resolve` only overrides names. An IP address in the URL may be outside the swarm, so replace it.
     let host = if url.host.parse::<IpAddr>().is_ok() {
         addr.ip().to_string()
     } else {
@@ -91,46 +90,51 @@ pub(super) async fn get(
         .get(dialled.to_string())
         .header(HOST, url.authority())
         .build();
-    let request = request.map_err(|error| not_sent(&error.without_url()))?;
+    let request = request.map_err(|error| setup_gap(&error.without_url()))?;
+
     let began = Instant::now();
     let response = client.execute(request).await;
-    let length = response.as_ref().ok().and_then(Response::content_length);
-    let header = |name| {
-        Some(
-            response
-                .as_ref()
-                .ok()?
-                .headers()
-                .get(name)?
-                .to_str()
-                .ok()?
-                .to_owned(),
-        )
-    };
-    let (location, sets_cookie) = (header(LOCATION), header(SET_COOKIE).is_some());
+    let received = response.as_ref().ok();
+    let length = received.and_then(Response::content_length);
+    let location = received.and_then(|response| header_text(response, LOCATION));
+    let sets_cookie = received
+        .and_then(|response| header_text(response, SET_COOKIE))
+        .is_some();
     let mut head = Vec::new();
     let reply = match response {
         Ok(response) => read_to_end(response, &mut head).await,
-        Err(error) => failure(&error, tls),
+        Err(error) => classify_error(&error, tls),
     };
     debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
+
     let took_ms = millis(began.elapsed());
-    Ok(Answered {
+    Ok(HttpAnswer {
         exchange: Exchange {
             addr,
-            certificate: chain.judged(&url.host),
+            certificate: chain.assess_certificate(&url.host),
             reply,
             took_ms,
         },
         length,
-        signature: signature(&head),
+        signature: page_signature(&head),
         location,
         sets_cookie,
     })
 }
 
-/// The title of a page, or else its first letters. Numbers and later parts change from one request to the next.
-fn signature(head: &[u8]) -> String {
+fn setup_gap(error: &dyn Error) -> GapReason {
+    GapReason::Unreachable {
+        what: format!("set up the request: {error}"),
+    }
+}
+
+fn header_text(response: &Response, name: HeaderName) -> Option<String> {
+    let value = response.headers().get(name)?;
+    value.to_str().ok().map(str::to_owned)
+}
+
+/// Returns the first letters of a page's title, or else of its text. Numbers and later parts change between requests.
+fn page_signature(head: &[u8]) -> String {
     const LETTERS: usize = 16;
     let text = String::from_utf8_lossy(head);
     let title = text
@@ -147,10 +151,9 @@ fn signature(head: &[u8]) -> String {
 }
 
 async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
-    let (status, has_length) = (
-        response.status().as_u16(),
-        response.content_length().is_some(),
-    );
+    let status = response.status().as_u16();
+    let has_length = response.content_length().is_some();
+
     let mut read = 0;
     // The page that explains an error adds nothing to its status.
     while status < 400 && read < MAX_BODY_BYTES {
@@ -167,7 +170,7 @@ async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
     Reply::Status(status)
 }
 
-fn failure(error: &reqwest::Error, tls: bool) -> Reply {
+fn classify_error(error: &reqwest::Error, tls: bool) -> Reply {
     if !error.is_connect() {
         return if error.is_timeout() {
             Reply::Silent
@@ -175,12 +178,12 @@ fn failure(error: &reqwest::Error, tls: bool) -> Reply {
             Reply::NotHttp
         };
     }
+
     let causes = std::iter::successors(error.source(), |cause| (*cause).source());
-    let mut of_system = causes.filter_map(|cause| cause.downcast_ref::<io::Error>());
-    match of_system
-        .find(|cause| cause.raw_os_error().is_some())
-        .map(io::Error::kind)
-    {
+    let os_error = causes
+        .filter_map(|cause| cause.downcast_ref::<io::Error>())
+        .find(|cause| cause.raw_os_error().is_some());
+    match os_error.map(io::Error::kind) {
         Some(ErrorKind::ConnectionRefused) => Reply::Refused,
         None | Some(ErrorKind::ConnectionReset) if tls && !error.is_timeout() => Reply::NoHandshake,
         _ => Reply::Unreachable,

@@ -2,8 +2,9 @@
 
 use super::behind::{BACKEND_LIMIT, FrontProxy};
 use super::entrance::{Entrance, Surroundings};
-use super::get::{Answered, Trail, get};
-use super::{public, sites};
+use super::get::{HttpAnswer, Trail, http_get};
+use super::public::{self, PublicAnswer};
+use super::sites::{self, StartPage};
 use crate::connections::directory::Directory;
 use crate::{Session, join_all};
 use std::collections::BTreeMap;
@@ -34,13 +35,15 @@ pub(super) const REQUEST_LIMIT: Duration = public::RESOLVE_LIMIT
 /// Where a URL comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Occasion {
+    /// The command line.
     Typed,
-    RunningContainer,
+    Configured,
+    /// A proxy's routes, with `--sites`.
     Discovered,
 }
 
 pub(super) struct Sender<'s> {
-    pub(super) around: Surroundings<'s>,
+    pub(super) surroundings: Surroundings<'s>,
     session: &'s Session,
     directory: &'s Directory,
     /// By the name of the service or container.
@@ -49,87 +52,83 @@ pub(super) struct Sender<'s> {
 
 #[derive(Default)]
 struct Publisher {
-    /// Its published ports, each with the port inside.
+    /// Maps each published port to the port inside the container.
     ports: BTreeMap<u16, u16>,
-    /// It is read once, however many sites it has.
+    /// The proxy is read only once, however many sites it has.
     proxy: OnceCell<Option<FrontProxy>>,
 }
 
-/// The end of a request's way through the redirects.
+/// The first request of a chain of redirects.
+struct Departure {
+    url: Url,
+    service: Option<String>,
+    /// The port inside the container.
+    target: u16,
+}
+
+/// The last request of a chain of redirects, and its answer.
 struct Arrival<'s> {
+    departure: Departure,
     url: Url,
     entrance: Entrance<'s>,
-    answered: Answered,
+    answered: HttpAnswer,
     redirects: Redirects,
 }
 
 impl Arrival<'_> {
     /// Whether a public address gave the same answer.
-    fn is_like(&self, (public, signature): &(PublicExchange, String)) -> bool {
-        public.exchange.reply == self.answered.exchange.reply
-            && *signature == self.answered.signature
+    fn is_like(&self, outer: &PublicAnswer) -> bool {
+        outer.public.exchange.reply == self.answered.exchange.reply
+            && outer.signature == self.answered.signature
     }
 
-    /// Whether a public address may have got its answer at another port. A 404 looks the same at both, so there it takes a
-    /// certificate of its own to show a load balancer.
-    fn may_be_bypassed_by(&self, outer: &(PublicExchange, String)) -> bool {
-        let (own, theirs) = (&self.answered.exchange, &outer.0.exchange);
-        let is_ambiguous = own.reply == Reply::Status(404) && theirs.certificate != own.certificate;
-        theirs.certificate.is_some() && (!self.is_like(outer) || is_ambiguous)
+    fn is_not_found(&self) -> bool {
+        self.answered.exchange.reply == Reply::Status(404)
+    }
+
+    /// Whether a load balancer at the public address may have fetched its answer from another port. A 404 looks the same on both
+    /// ports, so then only a different certificate reveals the balancer.
+    fn may_be_bypassed_by(&self, outer: &PublicAnswer) -> bool {
+        let outer_certificate = &outer.public.exchange.certificate;
+        let is_ambiguous =
+            self.is_not_found() && *outer_certificate != self.answered.exchange.certificate;
+        outer_certificate.is_some() && (!self.is_like(outer) || is_ambiguous)
+    }
+
+    /// Whether the load balancer is more likely to use this request's port than the port of `other`.
+    fn explains_better(&self, other: &Self, outer: &PublicAnswer) -> bool {
+        if self.is_like(outer) {
+            return true;
+        }
+        // An answer that neither port gives is the balancer's own, so the port that has the page counts.
+        let has_page =
+            self.answered.exchange.succeeded() || (other.is_not_found() && !self.is_not_found());
+        !other.is_like(outer) && has_page
     }
 }
 
 impl<'s> Sender<'s> {
     pub(super) async fn new(session: &'s Session) -> Result<Self, GapReason> {
         use FactGroup::{Info, Interfaces, Networks, Nodes, Services, Sockets, Tasks};
-        if let Some(why) = session.elsewhere() {
+        if let Some(why) = session.off_node_gap() {
             return Err(why);
         }
+
         let snapshot = Snapshot::from_bundle(
             &session
                 .partial(&[Info, Nodes, Services, Tasks, Networks, Interfaces, Sockets])
                 .await,
         );
         let directory = &**Directory::of(session).await;
-        let mut publishers: BTreeMap<String, Publisher> = BTreeMap::new();
-        let mut add = |name: &str, published, inside| {
-            publishers
-                .entry(name.to_owned())
-                .or_default()
-                .ports
-                .insert(published, inside)
-        };
-        for service in directory.services() {
-            for port in service
-                .ports
-                .iter()
-                .filter(|port| port.protocol == Some(Protocol::Tcp))
-            {
-                add(&service.name, port.published, port.target);
-            }
-        }
-        for port in snapshot
-            .hosts
-            .iter()
-            .flat_map(|host| host.networks.items())
-            .flat_map(|network| &network.ports)
-        {
-            add(&port.service, port.published, port.target);
-        }
-        for container in directory.containers() {
-            for (published, inside) in container.public_ports() {
-                add(container.workload(), published, inside);
-            }
-        }
-        let (peers, containers) = (session.peers().await, directory.containers());
-        let around = Surroundings {
+        let publishers = find_publishers(directory, &snapshot);
+        let surroundings = Surroundings {
             snapshot,
-            peers,
-            containers,
+            peers: session.peers().await,
+            containers: directory.containers(),
             serving: session.options.request_at,
         };
         Ok(Self {
-            around,
+            surroundings,
             session,
             directory,
             publishers,
@@ -137,26 +136,29 @@ impl<'s> Sender<'s> {
     }
 
     async fn proxy(&self, name: &str) -> Option<&FrontProxy> {
-        let read = async || match self
-            .around
+        let publisher = self.publishers.get(name)?;
+        publisher
+            .proxy
+            .get_or_init(|| self.read_proxy(name))
+            .await
+            .as_ref()
+    }
+
+    async fn read_proxy(&self, name: &str) -> Option<FrontProxy> {
+        match self
+            .surroundings
             .containers
             .iter()
             .find(|container| container.workload() == name)
         {
             // Without root the proxy cannot be entered, and the answer of the published port still counts.
             Some(container) => FrontProxy::on_this_node(self.session, container).await.ok(),
-            None => FrontProxy::elsewhere(self.session, name).await,
-        };
-        self.publishers
-            .get(name)?
-            .proxy
-            .get_or_init(read)
-            .await
-            .as_ref()
+            None => FrontProxy::on_other_node(self.session, name).await,
+        }
     }
 
     /// The sites of all proxies that publish a port.
-    pub(super) async fn start_pages(&self) -> Vec<(Url, Option<&'static str>)> {
+    pub(super) async fn start_pages(&self) -> Vec<StartPage> {
         let mut pages = Vec::new();
         for (name, publisher) in &self.publishers {
             if let Some(proxy) = self.proxy(name).await {
@@ -171,111 +173,60 @@ impl<'s> Sender<'s> {
     }
 
     pub(super) async fn send(&self, asked: &Url, occasion: Occasion) -> Result<Request, GapReason> {
-        let swarm_only = self.session.options.swarm_only;
-        let resolved = match public::literal(&asked.host) {
-            Some(_) if occasion == Occasion::Discovered => None,
-            None if !swarm_only => Some(public::resolve(&asked.host).await),
-            literal => literal,
-        };
-        let named = resolved.as_deref().unwrap_or_default();
-        let (mut url, mut entrance) = (
-            asked.clone(),
-            Entrance::find(asked.port, named, &self.around),
-        );
-        // TLS may end in front of the swarm.
-        if !entrance
-            .as_ref()
-            .is_ok_and(|entrance| entrance.is_taken || named.contains(&entrance.addr))
-            && let Some((plain, there)) = self.without_tls(asked, named)
-        {
-            (url, entrance) = (plain, Ok(there));
-        }
-        let entrance = entrance?;
-        if swarm_only && !entrance.is_public(url.port, &self.around) {
-            let reason = format!("port {} of {} is not published", url.port, entrance.addr);
-            return Err(GapReason::NotApplicable { reason });
-        }
+        let resolved = self.resolve(&asked.host, occasion).await;
+        let host_addrs = resolved.as_deref().unwrap_or_default();
+        let (url, entrance) = self.choose_entrance(asked, host_addrs)?;
 
-        let until = Instant::now() + FRONT_LIMIT;
-        let may_leave = occasion == Occasion::Typed && !swarm_only;
-        let outside = if may_leave {
-            public::untried(named, entrance.addr)
+        let deadline = Instant::now() + FRONT_LIMIT;
+        let may_leave_swarm = occasion == Occasion::Typed && !self.session.options.swarm_only;
+        let outside = if may_leave_swarm {
+            public::untried_addresses(host_addrs, entrance.addr)
         } else {
             Vec::new()
         };
-        let mut first = (
-            entrance.service.clone(),
-            Url {
-                port: entrance.target,
-                ..url.clone()
-            },
-        );
+        let public_requests = outside
+            .into_iter()
+            .map(|addr| public::request_at(addr, asked, deadline));
         let (arrival, public) = tokio::join!(
-            self.follow(url.clone(), entrance, named, until),
-            join_all(
-                outside
-                    .into_iter()
-                    .map(|addr| public::request_at(addr, asked, until))
-            )
+            self.follow_redirects(url, entrance, host_addrs, deadline),
+            join_all(public_requests)
         );
-        let (mut arrival, mut discarded) = (arrival?, Vec::new());
+        let mut arrival = arrival?;
+        let public: Vec<PublicAnswer> = public.into_iter().flatten().collect();
+
         // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
-        if url.tls
+        let mut discarded = Vec::new();
+        if arrival.departure.url.tls
             && let Some(outer) = public
                 .iter()
-                .flatten()
                 .find(|outer| arrival.may_be_bypassed_by(outer))
-            && let Some((plain, entrance)) = self.without_tls(asked, named)
+            && let Some((plain, entrance)) = self.without_tls(asked, host_addrs)
         {
-            let inside = Url {
-                port: entrance.target,
-                ..plain.clone()
-            };
+            let deadline = Instant::now() + SECOND_PORT_LIMIT;
             let mut other = self
-                .follow(
-                    plain.clone(),
-                    entrance,
-                    named,
-                    Instant::now() + SECOND_PORT_LIMIT,
-                )
+                .follow_redirects(plain, entrance, host_addrs, deadline)
                 .await?;
-            // An answer that neither port gives is the balancer's own, so the port that has the page counts.
-            let lacks_page = |at: &Arrival| at.answered.exchange.reply == Reply::Status(404);
-            let has_page =
-                other.answered.exchange.succeeded() || lacks_page(&arrival) && !lacks_page(&other);
-            let is_better = other.is_like(outer) || !arrival.is_like(outer) && has_page;
-            if !other.url.tls && is_better {
+            if !other.url.tls && other.explains_better(&arrival, outer) {
                 std::mem::swap(&mut arrival, &mut other);
-                (url, first) = (plain, (arrival.entrance.service.clone(), inside));
             }
-            discarded.extend(
-                other
-                    .redirects
-                    .followed
-                    .into_iter()
-                    .chain([other.answered.exchange]),
-            );
+            discarded.extend(other.redirects.followed);
+            discarded.push(other.answered.exchange);
         }
-        let Arrival {
-            url: last,
-            entrance,
-            answered,
-            redirects,
-        } = arrival;
-        let compared = |(public, signature)| PublicExchange {
-            is_same_page: signature == answered.signature,
-            ..public
-        };
+
+        let public = public.into_iter().map(|outer| PublicExchange {
+            is_same_page: outer.signature == arrival.answered.signature,
+            ..outer.public
+        });
         let mut request = Request {
             digest: swarm_os::sha256::of(asked.to_string()),
-            url: Some(self.without_secrets(&last, None)),
-            other_node: entrance.other_node,
-            service: entrance.service,
-            front: answered.exchange.clone(),
-            redirects,
-            public: public.into_iter().flatten().map(compared).collect(),
+            url: Some(self.without_secrets(&arrival.url, None)),
+            other_node: arrival.entrance.other_node.clone(),
+            service: arrival.entrance.service.clone(),
+            front: arrival.answered.exchange.clone(),
+            redirects: arrival.redirects.clone(),
+            public: public.collect(),
             resolved,
-            skips_tls: url != *asked,
+            skips_tls: arrival.departure.url != *asked,
             discarded,
             repeats: Vec::new(),
             is_discovered: occasion == Occasion::Discovered,
@@ -286,31 +237,84 @@ impl<'s> Sender<'s> {
             is_default_site: false,
             expects_balancer: false,
         };
-        let Some(proxy) = self
+
+        if let Some(proxy) = self
             .proxy(request.service.as_deref().unwrap_or_default())
             .await
-        else {
-            self.repeat(&mut request, &last).await;
-            return Ok(request);
+        {
+            self.examine_proxy(&mut request, proxy, arrival).await;
+        } else {
+            self.repeat(&mut request, &arrival.url).await;
+        }
+        Ok(request)
+    }
+
+    /// Returns `None` if the host's addresses play no part in the request.
+    async fn resolve(&self, host: &str, occasion: Occasion) -> Option<Vec<IpAddr>> {
+        match public::resolve_without_dns(host) {
+            Some(_) if occasion == Occasion::Discovered => None,
+            Some(addrs) => Some(addrs),
+            None if self.session.options.swarm_only => None,
+            None => Some(public::resolve(host).await),
+        }
+    }
+
+    /// Returns the URL to request, and where to send it.
+    fn choose_entrance(
+        &self,
+        asked: &Url,
+        host_addrs: &[IpAddr],
+    ) -> Result<(Url, Entrance<'s>), GapReason> {
+        let direct = Entrance::find(asked.port, host_addrs, &self.surroundings);
+        let is_direct = direct
+            .as_ref()
+            .is_ok_and(|entrance| entrance.is_taken || host_addrs.contains(&entrance.addr));
+        // A load balancer may terminate TLS in front of the swarm, so fall back to port 80.
+        let (url, entrance) = if !is_direct && let Some(plain) = self.without_tls(asked, host_addrs)
+        {
+            plain
+        } else {
+            (asked.clone(), direct?)
         };
+
+        if self.session.options.swarm_only && !entrance.is_public(url.port, &self.surroundings) {
+            let reason = format!("port {} of {} is not published", url.port, entrance.addr);
+            return Err(GapReason::NotApplicable { reason });
+        }
+        Ok((url, entrance))
+    }
+
+    /// Records how the proxy routes the request, repeats the request, and asks the backends if it has failed.
+    async fn examine_proxy(&self, request: &mut Request, proxy: &FrontProxy, arrival: Arrival<'s>) {
+        let Arrival {
+            departure,
+            url: last,
+            entrance,
+            answered,
+            ..
+        } = arrival;
         let inside = Url {
             port: entrance.target,
             ..last.clone()
         };
         request.url = Some(self.without_secrets(&last, Some(proxy)));
         (request.backends, request.routing) = proxy.backends(&inside);
-        if last.path != url.path && first.0 == request.service {
-            (request.first_backends, _) = proxy.backends(&first.1);
+        if last.path != departure.url.path && departure.service == request.service {
+            (request.first_backends, _) = proxy.backends(&Url {
+                port: departure.target,
+                ..departure.url.clone()
+            });
             // The first redirect may only have led to https.
             if request.first_backends.is_empty() {
                 (request.first_backends, _) = proxy.backends(&Url {
-                    path: url.path,
+                    path: departure.url.path,
                     ..inside.clone()
                 });
             }
         }
         request.is_default_site = proxy.lacks_site(&inside, &answered);
         request.expects_balancer = proxy.expects_balancer();
+
         // A rate limit would turn the repeats away.
         let is_guarded = proxy
             .routes()
@@ -319,27 +323,28 @@ impl<'s> Sender<'s> {
         let answered = if is_guarded {
             answered
         } else {
-            self.repeat(&mut request, &last).await.unwrap_or(answered)
+            self.repeat(request, &last).await.unwrap_or(answered)
         };
-        // Only a request that has failed is taken around the proxy.
+
+        // Bypass the proxy only for a request that has failed.
         if request.front.reply.may_be_of_backend() && !request.backends.is_empty() {
             request.is_held_back = proxy.may_have_refused(&inside, &answered);
             if !request.is_held_back {
-                proxy.ask(&mut request.backends, &last).await;
+                proxy.ask_backends(&mut request.backends, &last).await;
             }
         }
-        Ok(request)
     }
 
-    /// Repeats a request that succeeded until each replica on its way has had one, because load balancers take them in turn. If one of
-    /// these fails, it takes the place of the first, and is returned.
-    async fn repeat(&self, request: &mut Request, url: &Url) -> Option<Answered> {
+    /// Repeats a successful request once for each replica on its path, because load balancers take the replicas in turn.
+    /// If a repeat fails, it replaces `request.front` and is returned.
+    async fn repeat(&self, request: &mut Request, url: &Url) -> Option<HttpAnswer> {
         if !request.front.succeeded()
             || request.front.is_redirect()
             || request.front.took_ms > MAX_REPEATED_MS
         {
             return None;
         }
+
         let backends = request
             .backends
             .iter()
@@ -347,19 +352,13 @@ impl<'s> Sender<'s> {
             .sum::<usize>()
             .max(1);
         let ways = (self.replicas(request.service.as_deref()?) * backends).min(MAX_REQUESTS);
-        let repeats = (1..ways).map(|_| get(url, request.front.addr, url.tls, REPEAT_LIMIT));
-        let mut answers: Vec<Answered> = join_all(repeats).await.into_iter().flatten().collect();
-        // A link that works only once gets a client error the second time.
-        let has_failed = |answered: &Answered| {
-            !matches!(
-                answered.exchange.reply,
-                Reply::Status(..500) | Reply::Unfinished(_)
-            )
-        };
+        let repeats = (1..ways).map(|_| http_get(url, request.front.addr, url.tls, REPEAT_LIMIT));
+        let mut answers: Vec<HttpAnswer> = join_all(repeats).await.into_iter().flatten().collect();
+
         let failed = answers
             .iter()
-            .position(has_failed)
-            .map(|at| answers.remove(at));
+            .position(is_failed_repeat)
+            .map(|index| answers.remove(index));
         request.repeats = answers
             .into_iter()
             .map(|answered| answered.exchange)
@@ -376,7 +375,7 @@ impl<'s> Sender<'s> {
     fn replicas(&self, host: &str) -> usize {
         let name = host.trim_start_matches("tasks.");
         let networks = self
-            .around
+            .surroundings
             .snapshot
             .hosts
             .iter()
@@ -398,62 +397,79 @@ impl<'s> Sender<'s> {
         recorded.chain(wanted).fold(1, usize::max)
     }
 
-    /// Where a load balancer that ends TLS would send the request.
-    fn without_tls(&self, asked: &Url, named: &[IpAddr]) -> Option<(Url, Entrance<'s>)> {
-        let entrance = Entrance::find(80, named, &self.around)
+    /// Returns the plain HTTP request that a load balancer would send after terminating TLS.
+    fn without_tls(&self, asked: &Url, host_addrs: &[IpAddr]) -> Option<(Url, Entrance<'s>)> {
+        let entrance = Entrance::find(80, host_addrs, &self.surroundings)
             .ok()
             .filter(|entrance| entrance.is_taken)?;
-        (asked.tls && asked.port == 443).then(|| {
-            (
-                Url {
-                    tls: false,
-                    port: 80,
-                    ..asked.clone()
-                },
-                entrance,
-            )
-        })
+        if !asked.tls || asked.port != 443 {
+            return None;
+        }
+        let plain = Url {
+            tls: false,
+            port: 80,
+            ..asked.clone()
+        };
+        Some((plain, entrance))
     }
 
-    async fn follow(
+    async fn follow_redirects(
         &self,
         mut url: Url,
         mut entrance: Entrance<'s>,
-        named: &[IpAddr],
-        until: Instant,
+        host_addrs: &[IpAddr],
+        deadline: Instant,
     ) -> Result<Arrival<'s>, GapReason> {
+        let departure = Departure {
+            url: url.clone(),
+            service: entrance.service.clone(),
+            target: entrance.target,
+        };
         let mut trail = Trail::default();
         loop {
-            let limit = until.saturating_duration_since(Instant::now());
-            let answered = get(
+            let limit = deadline.saturating_duration_since(Instant::now());
+            let answered = http_get(
                 &url,
                 SocketAddr::new(entrance.addr, url.port),
                 url.tls,
                 limit,
             )
             .await?;
-            let next = trail.next(&url, &answered).and_then(|next| {
-                let there = Entrance::find(next.port, named, &self.around).ok()?;
-                // An application must not steer the doctor to a port that only this node may talk to.
-                let is_allowed = next.port == url.port || there.is_public(next.port, &self.around);
-                let is_closed = next.port == 443 && !there.is_taken && named.contains(&there.addr);
-                (is_allowed || is_closed && !self.session.options.swarm_only)
-                    .then_some((next, there))
-            });
-            let Some(next) = next else {
+
+            if let Some(next) = trail.next(&url, &answered)
+                && let Some(next_entrance) = self.entrance_for_redirect(&url, &next, host_addrs)
+            {
+                trail.redirects.followed.push(answered.exchange);
+                url = next;
+                entrance = next_entrance;
+            } else {
                 return Ok(Arrival {
+                    departure,
                     url,
                     entrance,
                     answered,
                     redirects: trail.redirects,
                 });
-            };
-            trail.redirects.followed.push(answered.exchange);
-            (url, entrance) = next;
+            }
         }
     }
 
-    /// The URL with only that part of its path which a route names, and an asterisk for the rest.
+    /// Returns `None` if the redirect must not be followed. An application must not steer the doctor to a port that only this node may use.
+    fn entrance_for_redirect(
+        &self,
+        from: &Url,
+        to: &Url,
+        host_addrs: &[IpAddr],
+    ) -> Option<Entrance<'s>> {
+        let entrance = Entrance::find(to.port, host_addrs, &self.surroundings).ok()?;
+        let is_allowed = to.port == from.port || entrance.is_public(to.port, &self.surroundings);
+        let is_closed_https =
+            to.port == 443 && !entrance.is_taken && host_addrs.contains(&entrance.addr);
+        let may_follow = is_allowed || (is_closed_https && !self.session.options.swarm_only);
+        may_follow.then_some(entrance)
+    }
+
+    /// Keeps only the part of the path that a route names, and replaces the rest with an asterisk.
     fn without_secrets(&self, url: &Url, proxy: Option<&FrontProxy>) -> Url {
         let mut prefixes: Vec<&str> = proxy
             .iter()
@@ -467,6 +483,7 @@ impl<'s> Sender<'s> {
                     .flat_map(|matcher| traefik_rule::values(router.rule, matcher)),
             );
         }
+
         let matching = prefixes
             .into_iter()
             .chain(["/"])
@@ -481,4 +498,39 @@ impl<'s> Sender<'s> {
         }
         .masked()
     }
+}
+
+fn find_publishers(directory: &Directory, snapshot: &Snapshot) -> BTreeMap<String, Publisher> {
+    let mut publishers: BTreeMap<String, Publisher> = BTreeMap::new();
+    let mut add = |name: &str, published, target| {
+        let publisher = publishers.entry(name.to_owned()).or_default();
+        publisher.ports.insert(published, target);
+    };
+
+    for service in directory.services() {
+        for port in &service.ports {
+            if port.protocol == Some(Protocol::Tcp) {
+                add(&service.name, port.published, port.target);
+            }
+        }
+    }
+    for network in snapshot.hosts.iter().flat_map(|host| host.networks.items()) {
+        for port in &network.ports {
+            add(&port.service, port.published, port.target);
+        }
+    }
+    for container in directory.containers() {
+        for (published, target) in container.public_ports() {
+            add(container.workload(), published, target);
+        }
+    }
+    publishers
+}
+
+/// A client error does not count, because a link that works only once gives one on the second request.
+fn is_failed_repeat(answered: &HttpAnswer) -> bool {
+    !matches!(
+        answered.exchange.reply,
+        Reply::Status(..500) | Reply::Unfinished(_)
+    )
 }

@@ -1,9 +1,12 @@
-//! What the journal of systemd has of the engine.
+//! Reads the engine's entries from the systemd journal.
 
 mod record;
 
 use super::below::{Root, is_absent};
-use super::{Artifact, ArtifactLocation, Span, broken, gap, mebibytes, why};
+use super::{
+    Artifact, ArtifactLocation, Span, format_mebibytes, gap_artifact, list_directory,
+    read_error_gap,
+};
 use record::Records;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,16 +18,16 @@ use swarm_journald::JournalFile;
 /// Where journald keeps its files, in a directory with the id of the machine.
 pub(super) const DIRECTORIES: [&str; 2] = ["/var/log/journal", "/run/log/journal"];
 
-/// What the engine's entries have. Its unit would not do: containers that log to the journal have it too, and on
-/// their hosts they write most of it. Its program has been called `dockerd` for as long as there are swarms.
-const ENGINE: [&str; 3] = [
+/// The engine's entries have one of these fields. Its program has been called `dockerd` since swarm mode began. Matching the unit
+/// would not work, because containers that log to the journal share it, and write far more.
+const ENGINE_FIELDS: [&str; 3] = [
     "SYSLOG_IDENTIFIER=dockerd",
     "SYSLOG_IDENTIFIER=dockerd-current",
     "SYSLOG_IDENTIFIER=docker.dockerd",
 ];
 
-/// What entries have that bear on the engine.
-const BESIDE: [&str; 12] = [
+/// Entries of other programs that concern the engine have one of these fields.
+const RELATED_FIELDS: [&str; 12] = [
     // systemd could not start a unit (`SD_MESSAGE_UNIT_FAILED`): the engine may need it, such as the mount of its data root.
     "MESSAGE_ID=be02cf6855d2428ba40df7e9d022f03d",
     "SYSLOG_IDENTIFIER=containerd",
@@ -40,27 +43,27 @@ const BESIDE: [&str; 12] = [
     "_TRANSPORT=kernel",
 ];
 
-/// The most entries that are looked at of those that have one of these values in one file.
+/// The most entries that are read for one field in one file.
 const MAX_ENTRIES: usize = 100_000;
 
-/// The most that is kept of all files.
+/// The most bytes that are kept, over all files.
 const MAX_KEPT: usize = 8 << 20;
 
 /// After this many consecutive entries that are too old, all earlier ones count as too old. A host without an RTC starts each
 /// boot with a time in the past, so a single entry proves nothing.
 const MAX_OLD_ENTRIES: usize = 512;
 
-/// A journal file and its content.
+/// One file of the journal.
 struct Part {
     path: PathBuf,
     journal: JournalFile,
-    /// How often something could not be read, and what was wrong the first time.
-    flaws: Option<(usize, String)>,
-    /// Of which entries only the last were looked at.
-    cut: Option<&'static str>,
+    error_count: usize,
+    first_error: Option<String>,
+    /// A field that had more than [`MAX_ENTRIES`] entries.
+    truncated_field: Option<&'static str>,
 }
 
-/// An entry that may be of use.
+/// The time and position of an entry that may be relevant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Mark {
     micros: u64,
@@ -69,82 +72,83 @@ struct Mark {
 }
 
 /// One artifact for all files of the journal, if the engine writes to it, and a gap for each that could not be read.
-pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
+pub(super) fn read_logs(root: &Root, span: &Span) -> Vec<Artifact> {
     let mut artifacts = Vec::new();
-    let mut parts = parts(root, &mut artifacts);
-    let mut homes: Vec<_> = parts
+    let mut parts = open_parts(root, &mut artifacts);
+    let mut folders: Vec<_> = parts
         .iter()
         .filter_map(|part| Some(part.path.parent()?.display().to_string()))
         .collect();
-    homes.dedup();
-    let origin = format!("journal of {} (engine lines only)", homes.join(" and "));
+    folders.dedup();
+    let origin = format!("journal of {} (engine lines only)", folders.join(" and "));
     let place = ArtifactLocation::new(FactGroup::EngineLog, "log/journal", origin);
+
     let mut marks = Vec::new();
     let mut engine_writes = false;
-    for (at, part) in parts.iter_mut().enumerate() {
-        engine_writes |= part.mark(at, span, &mut marks);
+    for (index, part) in parts.iter_mut().enumerate() {
+        engine_writes |= part.mark_entries(index, span, &mut marks);
     }
     marks.sort();
-    // An entry can have two of the values.
+    // An entry can match two of the fields.
     marks.dedup();
-    let (lines, left_out) = lines(&mut parts, &marks, span);
+
+    let (lines, left_out) = read_marked_lines(&mut parts, &marks, span);
     if engine_writes {
         artifacts.push(place.collected(without_echoes(lines)));
     }
-    artifacts.extend(
-        parts
-            .iter()
-            .filter_map(|part| Some(gap(&part.path, part.gap()?))),
-    );
-    artifacts.extend(
-        left_out.map(|reason| gap(Path::new(DIRECTORIES[0]), GapReason::NotAsked { reason })),
-    );
+    for part in &parts {
+        if let Some(why) = part.gap() {
+            artifacts.push(gap_artifact(&part.path, why));
+        }
+    }
+    if let Some(reason) = left_out {
+        artifacts.push(gap_artifact(
+            Path::new(DIRECTORIES[0]),
+            GapReason::NotAsked { reason },
+        ));
+    }
     artifacts
 }
 
 /// When the last entry was written.
-pub(super) fn end(root: &Root) -> Option<Timestamp> {
-    let newest = parts(root, &mut Vec::new())
+pub(super) fn last_timestamp(root: &Root) -> Option<Timestamp> {
+    let newest = open_parts(root, &mut Vec::new())
         .iter()
         .map(|part| part.journal.newest)
         .max()?;
     Timestamp::from_microsecond(i64::try_from(newest).ok()?).ok()
 }
 
-/// The files of the journal of the system. Those of users hold nothing of an engine that can be in a swarm.
-fn parts(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Part> {
-    let mut parts: Vec<Part> = Vec::new();
-    let mut names = |directory: &Path| {
-        root.names(directory).unwrap_or_else(|error| {
-            gaps.push(gap(
-                directory,
-                why(&error, &format!("list {}", directory.display())),
-            ));
-            Vec::new()
-        })
-    };
+fn find_files(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<PathBuf> {
     let mut paths = Vec::new();
     for directory in DIRECTORIES.map(Path::new) {
-        let is_id = |name: &str| name.len() == 32 && name.bytes().all(|b| b.is_ascii_hexdigit());
-        for machine in names(directory)
-            .iter()
-            .filter(|name| name.to_str().is_some_and(is_id))
-        {
-            let home = directory.join(machine);
-            // One that journald did not close, because the machine went down, has a tilde at its end.
-            let is_part = |name: &str| {
-                name.starts_with("system") && name.trim_end_matches('~').ends_with(".journal")
-            };
-            let files = names(&home);
-            paths.extend(
-                files
-                    .iter()
-                    .filter(|name| name.to_str().is_some_and(is_part))
-                    .map(|name| home.join(name)),
-            );
+        let mut machines = list_directory(root, directory, gaps);
+        machines.retain(|name| name.to_str().is_some_and(is_machine_id));
+        for machine in machines {
+            let folder = directory.join(machine);
+            for name in list_directory(root, &folder, gaps) {
+                if name.to_str().is_some_and(is_system_journal) {
+                    paths.push(folder.join(name));
+                }
+            }
         }
     }
-    for path in paths {
+    paths
+}
+
+fn is_machine_id(name: &str) -> bool {
+    name.len() == 32 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// User journals are skipped, because an engine that logs there cannot be in a swarm. A trailing tilde marks a file that journald
+/// did not close before the machine went down.
+fn is_system_journal(name: &str) -> bool {
+    name.starts_with("system") && name.trim_end_matches('~').ends_with(".journal")
+}
+
+fn open_parts(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Part> {
+    let mut parts: Vec<Part> = Vec::new();
+    for path in find_files(root, gaps) {
         let journal = root.open_regular(&path).and_then(JournalFile::open);
         match journal {
             // The same directory can be there under two names.
@@ -152,11 +156,12 @@ fn parts(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Part> {
             Ok(journal) => parts.push(Part {
                 path,
                 journal,
-                flaws: None,
-                cut: None,
+                error_count: 0,
+                first_error: None,
+                truncated_field: None,
             }),
             Err(error) if is_absent(&error) => {}
-            Err(error) => gaps.push(gap(&path, broken(&error, &path))),
+            Err(error) => gaps.push(gap_artifact(&path, read_error_gap(&error, &path))),
         }
     }
     parts
@@ -164,24 +169,26 @@ fn parts(root: &Root, gaps: &mut Vec<Artifact>) -> Vec<Part> {
 
 impl Part {
     /// Adds the relevant entries that are not too old; returns whether the file has any entry of the engine.
-    fn mark(&mut self, part: usize, span: &Span, marks: &mut Vec<Mark>) -> bool {
+    fn mark_entries(&mut self, part: usize, span: &Span, marks: &mut Vec<Mark>) -> bool {
         let since = u64::try_from(span.since.as_microsecond()).unwrap_or(0);
         let is_recent = self.journal.newest >= since;
         let mut engine_writes = false;
-        let beside = if is_recent { &BESIDE[..] } else { &[] };
-        for value in ENGINE.iter().chain(beside) {
+        let related = if is_recent { &RELATED_FIELDS[..] } else { &[] };
+
+        for value in ENGINE_FIELDS.iter().chain(related) {
             let mut entries = Vec::new();
             if let Err(error) = self.journal.entries_with(value, &mut entries) {
-                self.flaw(&error);
+                self.note_error(&error);
             }
-            engine_writes |= ENGINE.contains(value) && !entries.is_empty();
+            engine_writes |= ENGINE_FIELDS.contains(value) && !entries.is_empty();
+
             let mut too_old = 0;
             for (looked_at, entry) in entries.into_iter().rev().enumerate() {
                 if too_old == MAX_OLD_ENTRIES || Instant::now() >= span.until {
                     break;
                 }
                 if looked_at == MAX_ENTRIES {
-                    self.cut = Some(value);
+                    self.truncated_field = Some(value);
                     break;
                 }
                 match self.journal.time(entry) {
@@ -194,40 +201,38 @@ impl Part {
                             entry,
                         });
                     }
-                    Err(error) => self.flaw(&error),
+                    Err(error) => self.note_error(&error),
                 }
             }
         }
         engine_writes
     }
 
-    /// What is wrong with the file, beside what was read of it.
+    /// Says why a part of the file is missing, if one is.
     fn gap(&self) -> Option<GapReason> {
         let name = self.path.display();
-        let flaws = self
-            .flaws
-            .as_ref()
-            .map(|(times, first)| GapReason::Malformed {
-                line: 0,
-                what: format!(
-                    "{times} times something in {name} could not be read, at first because {first}"
-                ),
-            });
-        let cut = |value| GapReason::NotAsked {
-            reason: format!(
-                "only the last {MAX_ENTRIES} entries in {name} with {value} were looked at"
-            ),
-        };
-        flaws.or_else(|| self.cut.map(cut))
+        if let Some(first) = &self.first_error {
+            let times = self.error_count;
+            let what = format!(
+                "{times} times something in {name} could not be read, at first because {first}"
+            );
+            return Some(GapReason::Malformed { line: 0, what });
+        }
+
+        let value = self.truncated_field?;
+        let reason =
+            format!("only the last {MAX_ENTRIES} entries in {name} with {value} were looked at");
+        Some(GapReason::NotAsked { reason })
     }
 
-    fn flaw(&mut self, error: &io::Error) {
-        self.flaws.get_or_insert_with(|| (0, error.to_string())).0 += 1;
+    fn note_error(&mut self, error: &io::Error) {
+        self.error_count += 1;
+        self.first_error.get_or_insert_with(|| error.to_string());
     }
 }
 
-/// The lines of the marked entries in the order of time, and what a limit left out. The newest win.
-fn lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<String>) {
+/// Reads the marked entries as lines in chronological order. If a limit cuts off the older ones, this also returns the reason.
+fn read_marked_lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<String>) {
     let mut records: Vec<_> = parts.iter().map(|_| Records::default()).collect();
     let mut lines = Vec::new();
     let mut size = 0;
@@ -235,16 +240,17 @@ fn lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<St
     for mark in marks.iter().rev() {
         let part = &mut parts[mark.part];
         match records[mark.part].json(&part.journal, mark.entry, mark.micros) {
-            Ok(Some(line)) if is_of_use(&line) => {
+            Ok(Some(line)) if is_relevant(&line) => {
                 size += line.len() + 1;
                 lines.push(line);
             }
             Ok(_) => {}
-            Err(error) => part.flaw(&error),
+            Err(error) => part.note_error(&error),
         }
+
         if size > MAX_KEPT {
             lines.pop();
-            let most = mebibytes(MAX_KEPT);
+            let most = format_mebibytes(MAX_KEPT);
             left_out = Some(format!(
                 "only the last {most} of engine lines in the journal were kept"
             ));
@@ -255,19 +261,17 @@ fn lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<St
             break;
         }
     }
-    (
-        lines
-            .iter()
-            .rev()
-            .flat_map(|line| [line.as_str(), "\n"])
-            .collect::<String>()
-            .into_bytes(),
-        left_out,
-    )
+
+    let mut text = String::new();
+    for line in lines.iter().rev() {
+        text.push_str(line);
+        text.push('\n');
+    }
+    (text.into_bytes(), left_out)
 }
 
-/// Whether the reader of the log makes something of the line. What the kernel says is mostly of no use.
-fn is_of_use(line: &str) -> bool {
+/// Whether the log parser would keep the line. It drops most kernel messages.
+fn is_relevant(line: &str) -> bool {
     let reading = Reading {
         written: Timestamp::UNIX_EPOCH,
         offset_seconds: 0,

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::io;
 use swarm_journald::JournalFile;
 
-/// What the reader of the log uses, beside the time.
+/// The fields that the log parser uses, apart from the time.
 pub(super) const WANTED: [&str; 9] = [
     MESSAGE,
     "_HOSTNAME",
@@ -19,24 +19,21 @@ pub(super) const WANTED: [&str; 9] = [
 ];
 const MESSAGE: &str = "MESSAGE";
 
-/// Set only on what containers wrote, by the engine's driver for their logs.
+/// Docker's journald log driver sets this field on the output of containers.
 const CONTAINER: &str = "CONTAINER_ID";
 
-/// The most fields that are remembered of one file.
-const MAX_REMEMBERED: usize = 50_000;
+const MAX_CACHED_FIELDS: usize = 50_000;
 
-/// The longest value that is remembered.
-const LONGEST_REMEMBERED: usize = 256;
+const MAX_CACHED_FIELD_BYTES: usize = 256;
 
-/// Reads the entries of one file. They share most of their fields, so what was read of these is kept by its place.
+/// Reads the entries of one file. Entries share most of their fields, so fields are cached by their offset.
 #[derive(Debug, Default)]
 pub(super) struct Records(HashMap<u64, Field>);
 
-/// What a field is to us.
 #[derive(Clone, Debug)]
 enum Field {
     Wanted(&'static str, Value),
-    OfContainer,
+    ContainerId,
     Unwanted,
 }
 
@@ -50,25 +47,27 @@ impl Records {
     ) -> io::Result<Option<String>> {
         let mut record = Map::new();
         record.insert("__REALTIME_TIMESTAMP".into(), micros.to_string().into());
-        for at in file.fields(entry)? {
-            match self.field(file, at)? {
-                Field::Wanted(name, value) => add(&mut record, name, value),
-                Field::OfContainer => return Ok(None),
+        for offset in file.fields(entry)? {
+            match self.field(file, offset)? {
+                Field::Wanted(name, value) => add_field(&mut record, name, value),
+                Field::ContainerId => return Ok(None),
                 Field::Unwanted => {}
             }
         }
         Ok(Some(Value::Object(record).to_string()))
     }
 
-    fn field(&mut self, file: &JournalFile, at: u64) -> io::Result<Field> {
-        if let Some(field) = self.0.get(&at) {
+    fn field(&mut self, file: &JournalFile, offset: u64) -> io::Result<Field> {
+        if let Some(field) = self.0.get(&offset) {
             return Ok(field.clone());
         }
-        let bytes = file.field(at)?;
+
+        let bytes = file.field(offset)?;
         let field = Field::read(&bytes);
         let is_message = matches!(field, Field::Wanted(MESSAGE, _));
-        if !is_message && bytes.len() <= LONGEST_REMEMBERED && self.0.len() < MAX_REMEMBERED {
-            self.0.insert(at, field.clone());
+        if !is_message && bytes.len() <= MAX_CACHED_FIELD_BYTES && self.0.len() < MAX_CACHED_FIELDS
+        {
+            self.0.insert(offset, field.clone());
         }
         Ok(field)
     }
@@ -79,30 +78,34 @@ impl Field {
         let Some(end) = bytes.iter().position(|b| *b == b'=') else {
             return Self::Unwanted;
         };
-        let (name, value) = (&bytes[..end], &bytes[end + 1..]);
+        let name = &bytes[..end];
+        let value = &bytes[end + 1..];
+
         if name == CONTAINER.as_bytes() {
-            return Self::OfContainer;
+            return Self::ContainerId;
         }
         match WANTED.iter().find(|wanted| wanted.as_bytes() == name) {
-            Some(wanted) => Self::Wanted(wanted, json(value)),
+            Some(wanted) => Self::Wanted(wanted, value_to_json(value)),
             None => Self::Unwanted,
         }
     }
 }
 
-/// A value as `journalctl` writes it: its bytes, where it would not print.
-fn json(value: &[u8]) -> Value {
-    let odd = |c: char| c.is_control() && c != '\n' && c != '\t';
+/// Like `journalctl`, this turns an unprintable value into an array of bytes.
+fn value_to_json(value: &[u8]) -> Value {
+    let is_unprintable = |c: char| c.is_control() && c != '\n' && c != '\t';
     match std::str::from_utf8(value) {
-        Ok(text) if !text.contains(odd) => text.into(),
+        Ok(text) if !text.contains(is_unprintable) => text.into(),
         _ => value.into(),
     }
 }
 
-/// A field that is there more than once has a list for its value.
-fn add(record: &mut Map<String, Value>, name: &str, value: Value) {
+/// A repeated field becomes a list of values. An array of numbers is not such a list, but a single unprintable value.
+fn add_field(record: &mut Map<String, Value>, name: &str, value: Value) {
     match record.get_mut(name) {
-        None => drop(record.insert(name.into(), value)),
+        None => {
+            record.insert(name.into(), value);
+        }
         Some(Value::Array(values)) if !values.iter().all(Value::is_number) => values.push(value),
         Some(first) => *first = vec![first.take(), value].into(),
     }

@@ -100,7 +100,7 @@ fn reads_what_journalctl_reads() {
     assert_eq!(wanted.len(), 41);
     for kind in &KINDS[..3] {
         let (_directory, root) = machine(&[(PATH, &journal(kind))]);
-        let artifacts = logs(&root, &span(LONG_AGO));
+        let artifacts = read_logs(&root, &span(LONG_AGO));
         assert_eq!(artifacts.len(), 1, "{kind}: {:?}", gaps(&artifacts));
         assert_eq!(records(&artifacts[0]), wanted, "{kind}");
         let origin = &artifacts[0].entry.origin;
@@ -116,7 +116,7 @@ fn reads_what_journalctl_reads() {
 #[test]
 fn says_what_it_cannot_unpack() {
     let (_directory, root) = machine(&[(PATH, &journal("plain-xz"))]);
-    let artifacts = logs(&root, &span(LONG_AGO));
+    let artifacts = read_logs(&root, &span(LONG_AGO));
     let is_short = |record: &Value| {
         record["MESSAGE"]
             .as_str()
@@ -134,7 +134,7 @@ fn says_what_it_cannot_unpack() {
 #[test]
 fn reads_as_a_log() {
     let (_directory, root) = machine(&[(PATH, &journal("compact-zstd"))]);
-    let artifacts = logs(&root, &span(LONG_AGO));
+    let artifacts = read_logs(&root, &span(LONG_AGO));
     let reading = Reading {
         written: Timestamp::UNIX_EPOCH,
         offset_seconds: 0,
@@ -152,10 +152,10 @@ fn reads_as_a_log() {
 #[test]
 fn leaves_out_what_is_too_old() {
     let (_directory, root) = machine(&[(PATH, &journal("compact-zstd"))]);
-    let late = logs(&root, &span("2026-08-02T08:11:50Z"));
+    let late = read_logs(&root, &span("2026-08-02T08:11:50Z"));
     assert_eq!(records(&late[0]), wanted()[wanted().len() - 7..]);
     // That the engine has not written of late is a fact, as long as it writes to the journal at all.
-    let quiet = logs(&root, &span("2026-09-01T00:00:00Z"));
+    let quiet = read_logs(&root, &span("2026-09-01T00:00:00Z"));
     assert_eq!(
         (quiet.len(), quiet[0].content.as_deref()),
         (1, Some(&b""[..]))
@@ -177,7 +177,7 @@ fn joins_files_in_the_order_of_time_and_reads_none_twice() {
         (of_another, b"no journal"),
     ];
     let (_directory, root) = machine(&files);
-    let artifacts = logs(&root, &span(LONG_AGO));
+    let artifacts = read_logs(&root, &span(LONG_AGO));
     let twice: Vec<_> = wanted()
         .into_iter()
         .flat_map(|record| [record.clone(), record])
@@ -205,7 +205,7 @@ fn says_what_is_no_journal() {
         nix::sys::stat::Mode::S_IRWXU,
     )
     .unwrap();
-    let gaps = gaps(&logs(&root, &span(LONG_AGO)));
+    let gaps = gaps(&read_logs(&root, &span(LONG_AGO)));
     let ends = [
         "failed to fill whole buffer",
         "it is no journal, at byte 0",
@@ -218,7 +218,7 @@ fn says_what_is_no_journal() {
             "{gap}"
         );
     }
-    assert!(logs(&Root(directory.path().join("nowhere")), &span(LONG_AGO)).is_empty());
+    assert!(read_logs(&Root(directory.path().join("nowhere")), &span(LONG_AGO)).is_empty());
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn reads_what_is_left_of_a_journal_that_was_cut_off() {
     let whole = journal("keyed-zstd");
     let end = whole.iter().rposition(|b| *b != 0).unwrap();
     let (directory, root) = machine(&[(PATH, &whole[..end - 6_000])]);
-    let artifacts = logs(&root, &span(LONG_AGO));
+    let artifacts = read_logs(&root, &span(LONG_AGO));
     let records = records(&artifacts[0]);
     assert!(
         (10..41).contains(&records.len()) && records.iter().all(|record| wanted().contains(record))
@@ -262,7 +262,7 @@ fn survives_any_damage() {
                 file.write_all_at(&[dice.below(256) as u8], *at as u64)
                     .unwrap();
             }
-            for artifact in logs(&root, &span(LONG_AGO)) {
+            for artifact in read_logs(&root, &span(LONG_AGO)) {
                 assert!(
                     artifact
                         .content
@@ -274,7 +274,7 @@ fn survives_any_damage() {
             }
         }
         assert!(
-            !logs(&root, &span(LONG_AGO))[0]
+            !read_logs(&root, &span(LONG_AGO))[0]
                 .content
                 .as_deref()
                 .unwrap()

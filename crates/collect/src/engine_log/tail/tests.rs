@@ -69,14 +69,14 @@ fn finds_from_the_end_what_is_found_from_the_beginning() {
     let mut skipped = 0;
     for round in 0..swarm_harness::sweep::rounds(200) {
         let log = log(&mut dice);
-        let all = messages(&unpacked(log.as_bytes(), &dates(), usize::MAX).lines);
+        let all = messages(&read_from_start(log.as_bytes(), &dates(), usize::MAX).lines);
         let file = file(log.as_bytes());
         let size = log.len() as u64;
         for length in [500, 1001, 3000, 100_000] {
             let dates = dates();
-            let back = || Back {
+            let back = || ReversePieces {
                 length,
-                ..Back::new(&file, size, &dates)
+                ..ReversePieces::new(&file, size, &dates)
             };
             skipped += usize::from(back().last().is_some_and(|piece| piece.unwrap().start > 0));
             let some = messages(&read_back(back(), usize::MAX, later()).unwrap().lines);
@@ -102,13 +102,13 @@ fn keeps_the_last_lines_where_there_is_no_room_for_all() {
         (0, 0),
     ] {
         let expected: String = (1000 - lines..1000).map(line).collect();
-        let from_end = end_of(&file(log.as_bytes()), &dates(), most, later()).unwrap();
-        for kept in [from_end, unpacked(log.as_bytes(), &dates(), most)] {
+        let from_end = read_from_end(&file(log.as_bytes()), &dates(), most, later()).unwrap();
+        for kept in [from_end, read_from_start(log.as_bytes(), &dates(), most)] {
             assert_eq!(String::from_utf8(kept.lines).unwrap(), expected, "{most}");
             assert_eq!(kept.left_out, Some(LeftOut::OlderLines));
         }
     }
-    let kept = unpacked(log.as_bytes(), &dates(), log.len());
+    let kept = read_from_start(log.as_bytes(), &dates(), log.len());
     assert_eq!((kept.lines.len(), kept.left_out), (log.len(), None));
 }
 
@@ -116,9 +116,9 @@ fn keeps_the_last_lines_where_there_is_no_room_for_all() {
 fn reads_the_newest_lines_where_there_is_no_time_for_all() {
     let log: String = (0..1000).map(line).collect();
     let (file, dates) = (file(log.as_bytes()), dates());
-    let back = Back {
+    let back = ReversePieces {
         length: 1000,
-        ..Back::new(&file, log.len() as u64, &dates)
+        ..ReversePieces::new(&file, log.len() as u64, &dates)
     };
     let kept = read_back(back, usize::MAX, Instant::now()).unwrap();
     let read = kept.lines.len() as u64;
@@ -127,7 +127,7 @@ fn reads_the_newest_lines_where_there_is_no_time_for_all() {
         "{read}"
     );
     assert_eq!(kept.left_out, Some(LeftOut::Beginning(read)));
-    let words = LeftOut::Beginning(64 << 20).of(Path::new("/var/log/messages"), 0);
+    let words = LeftOut::Beginning(64 << 20).describe(Path::new("/var/log/messages"), 0);
     assert_eq!(
         words,
         "there was time to read only the last 64 MiB of /var/log/messages"
@@ -138,7 +138,7 @@ fn reads_the_newest_lines_where_there_is_no_time_for_all() {
 fn reads_lines_that_are_longer_than_a_piece() {
     let long = "x".repeat(3 * PIECE) + "\n";
     let log = format!("{}{long}{}{long}", line(1), line(2));
-    let kept = end_of(&file(log.as_bytes()), &dates(), usize::MAX, later()).unwrap();
+    let kept = read_from_end(&file(log.as_bytes()), &dates(), usize::MAX, later()).unwrap();
     let ours = |lines: Vec<(String, u32)>| {
         lines
             .into_iter()
@@ -148,7 +148,7 @@ fn reads_lines_that_are_longer_than_a_piece() {
     assert_eq!(ours(messages(&kept.lines)), 2);
     assert_eq!(
         ours(messages(
-            &unpacked(log.as_bytes(), &dates(), usize::MAX).lines
+            &read_from_start(log.as_bytes(), &dates(), usize::MAX).lines
         )),
         2
     );
@@ -157,7 +157,7 @@ fn reads_lines_that_are_longer_than_a_piece() {
 #[test]
 fn keeps_the_line_behind_zeros_of_a_crash() {
     let log = [line(1).as_bytes(), &[0; 9000], line(2).as_bytes(), b"\0\0"].concat();
-    let kept = end_of(&file(&log), &dates(), usize::MAX, later()).unwrap();
+    let kept = read_from_end(&file(&log), &dates(), usize::MAX, later()).unwrap();
     assert_eq!(
         String::from_utf8(kept.lines).unwrap(),
         [line(1), line(2)].concat()
@@ -168,7 +168,7 @@ fn keeps_the_line_behind_zeros_of_a_crash() {
 fn does_not_take_a_boot_without_a_clock_for_the_past() {
     let early = "time=\"1970-01-01T00:00:09Z\" level=info msg=early\n";
     let log = [&line(1), early, early, &line(2)].concat();
-    let kept = end_of(&file(log.as_bytes()), &dates(), usize::MAX, later()).unwrap();
+    let kept = read_from_end(&file(log.as_bytes()), &dates(), usize::MAX, later()).unwrap();
     assert_eq!(String::from_utf8(kept.lines).unwrap(), log);
 }
 
@@ -180,14 +180,17 @@ fn keeps_all_kinds_of_lines_of_a_busy_day() {
     let first = "Aug  2 09:00:00 m1 dockerd[8]: level=error msg=\"the cause\"\n";
     let log = first.to_owned() + &(0..150_000).map(noise).collect::<String>();
     assert!(log.len() > MAX_KEPT);
-    let from_end = end_of(&file(log.as_bytes()), &dates(), MAX_KEPT, later()).unwrap();
-    for kept in [from_end, unpacked(log.as_bytes(), &dates(), MAX_KEPT)] {
+    let from_end = read_from_end(&file(log.as_bytes()), &dates(), MAX_KEPT, later()).unwrap();
+    for kept in [
+        from_end,
+        read_from_start(log.as_bytes(), &dates(), MAX_KEPT),
+    ] {
         assert_eq!(kept.left_out, None);
         assert!(
             kept.lines.len() < MAX_KEPT / 2
                 && log
                     .as_bytes()
-                    .ends_with(&kept.lines[kept.lines.len() - WHOLE..])
+                    .ends_with(&kept.lines[kept.lines.len() - VERBATIM_BYTES..])
         );
         let messages = messages(&kept.lines);
         assert_eq!(messages[0], ("the cause".to_owned(), 1));

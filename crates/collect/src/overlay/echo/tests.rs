@@ -134,7 +134,7 @@ fn packet(source: [u8; 4], icmp: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_request_has_its_size_and_a_sum_that_holds() {
-    let request = request(IDENTIFIER, 0x0203, 1450);
+    let request = build_request(IDENTIFIER, 0x0203, 1450);
     assert_eq!(request.len(), 1450 - 20);
     let words = request
         .chunks(2)
@@ -145,39 +145,42 @@ fn a_request_has_its_size_and_a_sum_that_holds() {
 
 #[test]
 fn only_answers_to_our_own_echoes_count() {
-    let mut reply = request(IDENTIFIER, 7, 84);
+    let mut reply = build_request(IDENTIFIER, 7, 84);
     reply[0] = 0;
-    let of = Ipv4Addr::new(10, 0, 0, 3);
-    let read = |bytes: &[u8]| answer(bytes, IDENTIFIER);
+    let destination = Ipv4Addr::new(10, 0, 0, 3);
+    let read = |bytes: &[u8]| parse_answer(bytes, IDENTIFIER);
     assert_eq!(
-        read(&packet(of.octets(), &reply)),
+        read(&packet(destination.octets(), &reply)),
         Some(Answer {
-            of: of.into(),
+            destination: destination.into(),
             sequence: 7,
             reply: Reply::Echo
         })
     );
-    assert_eq!(answer(&packet(of.octets(), &reply), 1), None);
+    assert_eq!(parse_answer(&packet(destination.octets(), &reply), 1), None);
     assert_eq!(
-        read(&packet(of.octets(), &request(IDENTIFIER, 7, 84))),
+        read(&packet(
+            destination.octets(),
+            &build_request(IDENTIFIER, 7, 84)
+        )),
         None
     );
-    assert_eq!(read(&packet(of.octets(), &reply)[..25]), None);
+    assert_eq!(read(&packet(destination.octets(), &reply)[..25]), None);
     assert_eq!(read(&[]), None);
 }
 
 #[test]
 fn a_router_says_what_would_fit() {
-    let mut quoted = packet([10, 0, 0, 2], &request(IDENTIFIER, 9, 84));
+    let mut quoted = packet([10, 0, 0, 2], &build_request(IDENTIFIER, 9, 84));
     quoted[16..20].copy_from_slice(&[10, 0, 0, 3]);
     let mut icmp = vec![3, 4, 0, 0, 0, 0, 0x05, 0x46];
     icmp.extend(quoted);
-    let of = Ipv4Addr::new(10, 0, 0, 3);
-    let says = |icmp: &[u8]| answer(&packet([10, 0, 0, 1], icmp), IDENTIFIER);
+    let destination = Ipv4Addr::new(10, 0, 0, 3);
+    let says = |icmp: &[u8]| parse_answer(&packet([10, 0, 0, 1], icmp), IDENTIFIER);
     assert_eq!(
         says(&icmp),
         Some(Answer {
-            of: of.into(),
+            destination: destination.into(),
             sequence: 9,
             reply: Reply::TooBig { mtu: 1350 }
         })
@@ -186,7 +189,7 @@ fn a_router_says_what_would_fit() {
     assert_eq!(
         says(&icmp),
         Some(Answer {
-            of: of.into(),
+            destination: destination.into(),
             sequence: 9,
             reply: Reply::Error
         })
