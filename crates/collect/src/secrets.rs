@@ -1,7 +1,7 @@
 //! Learns the secret values of each service, and masks them in its logs. The values stay in memory.
 
-use super::netns::Process;
-use super::{Session, spawn_detached};
+use crate::workloads::netns::Process;
+use crate::{Session, spawn_detached};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::borrow::Cow;

@@ -1,10 +1,11 @@
 //! A collection run, and the state that its collectors share.
 
-use crate::namespaces::{ForeignNamespaces, Scope};
+use crate::engine::namespaces::{ForeignNamespaces, Scope};
+use crate::host::{os, programs};
 use crate::vantage::{Established, establish};
+use crate::workloads::connections;
 use crate::{
-    Artifact, ArtifactLocation, Options, collect, connections, engine_api, engine_log, files,
-    join_all, millis, programs, secrets, spawn_detached,
+    Artifact, ArtifactLocation, Options, collect, engine, join_all, millis, secrets, spawn_detached,
 };
 use futures_util::future::{LocalBoxFuture, join};
 use std::any::Any;
@@ -50,7 +51,7 @@ pub struct Session {
     collected: Vec<OnceCell<Vec<Artifact>>>,
     /// The facts that collectors have asked for, by [`Id`].
     parsed: Vec<OnceLock<Box<dyn Any + Send + Sync>>>,
-    engine: OnceCell<Result<engine_api::Engine, GapReason>>,
+    engine: OnceCell<Result<engine::api::Engine, GapReason>>,
     /// The engine's list of running containers.
     pub(crate) running: OnceCell<Result<Vec<u8>, GapReason>>,
     /// What the run can see of the engine's host.
@@ -84,7 +85,7 @@ impl Session {
         let collected = FactGroup::ALL.iter().map(|_| OnceCell::new()).collect();
         let taken = Timestamp::now();
         Self {
-            utc_offset_seconds: files::utc_offset(&options.root, taken),
+            utc_offset_seconds: os::utc_offset(&options.root, taken),
             secrets: secrets::KnownSecrets::new(
                 options
                     .request
@@ -231,8 +232,8 @@ impl Session {
             if let Some(name) = self.name_of_other_host().await {
                 bundle.manifest.host = NodeName(name);
             }
-            if bundle.manifest.host.0 == files::UNKNOWN_HOSTNAME
-                && let Some(name) = engine_log::find_hostname(&bundle)
+            if bundle.manifest.host.0 == os::UNKNOWN_HOSTNAME
+                && let Some(name) = engine::log::find_hostname(&bundle)
             {
                 bundle.manifest.host = NodeName(name);
             }
@@ -277,7 +278,7 @@ impl Session {
     }
 
     /// Connects to the engine on the first call.
-    pub(crate) async fn engine(&self) -> Result<&engine_api::Engine, GapReason> {
+    pub(crate) async fn engine(&self) -> Result<&engine::api::Engine, GapReason> {
         if self.examines_copy() && !self.options.engine_named {
             let root = self.options.root.display();
             let reason = format!("the engine here is not that of {root}; -H names one");
@@ -285,7 +286,7 @@ impl Session {
         }
 
         self.engine
-            .get_or_init(|| engine_api::Engine::connect(&self.options))
+            .get_or_init(|| engine::api::Engine::connect(&self.options))
             .await
             .as_ref()
             .map_err(|why| match why {
@@ -396,7 +397,7 @@ impl Session {
         let manifest = Manifest {
             schema: swarm_facts::bundle::SCHEMA.into(),
             tool: env!("CARGO_PKG_VERSION").into(),
-            host: NodeName(files::hostname(&self.options.root)),
+            host: NodeName(os::hostname(&self.options.root)),
             taken: self.taken,
             took_ms: 0,
             utc_offset_seconds: self.utc_offset_seconds,

@@ -2,11 +2,12 @@
 //!
 //! A socket or a loopback address proves nothing, because ssh and proxies forward both.
 
-use crate::endpoint::{Address, Endpoint};
-use crate::engine_api::Engine;
-use crate::engine_service::is_set_to_listen_on;
-use crate::namespaces::{ForeignNamespaces, listener_pid};
-use crate::{Options, files, spawn_detached};
+use crate::engine::api::Engine;
+use crate::engine::endpoint::{Address, Endpoint};
+use crate::engine::namespaces::{ForeignNamespaces, listener_pid};
+use crate::engine::service::is_set_to_listen_on;
+use crate::host::{files, os};
+use crate::{Options, spawn_detached};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use swarm_facts::{GapReason, Vantage};
@@ -165,7 +166,7 @@ struct Membership {
 impl Identity {
     /// Hostnames repeat, and cloned hosts share an engine ID, so the most specific ID that can be read decides.
     fn is_of_this_host(&self, is_at_default_socket: bool) -> bool {
-        if self.name != files::hostname(Path::new("/")) {
+        if self.name != os::hostname(Path::new("/")) {
             return false;
         }
 

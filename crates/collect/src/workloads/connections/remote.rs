@@ -1,0 +1,469 @@
+//! Services without a running container on this node. A manager gets their output and their configs through the swarm.
+
+use super::directory::Directory;
+use super::files::{self, MAX_BYTES};
+use super::inside::{connect_to, is_inner_backend};
+use super::inspected::{Mount, inspect_container};
+use super::loopback_ports;
+use super::output::{LAST_LINES, note_requests, recent_failures};
+use super::proxy::Files;
+use super::proxy::{Configuration, note_rejections};
+use crate::engine::api::is_container_gone;
+use crate::engine::log_driver::{ensure_readable, is_removed};
+use crate::engine::swarm_config::read_config;
+use crate::workloads::netns::Process;
+use crate::{Session, join_all, spawn_detached};
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use swarm_facts::connection::{
+    self, Client, Line, Probe, Proxy, ServerSetting, add_failures, announced, errors,
+    loopback_line, of_files,
+};
+use swarm_facts::container::{Attachment, HostsFile};
+use swarm_facts::link::Outcome;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
+
+/// The most services that are read; those whose task is the newest come first.
+const MAX_SERVICES: usize = 32;
+
+/// The most configs of a service that are read.
+const MAX_CONFIGS: usize = 8;
+
+/// A program may report that it gives up after it has named the reason.
+const MAX_LAST_ERRORS: usize = 3;
+
+/// If a node takes longer, the output of its task is unknown.
+const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
+
+/// A task that has run for this long says more about its service than the task that failed before it.
+const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
+
+/// How well a task's output shows the state of its service, from worst to best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Relevance {
+    JustStarted,
+    JustFailed,
+    Stable,
+}
+
+/// Reads one task of each service that is not among `local_names`. A worker cannot list tasks, so it finds none.
+///
+/// If a request may have failed, this reads further replicas too, because any of them may have received it.
+pub(super) async fn read_clients(
+    session: &Session,
+    directory: &Directory,
+    local_names: &BTreeSet<String>,
+    may_have_failed: bool,
+) -> Vec<Client> {
+    let services: HashMap<_, _> = directory
+        .services()
+        .iter()
+        .filter(|service| !service.job)
+        .map(|service| (&service.id, service))
+        .collect();
+    if services.is_empty() {
+        return Vec::new();
+    }
+
+    let (tasks, nodes, info) = tokio::join!(
+        session.fact::<artifact::Tasks>(),
+        session.fact::<artifact::Nodes>(),
+        session.fact::<artifact::Info>()
+    );
+    let (Ok(tasks), Ok(nodes), Ok(info)) = (tasks.get(), nodes.get(), info.get()) else {
+        return Vec::new();
+    };
+
+    // Group the tasks by service, with the most relevant task first.
+    let ready_nodes: BTreeSet<&NodeId> = nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Ready)
+        .map(|node| &node.id)
+        .collect();
+    let mut candidates: Vec<&Task> = tasks
+        .iter()
+        .filter(|task| {
+            task.node
+                .as_ref()
+                .is_some_and(|node| ready_nodes.contains(node))
+        })
+        .collect();
+    candidates.retain(|task| {
+        services.contains_key(&task.service) && relevance(task, session.taken).is_some()
+    });
+    candidates.sort_by_cached_key(|task| {
+        (
+            &task.service,
+            Reverse((relevance(task, session.taken), task.since)),
+        )
+    });
+
+    let this_node = Some(&info.swarm.node_id);
+    let mut best_tasks = Vec::new();
+    let mut extra_replicas = Vec::new();
+    for mut replicas in candidates.chunk_by(|task, next| task.service == next.service) {
+        let best = replicas[0];
+        let runs_locally = local_names.contains(&services[&best.service].name);
+        // In a crash loop, the local container has not written its error yet, so read the failed task as well.
+        if !runs_locally || best.state == TaskState::Failed {
+            best_tasks.push(best);
+            replicas = &replicas[1..];
+        }
+        if may_have_failed {
+            let remote = replicas
+                .iter()
+                .copied()
+                .filter(|task| task.state == TaskState::Running && task.node.as_ref() != this_node);
+            extra_replicas.extend(remote.take(super::MAX_REPLICAS - 1));
+        }
+    }
+    best_tasks.sort_by_cached_key(|task| {
+        let service = services[&task.service];
+        let publishes_ports = !service.ports.is_empty();
+        Reverse((
+            session.is_in_focus(&service.name),
+            publishes_ports,
+            task.since,
+        ))
+    });
+
+    let mut reads = Vec::new();
+    for task in best_tasks
+        .into_iter()
+        .chain(extra_replicas)
+        .take(MAX_SERVICES)
+    {
+        let is_here = task.node.as_ref() == this_node;
+        reads.push(read_client(
+            session,
+            directory,
+            tasks,
+            services[&task.service],
+            task,
+            is_here,
+        ));
+    }
+    join_all(reads).await.into_iter().flatten().collect()
+}
+
+/// Tries the backends of the proxies on other nodes, each from a container of this node that shares its networks.
+pub(super) async fn probe_routes(
+    session: &Session,
+    remote_clients: &mut [Client],
+    local_clients: &[Client],
+    directory: &Arc<Directory>,
+) {
+    let probes = remote_clients
+        .iter_mut()
+        .map(|proxy| probe_backends(session, proxy, local_clients, directory));
+    join_all(probes).await;
+}
+
+/// Returns `None` if the client is not a proxy, or if no local container can stand in for it.
+async fn probe_backends(
+    session: &Session,
+    proxy: &mut Client,
+    local_clients: &[Client],
+    directory: &Arc<Directory>,
+) -> Option<()> {
+    let table = proxy.routing.clone()?;
+    let service = directory.service(&proxy.service)?;
+    let neighbour = local_clients
+        .iter()
+        .filter(|client| client.unseen.is_none())
+        .max_by_key(|client| shared_attachments(client, service).len())?;
+    let attachments = shared_attachments(neighbour, service);
+    let id = neighbour.container.clone();
+    let pid = inspect_container(session, &id).await.ok()?.state.pid;
+
+    let mut dependencies = proxy.dependencies.clone();
+    let directory = Arc::clone(directory);
+    let probed = spawn_detached(move || {
+        let backends = dependencies.iter_mut().filter(|backend| {
+            table.leading_to(backend).next().is_some()
+                && !directory.tasks(&backend.host, &attachments).is_empty()
+        });
+        connect_to(
+            backends.collect(),
+            &Process::new(pid, &id)?,
+            &HostsFile::default(),
+            &directory,
+            &attachments,
+        )?;
+        Ok(dependencies)
+    });
+    proxy.dependencies = probed.await.ok()?;
+
+    for dependency in &mut proxy.dependencies {
+        dependency.probe.take_if(|probe| !reached_server(probe));
+    }
+    Some(())
+}
+
+fn shared_attachments(client: &Client, service: &Service) -> Vec<Attachment> {
+    let mut attachments = client.attachments.clone();
+    attachments.retain(|attachment| {
+        service
+            .networks
+            .iter()
+            .any(|id| id == attachment.network.as_str())
+    });
+    attachments
+}
+
+/// A refusal comes from the server. Any other failure may be a problem of the container that stood in for the proxy.
+fn reached_server(probe: &Probe) -> bool {
+    probe.resolved.is_ok()
+        && probe
+            .connects
+            .iter()
+            .all(|connect| matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. }))
+}
+
+/// Looks for the setting that an error of the client names, in the configs of its servers.
+pub(super) async fn note_server_setting(
+    session: &Session,
+    client: &mut Client,
+    directory: &Directory,
+) {
+    if client.present_errors().next().is_none() {
+        return;
+    }
+    let Some(service) = directory.service(&client.service) else {
+        return;
+    };
+
+    let files: Vec<_> = directory
+        .services()
+        .iter()
+        .filter(|server| depends_on(client, service, server))
+        .flat_map(|server| server.configs.iter().map(move |file| (server, file)))
+        .take(MAX_CONFIGS)
+        .collect();
+    for (server, file) in files {
+        let text = read_config(session, file).await;
+        if let Some(at) = connection::named_setting(client.present_errors(), text.as_slice()) {
+            client.server_setting = Some(ServerSetting {
+                service: server.name.clone(),
+                at,
+            });
+            return;
+        }
+    }
+}
+
+fn depends_on(client: &Client, client_service: &Service, server: &Service) -> bool {
+    client.dependencies.iter().any(|dependency| {
+        client_service
+            .networks
+            .iter()
+            .any(|network| server.goes_by(&dependency.host, network))
+    })
+}
+
+fn relevance(task: &Task, now: Timestamp) -> Option<Relevance> {
+    let is_recent = now.duration_since(task.since?).as_secs() <= MIN_STABLE_UPTIME.as_secs();
+    match task.state {
+        TaskState::Running if task.desired != TaskState::Running => None,
+        TaskState::Running if is_recent => Some(Relevance::JustStarted),
+        TaskState::Running => Some(Relevance::Stable),
+        TaskState::Failed if is_recent && task.container.is_some() => Some(Relevance::JustFailed),
+        _ => None,
+    }
+}
+
+async fn read_output(
+    session: &Session,
+    service: &Service,
+    task: &Task,
+) -> Result<String, swarm_facts::GapReason> {
+    ensure_readable(service)?;
+    let engine = session.engine().await?;
+    engine
+        .timed_task_log(
+            task.id.as_str(),
+            LAST_LINES,
+            session.detail_timeout(LOG_TIMEOUT),
+        )
+        .await
+}
+
+async fn read_client(
+    session: &Session,
+    directory: &Directory,
+    tasks: &[Task],
+    service: &Service,
+    task: &Task,
+    is_here: bool,
+) -> Option<Client> {
+    if is_container_gone(session, task).await {
+        return None;
+    }
+
+    let (output, unread_output) = match read_output(session, service, task).await {
+        Ok(output) => (output, None),
+        // The task list already shows a failed task, so its missing output is not a gap.
+        Err(why) if is_removed(&why) || task.state != TaskState::Running => return None,
+        Err(why) => (String::new(), Some(why)),
+    };
+    let output = session.mask_output_of(task, &output).await?;
+    let mut client = Client {
+        container: task.container.clone()?,
+        name: format!("task {}", task.id),
+        service: service.name.clone(),
+        elsewhere: Some(task.id.clone()),
+        dependencies: service.named_servers(),
+        announced: announced(Line::all(&output)),
+        unread_output,
+        started: task.since,
+        ..Client::default()
+    };
+
+    let (repeated, logged) = errors(Line::all(&output), session.taken);
+    let mut last_errors = Vec::new();
+    if task.state == TaskState::Running {
+        client.repeated = repeated;
+        client.errors = logged;
+        note_requests(&mut client, &output, session);
+        client.long_messages = connection::long_messages(client.present_errors(), &output);
+    } else {
+        last_errors.extend(
+            logged
+                .into_iter()
+                .chain(repeated)
+                .rev()
+                .take(MAX_LAST_ERRORS),
+        );
+    }
+
+    // Files matter only if they may explain an error or a loopback listener, or if they configure a proxy.
+    let local_ports = loopback_ports(&client.announced);
+    let has_errors = recent_failures(&output, session.taken).next().is_some()
+        || client.present_errors().chain(&last_errors).next().is_some();
+    let wants_all_files =
+        has_errors || !local_ports.is_empty() || Proxy::in_image(&service.image).is_some();
+    let is_wanted = |path: &str| wants_all_files || Proxy::of_path(path).is_some();
+    let mut texts = read_configs(session, service, is_wanted).await;
+    let binds = if is_here {
+        bind_mounts(service, is_wanted)
+    } else {
+        Vec::new()
+    };
+    if !binds.is_empty() {
+        let mounts = binds.clone();
+        let (mounted, edited) = spawn_detached(move || {
+            let mounted: Files = mounts.iter().filter_map(read_bound_file).collect();
+            Ok((mounted, files::last_edited(&mounts)))
+        })
+        .await
+        .ok()?;
+        texts.extend(mounted);
+        client.edited_file = edited;
+    }
+
+    client.quoted_setting =
+        connection::quoted_setting(client.present_errors().chain(&last_errors), &texts);
+    if client.quoted_setting.is_none() && !last_errors.is_empty() {
+        client.quoted_setting = connection::echoed_setting(&output, &texts);
+    }
+
+    let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
+    proxy.add_upstreams(&mut client.dependencies);
+    if proxy.files.is_empty() {
+        client.dependencies.extend(of_files(&texts));
+    }
+    client.traefik = proxy.static_file.take();
+    if let Some(mut table) = proxy.table.take()
+        && task.state == TaskState::Running
+    {
+        note_rejections(&mut table, &output, session.taken);
+        client.routing = Some(table);
+    }
+    connection::access::note_log_filter(&mut client.requests, |path| proxy.text(path));
+
+    if !local_ports.is_empty() {
+        client.loopback = loopback_line(&texts, &local_ports);
+    }
+    files::add_sources(&mut client, &binds, |path| Some(path.into()));
+    add_failures(
+        &mut client.dependencies,
+        recent_failures(&output, session.taken),
+        |host| service_addresses(host, directory, tasks),
+    );
+    proxy.remove_unused(&mut client.dependencies);
+    remove_unconfirmed_hosts(&mut client, directory);
+    Some(client)
+}
+
+/// A setting that only looks like a host may be a secret, so it must not be recorded.
+fn remove_unconfirmed_hosts(client: &mut Client, directory: &Directory) {
+    client.dependencies.retain(|dependency| {
+        dependency.failure.is_some()
+            || dependency.is_polled()
+            || dependency.is_inner_database()
+            || directory.knows(&dependency.host, &[])
+            || is_inner_backend(dependency, client.routing.as_ref())
+    });
+}
+
+/// Lists the task addresses and VIPs of the services that are called `host`.
+fn service_addresses(host: &str, directory: &Directory, tasks: &[Task]) -> Vec<IpAddr> {
+    let name = host.trim_start_matches("tasks.");
+    let mut addresses = Vec::new();
+    for service in directory
+        .services()
+        .iter()
+        .filter(|service| service.is_called(name))
+    {
+        for task in tasks.iter().filter(|task| task.service == service.id) {
+            addresses.extend(task.addresses.iter().copied());
+        }
+        addresses.extend(service.vips.iter().map(|(_, vip)| *vip));
+    }
+    addresses
+}
+
+/// Reads the service's configs whose path in the container is wanted.
+pub(super) async fn read_configs(
+    session: &Session,
+    service: &Service,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Files {
+    let reads = service
+        .configs
+        .iter()
+        .filter(|file| is_wanted(&file.path))
+        .take(MAX_CONFIGS)
+        .map(|file| read_config(session, file));
+    join_all(reads).await.into_iter().flatten().collect()
+}
+
+fn bind_mounts(service: &Service, is_wanted: impl Fn(&str) -> bool) -> Vec<Mount> {
+    service
+        .mounts
+        .iter()
+        .filter(|mount| mount.kind == "bind" && is_wanted(&mount.target))
+        .map(|mount| Mount {
+            r#type: mount.kind.clone(),
+            source: mount.source.clone(),
+            destination: mount.target.clone(),
+            ..Mount::default()
+        })
+        .collect()
+}
+
+/// Reads a bind-mounted file from the node. Returns its path in the container, and its text.
+fn read_bound_file(mount: &Mount) -> Option<(String, String)> {
+    let metadata = Path::new(&mount.source).metadata().ok()?;
+    if !metadata.is_file() || metadata.len() > MAX_BYTES as u64 {
+        return None;
+    }
+    let text = std::fs::read_to_string(&mount.source).ok()?;
+    Some((mount.destination.clone(), text))
+}

@@ -1,0 +1,192 @@
+//! One GET to one address. It asks no DNS server, carries no credentials and keeps no body.
+
+use crate::millis;
+use crate::network::tls;
+use reqwest::header::{HOST, HeaderName, LOCATION, SET_COOKIE};
+use reqwest::{Client, Response};
+use std::error::Error;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+use swarm_facts::GapReason;
+use swarm_facts::connection::request::{Exchange, Redirects, Reply, Url};
+use tracing::debug;
+
+/// Reading this much of a body is enough to show that full-size packets pass.
+const MAX_BODY_BYTES: usize = 1 << 20;
+
+/// The title of a page is looked for in this many bytes.
+const MAX_HEAD_BYTES: usize = 32 << 10;
+const MAX_REDIRECTS: usize = 8;
+
+pub(super) struct HttpAnswer {
+    pub(super) exchange: Exchange,
+    /// The length that the server gave for the body.
+    pub(super) length: Option<u64>,
+    /// A few letters that distinguish this page from another site's.
+    pub(super) signature: String,
+    location: Option<String>,
+    sets_cookie: bool,
+}
+
+/// The redirects that a request has followed so far.
+#[derive(Default)]
+pub(super) struct Trail {
+    pub(super) redirects: Redirects,
+    visited: Vec<Url>,
+    has_cookie: bool,
+}
+
+impl Trail {
+    /// The URL to request after this answer, if there is one.
+    pub(super) fn next(&mut self, url: &Url, answered: &HttpAnswer) -> Option<Url> {
+        if !answered.exchange.is_redirect() || self.visited.len() >= MAX_REDIRECTS {
+            return None;
+        }
+        let next = url.redirected(answered.location.as_ref()?)?;
+
+        self.visited.push(url.clone());
+        self.has_cookie |= answered.sets_cookie;
+        if self.visited.contains(&next) {
+            // A browser would send the cookie back, and might then leave the loop.
+            self.redirects.is_loop = !self.has_cookie;
+            return None;
+        }
+        Some(next)
+    }
+}
+
+/// Sends the request for `url` to `addr`, over TLS if `tls` says so.
+pub(super) async fn http_get(
+    url: &Url,
+    addr: SocketAddr,
+    tls: bool,
+    limit: Duration,
+) -> Result<HttpAnswer, GapReason> {
+    let (config, chain) = tls::recording_config().map_err(|error| setup_gap(&error))?;
+    let client = Client::builder()
+        .tls_backend_preconfigured(config)
+        .no_proxy()
+        .redirect(reqwest::redirect::Policy::none())
+        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+        .resolve(&url.host, addr)
+        .connect_timeout(limit / 2)
+        .timeout(limit)
+        .build()
+        .map_err(|error| setup_gap(&error))?;
+
+    // `resolve` only overrides names. An IP address in the URL may be outside the swarm, so replace it.
+    let host = if url.host.parse::<IpAddr>().is_ok() {
+        addr.ip().to_string()
+    } else {
+        url.host.clone()
+    };
+    let dialled = Url {
+        tls,
+        host,
+        port: addr.port(),
+        path: url.path.clone(),
+    };
+    let request = client
+        .get(dialled.to_string())
+        .header(HOST, url.authority())
+        .build();
+    let request = request.map_err(|error| setup_gap(&error.without_url()))?;
+
+    let began = Instant::now();
+    let response = client.execute(request).await;
+    let received = response.as_ref().ok();
+    let length = received.and_then(Response::content_length);
+    let location = received.and_then(|response| header_text(response, LOCATION));
+    let sets_cookie = received
+        .and_then(|response| header_text(response, SET_COOKIE))
+        .is_some();
+    let mut head = Vec::new();
+    let reply = match response {
+        Ok(response) => read_to_end(response, &mut head).await,
+        Err(error) => classify_error(&error, tls),
+    };
+    debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
+
+    let took_ms = millis(began.elapsed());
+    Ok(HttpAnswer {
+        exchange: Exchange {
+            addr,
+            certificate: chain.assess_certificate(&url.host),
+            reply,
+            took_ms,
+        },
+        length,
+        signature: page_signature(&head),
+        location,
+        sets_cookie,
+    })
+}
+
+fn setup_gap(error: &dyn Error) -> GapReason {
+    GapReason::Unreachable {
+        what: format!("set up the request: {error}"),
+    }
+}
+
+fn header_text(response: &Response, name: HeaderName) -> Option<String> {
+    let value = response.headers().get(name)?;
+    value.to_str().ok().map(str::to_owned)
+}
+
+/// Returns the first letters of a page's title, or else of its text. Numbers and later parts change between requests.
+fn page_signature(head: &[u8]) -> String {
+    const LETTERS: usize = 16;
+    let text = String::from_utf8_lossy(head);
+    let title = text
+        .split_once("<title")
+        .and_then(|(_, rest)| rest.split('<').next());
+    let words = title
+        .unwrap_or(&text)
+        .split(|char: char| !char.is_alphanumeric());
+    words
+        .filter(|word| word.chars().all(char::is_alphabetic))
+        .flat_map(str::chars)
+        .take(LETTERS)
+        .collect()
+}
+
+async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
+    let status = response.status().as_u16();
+    let has_length = response.content_length().is_some();
+
+    let mut read = 0;
+    // The page that explains an error adds nothing to its status.
+    while status < 400 && read < MAX_BODY_BYTES {
+        match response.chunk().await {
+            Ok(Some(chunk)) => {
+                head.extend(chunk.iter().take(MAX_HEAD_BYTES.saturating_sub(read)));
+                read += chunk.len();
+            }
+            Ok(None) => break,
+            Err(error) if error.is_timeout() && !has_length => return Reply::Unfinished(status),
+            Err(_) => return Reply::Cut(status),
+        }
+    }
+    Reply::Status(status)
+}
+
+fn classify_error(error: &reqwest::Error, tls: bool) -> Reply {
+    if !error.is_connect() {
+        return if error.is_timeout() {
+            Reply::Silent
+        } else {
+            Reply::NotHttp
+        };
+    }
+
+    let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+    let os_error = causes
+        .filter_map(|cause| cause.downcast_ref::<io::Error>())
+        .find(|cause| cause.raw_os_error().is_some());
+    match os_error.map(io::Error::kind) {
+        Some(ErrorKind::ConnectionRefused) => Reply::Refused,
+        None | Some(ErrorKind::ConnectionReset) if tls && !error.is_timeout() => Reply::NoHandshake,
+        _ => Reply::Unreachable,
+    }
+}

@@ -1,0 +1,179 @@
+//! Sends the requests that the user asks for: that of `why URL`, the configured URLs, and `--sites`.
+//!
+//! Each goes to a published port. Only a URL on the command line also goes to an address outside the swarm.
+
+mod entrance;
+mod front_proxy;
+mod get;
+mod public;
+mod sender;
+mod sites;
+
+use crate::{Artifact, ArtifactLocation, Session, join_at_most, millis};
+use entrance::Entrance;
+use sender::{Occasion, Sender};
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+use swarm_facts::connection::request::{Request, SiteRequests, Unsent, Url};
+use swarm_facts::{GapReason, artifact};
+
+/// How long after the first request another may begin.
+const START_LIMIT: Duration = Duration::from_secs(20);
+/// How much longer the collection takes at most because of requests.
+pub(crate) const MAX_EXTRA_TIME: Duration = START_LIMIT.saturating_add(sender::REQUEST_LIMIT);
+const PARALLEL: usize = 32;
+
+/// The results of one run's requests.
+#[derive(Default)]
+pub(crate) struct Outcomes {
+    /// The request for the URL on the command line.
+    typed: Option<Result<Request, GapReason>>,
+    others: SiteRequests,
+}
+
+impl Outcomes {
+    pub(crate) fn sent(&self) -> impl Iterator<Item = &Request> {
+        self.typed.iter().flatten().chain(&self.others.sent)
+    }
+}
+
+pub(crate) async fn collect_request(session: &Session) -> Vec<Artifact> {
+    let place = ArtifactLocation::of::<artifact::Request>("the request that was sent");
+    match &outcomes(session).await.typed {
+        None => Vec::new(),
+        Some(Ok(request)) => vec![place.collected_as_json(request)],
+        Some(Err(why)) => vec![place.unavailable(why.clone())],
+    }
+}
+
+pub(crate) async fn collect_site_requests(session: &Session) -> Vec<Artifact> {
+    let place = ArtifactLocation::of::<artifact::SiteRequests>("the requests that were sent");
+    if !session.options.sites && session.options.listed_urls.is_empty() {
+        return Vec::new();
+    }
+    vec![place.collected_as_json(&outcomes(session).await.others)]
+}
+
+/// Sends the requests on the first call, and returns their results.
+pub(crate) async fn outcomes(session: &Session) -> &Outcomes {
+    session
+        .requests
+        .get_or_init(|| Box::pin(send_all(session)))
+        .await
+}
+
+/// Whether a request was asked for, and this node has not seen it succeed quickly.
+pub(crate) async fn may_have_failed(session: &Session) -> bool {
+    let outcomes = outcomes(session).await;
+    let typed_is_unsent = matches!(outcomes.typed, Some(Err(_)));
+    let other_is_unsent = outcomes
+        .others
+        .unsent
+        .iter()
+        .any(|unsent| !matches!(unsent.why, GapReason::NotAsked { .. }));
+    typed_is_unsent || other_is_unsent || outcomes.sent().any(is_suspicious)
+}
+
+fn is_suspicious(request: &Request) -> bool {
+    !request.front.succeeded() || request.front.is_slow() || request.is_stopped_at_login()
+}
+
+/// The address of a node that serves the port of the request, for the other nodes to try. Nothing is sent.
+pub async fn entrance(session: &Session) -> Option<IpAddr> {
+    let url = session.options.request.as_ref()?;
+    let surroundings = Sender::new(session).await.ok()?.surroundings;
+
+    // This node enters the routing mesh at another node, so the other nodes should enter it here.
+    let host = surroundings.snapshot.hosts.first()?;
+    let mut mesh_ports = host
+        .networks
+        .items()
+        .iter()
+        .flat_map(|network| &network.ports);
+    if mesh_ports.any(|port| port.published == url.port) {
+        return host.info.peek()?.swarm.node_addr;
+    }
+
+    let entrance = Entrance::find(
+        url.port,
+        &public::resolve_without_dns(&url.host).unwrap_or_default(),
+        &surroundings,
+    )
+    .ok()?;
+    entrance.is_taken.then_some(entrance.addr)
+}
+
+async fn send_all(session: &Session) -> Outcomes {
+    let options = &session.options;
+    let mut outcomes = Outcomes::default();
+    if !options.has_requests() {
+        return outcomes;
+    }
+
+    let sender = Sender::new(session).await;
+    let mut urls = Vec::from_iter(options.request.clone().map(|url| (url, Occasion::Typed)));
+    urls.extend(
+        options
+            .listed_urls
+            .iter()
+            .map(|url| (url.clone(), Occasion::Configured)),
+    );
+    if options.sites
+        && let Ok(sender) = &sender
+    {
+        for sites::StartPage { url, skip_reason } in sender.start_pages().await {
+            let is_already_listed = urls.iter().any(|(known, _)| *known == url);
+            if is_already_listed {
+                continue;
+            }
+            match skip_reason {
+                Some(reason) => {
+                    let why = GapReason::NotAsked {
+                        reason: reason.into(),
+                    };
+                    outcomes.others.unsent.push(unsent(&url, why));
+                }
+                None => urls.push((url, Occasion::Discovered)),
+            }
+        }
+    }
+
+    let began = Instant::now();
+    let requests = urls
+        .iter()
+        .map(|(url, occasion)| send_unless_late(&sender, url, *occasion, began));
+    let results = join_at_most(PARALLEL, requests).await;
+    for ((url, occasion), result) in urls.iter().zip(results) {
+        match (occasion, result) {
+            (Occasion::Typed, result) => outcomes.typed = Some(result),
+            (_, Ok(request)) => outcomes.others.sent.push(request),
+            (_, Err(why)) => outcomes.others.unsent.push(unsent(url, why)),
+        }
+    }
+    outcomes
+}
+
+async fn send_unless_late(
+    sender: &Result<Sender<'_>, GapReason>,
+    url: &Url,
+    occasion: Occasion,
+    began: Instant,
+) -> Result<Request, GapReason> {
+    if began.elapsed() > START_LIMIT {
+        return Err(GapReason::TimedOut {
+            after_ms: millis(START_LIMIT),
+        });
+    }
+    match sender {
+        Ok(sender) => Box::pin(sender.send(url, occasion)).await,
+        Err(why) => Err(why.clone()),
+    }
+}
+
+fn unsent(url: &Url, why: GapReason) -> Unsent {
+    Unsent {
+        digest: swarm_os::sha256::of(url.to_string()),
+        site: url.site(),
+        why,
+    }
+}

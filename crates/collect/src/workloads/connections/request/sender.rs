@@ -1,0 +1,536 @@
+//! Sends one request, and follows it through the redirects of its site.
+
+use super::entrance::{Entrance, Surroundings};
+use super::front_proxy::{BACKEND_LIMIT, FrontProxy};
+use super::get::{HttpAnswer, Trail, http_get};
+use super::public::{self, PublicAnswer};
+use super::sites::{self, StartPage};
+use crate::workloads::connections::directory::Directory;
+use crate::{Session, join_all};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+use swarm_facts::connection::request::{PublicExchange, Redirects, Reply, Request, Url};
+use swarm_facts::connection::router::Router;
+use swarm_facts::connection::traefik_rule;
+use swarm_facts::host::Protocol;
+use swarm_facts::{FactGroup, GapReason, Snapshot};
+use tokio::sync::OnceCell;
+
+/// How long the published port may take to answer, with all redirects.
+const FRONT_LIMIT: Duration = Duration::from_secs(10);
+/// How long port 80 may take after that, behind a load balancer.
+const SECOND_PORT_LIMIT: Duration = Duration::from_secs(4);
+/// How long a repeat may take. Only a request that took less than a quarter of that is repeated.
+const REPEAT_LIMIT: Duration = Duration::from_secs(4);
+const MAX_REPEATED_MS: u64 = 1_000;
+/// The most requests for one URL at a published port.
+const MAX_REQUESTS: usize = 8;
+pub(super) const REQUEST_LIMIT: Duration = public::RESOLVE_LIMIT
+    .saturating_add(FRONT_LIMIT)
+    .saturating_add(SECOND_PORT_LIMIT)
+    .saturating_add(REPEAT_LIMIT)
+    .saturating_add(BACKEND_LIMIT);
+
+/// Where a URL comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    /// The command line.
+    Typed,
+    Configured,
+    /// A proxy's routes, with `--sites`.
+    Discovered,
+}
+
+pub(super) struct Sender<'s> {
+    pub(super) surroundings: Surroundings<'s>,
+    session: &'s Session,
+    directory: &'s Directory,
+    /// By the name of the service or container.
+    publishers: BTreeMap<String, Publisher>,
+}
+
+#[derive(Default)]
+struct Publisher {
+    /// Maps each published port to the port inside the container.
+    ports: BTreeMap<u16, u16>,
+    /// The proxy is read only once, however many sites it has.
+    proxy: OnceCell<Option<FrontProxy>>,
+}
+
+/// The first request of a chain of redirects.
+struct Departure {
+    url: Url,
+    service: Option<String>,
+    /// The port inside the container.
+    target: u16,
+}
+
+/// The last request of a chain of redirects, and its answer.
+struct Arrival<'s> {
+    departure: Departure,
+    url: Url,
+    entrance: Entrance<'s>,
+    answered: HttpAnswer,
+    redirects: Redirects,
+}
+
+impl Arrival<'_> {
+    /// Whether a public address gave the same answer.
+    fn is_like(&self, outer: &PublicAnswer) -> bool {
+        outer.public.exchange.reply == self.answered.exchange.reply
+            && outer.signature == self.answered.signature
+    }
+
+    fn is_not_found(&self) -> bool {
+        self.answered.exchange.reply == Reply::Status(404)
+    }
+
+    /// Whether a load balancer at the public address may have fetched its answer from another port. A 404 looks the same on both
+    /// ports, so then only a different certificate reveals the balancer.
+    fn may_be_bypassed_by(&self, outer: &PublicAnswer) -> bool {
+        let outer_certificate = &outer.public.exchange.certificate;
+        let is_ambiguous =
+            self.is_not_found() && *outer_certificate != self.answered.exchange.certificate;
+        outer_certificate.is_some() && (!self.is_like(outer) || is_ambiguous)
+    }
+
+    /// Whether the load balancer is more likely to use this request's port than the port of `other`.
+    fn explains_better(&self, other: &Self, outer: &PublicAnswer) -> bool {
+        if self.is_like(outer) {
+            return true;
+        }
+        // An answer that neither port gives is the balancer's own, so the port that has the page counts.
+        let has_page =
+            self.answered.exchange.succeeded() || (other.is_not_found() && !self.is_not_found());
+        !other.is_like(outer) && has_page
+    }
+}
+
+impl<'s> Sender<'s> {
+    pub(super) async fn new(session: &'s Session) -> Result<Self, GapReason> {
+        use FactGroup::{Info, Interfaces, Networks, Nodes, Services, Sockets, Tasks};
+        if let Some(why) = session.off_node_gap() {
+            return Err(why);
+        }
+
+        let snapshot = Snapshot::from_bundle(
+            &session
+                .partial(&[Info, Nodes, Services, Tasks, Networks, Interfaces, Sockets])
+                .await,
+        );
+        let directory = &**Directory::of(session).await;
+        let publishers = find_publishers(directory, &snapshot);
+        let surroundings = Surroundings {
+            snapshot,
+            peers: session.peers().await,
+            containers: directory.containers(),
+            serving: session.options.request_at,
+        };
+        Ok(Self {
+            surroundings,
+            session,
+            directory,
+            publishers,
+        })
+    }
+
+    async fn proxy(&self, name: &str) -> Option<&FrontProxy> {
+        let publisher = self.publishers.get(name)?;
+        publisher
+            .proxy
+            .get_or_init(|| self.read_proxy(name))
+            .await
+            .as_ref()
+    }
+
+    async fn read_proxy(&self, name: &str) -> Option<FrontProxy> {
+        match self
+            .surroundings
+            .containers
+            .iter()
+            .find(|container| container.workload() == name)
+        {
+            // Without root the proxy cannot be entered, and the answer of the published port still counts.
+            Some(container) => FrontProxy::on_this_node(self.session, container).await.ok(),
+            None => FrontProxy::on_other_node(self.session, name).await,
+        }
+    }
+
+    /// The sites of all proxies that publish a port.
+    pub(super) async fn start_pages(&self) -> Vec<StartPage> {
+        let mut pages = Vec::new();
+        for (name, publisher) in &self.publishers {
+            if let Some(proxy) = self.proxy(name).await {
+                pages.extend(sites::start_pages(
+                    proxy.routes(),
+                    &publisher.ports,
+                    self.directory,
+                ));
+            }
+        }
+        pages
+    }
+
+    pub(super) async fn send(&self, asked: &Url, occasion: Occasion) -> Result<Request, GapReason> {
+        let resolved = self.resolve(&asked.host, occasion).await;
+        let host_addrs = resolved.as_deref().unwrap_or_default();
+        let (url, entrance) = self.choose_entrance(asked, host_addrs)?;
+
+        let deadline = Instant::now() + FRONT_LIMIT;
+        let may_leave_swarm = occasion == Occasion::Typed && !self.session.options.swarm_only;
+        let outside = if may_leave_swarm {
+            public::untried_addresses(host_addrs, entrance.addr)
+        } else {
+            Vec::new()
+        };
+        let public_requests = outside
+            .into_iter()
+            .map(|addr| public::request_at(addr, asked, deadline));
+        let (arrival, public) = tokio::join!(
+            self.follow_redirects(url, entrance, host_addrs, deadline),
+            join_all(public_requests)
+        );
+        let mut arrival = arrival?;
+        let public: Vec<PublicAnswer> = public.into_iter().flatten().collect();
+
+        // A load balancer may use port 80 although the proxy has port 443 too. Its answer shows which one.
+        let mut discarded = Vec::new();
+        if arrival.departure.url.tls
+            && let Some(outer) = public
+                .iter()
+                .find(|outer| arrival.may_be_bypassed_by(outer))
+            && let Some((plain, entrance)) = self.without_tls(asked, host_addrs)
+        {
+            let deadline = Instant::now() + SECOND_PORT_LIMIT;
+            let mut other = self
+                .follow_redirects(plain, entrance, host_addrs, deadline)
+                .await?;
+            if !other.url.tls && other.explains_better(&arrival, outer) {
+                std::mem::swap(&mut arrival, &mut other);
+            }
+            discarded.extend(other.redirects.followed);
+            discarded.push(other.answered.exchange);
+        }
+
+        let public = public.into_iter().map(|outer| PublicExchange {
+            is_same_page: outer.signature == arrival.answered.signature,
+            ..outer.public
+        });
+        let mut request = Request {
+            digest: swarm_os::sha256::of(asked.to_string()),
+            url: Some(self.without_secrets(&arrival.url, None)),
+            other_node: arrival.entrance.other_node.clone(),
+            service: arrival.entrance.service.clone(),
+            front: arrival.answered.exchange.clone(),
+            redirects: arrival.redirects.clone(),
+            public: public.collect(),
+            resolved,
+            skips_tls: arrival.departure.url != *asked,
+            discarded,
+            repeats: Vec::new(),
+            is_discovered: occasion == Occasion::Discovered,
+            backends: Vec::new(),
+            first_backends: Vec::new(),
+            routing: None,
+            is_held_back: false,
+            is_default_site: false,
+            expects_balancer: false,
+        };
+
+        if let Some(proxy) = self
+            .proxy(request.service.as_deref().unwrap_or_default())
+            .await
+        {
+            self.examine_proxy(&mut request, proxy, arrival).await;
+        } else {
+            self.repeat(&mut request, &arrival.url).await;
+        }
+        Ok(request)
+    }
+
+    /// Returns `None` if the host's addresses play no part in the request.
+    async fn resolve(&self, host: &str, occasion: Occasion) -> Option<Vec<IpAddr>> {
+        match public::resolve_without_dns(host) {
+            Some(_) if occasion == Occasion::Discovered => None,
+            Some(addrs) => Some(addrs),
+            None if self.session.options.swarm_only => None,
+            None => Some(public::resolve(host).await),
+        }
+    }
+
+    /// Returns the URL to request, and where to send it.
+    fn choose_entrance(
+        &self,
+        asked: &Url,
+        host_addrs: &[IpAddr],
+    ) -> Result<(Url, Entrance<'s>), GapReason> {
+        let direct = Entrance::find(asked.port, host_addrs, &self.surroundings);
+        let is_direct = direct
+            .as_ref()
+            .is_ok_and(|entrance| entrance.is_taken || host_addrs.contains(&entrance.addr));
+        // A load balancer may terminate TLS in front of the swarm, so fall back to port 80.
+        let (url, entrance) = if !is_direct && let Some(plain) = self.without_tls(asked, host_addrs)
+        {
+            plain
+        } else {
+            (asked.clone(), direct?)
+        };
+
+        if self.session.options.swarm_only && !entrance.is_public(url.port, &self.surroundings) {
+            let reason = format!("port {} of {} is not published", url.port, entrance.addr);
+            return Err(GapReason::NotApplicable { reason });
+        }
+        Ok((url, entrance))
+    }
+
+    /// Records how the proxy routes the request, repeats the request, and asks the backends if it has failed.
+    async fn examine_proxy(&self, request: &mut Request, proxy: &FrontProxy, arrival: Arrival<'s>) {
+        let Arrival {
+            departure,
+            url: last,
+            entrance,
+            answered,
+            ..
+        } = arrival;
+        let inside = Url {
+            port: entrance.target,
+            ..last.clone()
+        };
+        request.url = Some(self.without_secrets(&last, Some(proxy)));
+        (request.backends, request.routing) = proxy.backends(&inside);
+        if last.path != departure.url.path && departure.service == request.service {
+            (request.first_backends, _) = proxy.backends(&Url {
+                port: departure.target,
+                ..departure.url.clone()
+            });
+            // The first redirect may only have led to https.
+            if request.first_backends.is_empty() {
+                (request.first_backends, _) = proxy.backends(&Url {
+                    path: departure.url.path,
+                    ..inside.clone()
+                });
+            }
+        }
+        request.is_default_site = proxy.lacks_site(&inside, &answered);
+        request.expects_balancer = proxy.expects_balancer();
+
+        // A rate limit would turn the repeats away.
+        let is_guarded = proxy
+            .routes()
+            .iter()
+            .any(|route| route.is_guarded && (route.hosts.is_empty() || route.names_host(&last)));
+        let answered = if is_guarded {
+            answered
+        } else {
+            self.repeat(request, &last).await.unwrap_or(answered)
+        };
+
+        // Bypass the proxy only for a request that has failed.
+        if request.front.reply.may_be_of_backend() && !request.backends.is_empty() {
+            request.is_held_back = proxy.may_have_refused(&inside, &answered);
+            if !request.is_held_back {
+                proxy.ask_backends(&mut request.backends, &last).await;
+            }
+        }
+    }
+
+    /// Repeats a successful request once for each replica on its path, because load balancers take the replicas in turn.
+    /// If a repeat fails, it replaces `request.front` and is returned.
+    async fn repeat(&self, request: &mut Request, url: &Url) -> Option<HttpAnswer> {
+        if !request.front.succeeded()
+            || request.front.is_redirect()
+            || request.front.took_ms > MAX_REPEATED_MS
+        {
+            return None;
+        }
+
+        let backends = request
+            .backends
+            .iter()
+            .map(|backend| self.replicas(&backend.host))
+            .sum::<usize>()
+            .max(1);
+        let ways = (self.replicas(request.service.as_deref()?) * backends).min(MAX_REQUESTS);
+        let repeats = (1..ways).map(|_| http_get(url, request.front.addr, url.tls, REPEAT_LIMIT));
+        let mut answers: Vec<HttpAnswer> = join_all(repeats).await.into_iter().flatten().collect();
+
+        let failed = answers
+            .iter()
+            .position(is_failed_repeat)
+            .map(|index| answers.remove(index));
+        request.repeats = answers
+            .into_iter()
+            .map(|answered| answered.exchange)
+            .collect();
+        let failed = failed?;
+        request.repeats.push(std::mem::replace(
+            &mut request.front,
+            failed.exchange.clone(),
+        ));
+        Some(failed)
+    }
+
+    /// The number of tasks behind a name, by the records of service discovery. At least 1.
+    fn replicas(&self, host: &str) -> usize {
+        let name = host.trim_start_matches("tasks.");
+        let networks = self
+            .surroundings
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| host.networks.items());
+        let recorded = networks.map(|network| {
+            network
+                .records
+                .iter()
+                .flatten()
+                .filter(|record| record.may_go_by(name))
+                .count()
+        });
+        let listed = self
+            .directory
+            .services()
+            .iter()
+            .filter(|service| service.is_called(name));
+        let wanted = listed.filter_map(|service| usize::try_from(service.replicas?).ok());
+        recorded.chain(wanted).fold(1, usize::max)
+    }
+
+    /// Returns the plain HTTP request that a load balancer would send after terminating TLS.
+    fn without_tls(&self, asked: &Url, host_addrs: &[IpAddr]) -> Option<(Url, Entrance<'s>)> {
+        let entrance = Entrance::find(80, host_addrs, &self.surroundings)
+            .ok()
+            .filter(|entrance| entrance.is_taken)?;
+        if !asked.tls || asked.port != 443 {
+            return None;
+        }
+        let plain = Url {
+            tls: false,
+            port: 80,
+            ..asked.clone()
+        };
+        Some((plain, entrance))
+    }
+
+    async fn follow_redirects(
+        &self,
+        mut url: Url,
+        mut entrance: Entrance<'s>,
+        host_addrs: &[IpAddr],
+        deadline: Instant,
+    ) -> Result<Arrival<'s>, GapReason> {
+        let departure = Departure {
+            url: url.clone(),
+            service: entrance.service.clone(),
+            target: entrance.target,
+        };
+        let mut trail = Trail::default();
+        loop {
+            let limit = deadline.saturating_duration_since(Instant::now());
+            let answered = http_get(
+                &url,
+                SocketAddr::new(entrance.addr, url.port),
+                url.tls,
+                limit,
+            )
+            .await?;
+
+            if let Some(next) = trail.next(&url, &answered)
+                && let Some(next_entrance) = self.entrance_for_redirect(&url, &next, host_addrs)
+            {
+                trail.redirects.followed.push(answered.exchange);
+                url = next;
+                entrance = next_entrance;
+            } else {
+                return Ok(Arrival {
+                    departure,
+                    url,
+                    entrance,
+                    answered,
+                    redirects: trail.redirects,
+                });
+            }
+        }
+    }
+
+    /// Returns `None` if the redirect must not be followed. An application must not steer the doctor to a port that only this node may use.
+    fn entrance_for_redirect(
+        &self,
+        from: &Url,
+        to: &Url,
+        host_addrs: &[IpAddr],
+    ) -> Option<Entrance<'s>> {
+        let entrance = Entrance::find(to.port, host_addrs, &self.surroundings).ok()?;
+        let is_allowed = to.port == from.port || entrance.is_public(to.port, &self.surroundings);
+        let is_closed_https =
+            to.port == 443 && !entrance.is_taken && host_addrs.contains(&entrance.addr);
+        let may_follow = is_allowed || (is_closed_https && !self.session.options.swarm_only);
+        may_follow.then_some(entrance)
+    }
+
+    /// Keeps only the part of the path that a route names, and replaces the rest with an asterisk.
+    fn without_secrets(&self, url: &Url, proxy: Option<&FrontProxy>) -> Url {
+        let mut prefixes: Vec<&str> = proxy
+            .iter()
+            .flat_map(|proxy| proxy.routes())
+            .map(|route| route.path.as_str())
+            .collect();
+        for router in Router::all(self.directory.services()) {
+            prefixes.extend(
+                ["Path", "PathPrefix"]
+                    .into_iter()
+                    .flat_map(|matcher| traefik_rule::values(router.rule, matcher)),
+            );
+        }
+
+        let matching = prefixes
+            .into_iter()
+            .chain(["/"])
+            .filter(|prefix| url.path_alone().starts_with(prefix));
+        let known = matching
+            .max_by_key(|prefix| prefix.len())
+            .unwrap_or_default();
+        let rest = if known == url.path_alone() { "" } else { "*" };
+        Url {
+            path: format!("{known}{rest}"),
+            ..url.clone()
+        }
+        .masked()
+    }
+}
+
+fn find_publishers(directory: &Directory, snapshot: &Snapshot) -> BTreeMap<String, Publisher> {
+    let mut publishers: BTreeMap<String, Publisher> = BTreeMap::new();
+    let mut add = |name: &str, published, target| {
+        let publisher = publishers.entry(name.to_owned()).or_default();
+        publisher.ports.insert(published, target);
+    };
+
+    for service in directory.services() {
+        for port in &service.ports {
+            if port.protocol == Some(Protocol::Tcp) {
+                add(&service.name, port.published, port.target);
+            }
+        }
+    }
+    for network in snapshot.hosts.iter().flat_map(|host| host.networks.items()) {
+        for port in &network.ports {
+            add(&port.service, port.published, port.target);
+        }
+    }
+    for container in directory.containers() {
+        for (published, target) in container.public_ports() {
+            add(container.workload(), published, target);
+        }
+    }
+    publishers
+}
+
+/// A client error does not count, because a link that works only once gives one on the second request.
+fn is_failed_repeat(answered: &HttpAnswer) -> bool {
+    !matches!(
+        answered.exchange.reply,
+        Reply::Status(..500) | Reply::Unfinished(_)
+    )
+}

@@ -1,0 +1,149 @@
+//! The start pages that `--sites` requests.
+
+use crate::workloads::connections::directory::Directory;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use swarm_facts::connection::request::Url;
+use swarm_facts::connection::routes::Route;
+
+pub(super) struct StartPage {
+    pub(super) url: Url,
+    /// Why the page must not be requested.
+    pub(super) skip_reason: Option<&'static str>,
+}
+
+/// A way to reach a site. The greatest candidate is the best, and earlier fields weigh more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    has_start_page: bool,
+    tls: bool,
+    is_standard_port: bool,
+    port: Reverse<u16>,
+}
+
+/// Chooses one URL for each host of a proxy. `ports` maps the published ports to the ports inside the container.
+pub(super) fn start_pages(
+    routes: &[Route],
+    ports: &BTreeMap<u16, u16>,
+    directory: &Directory,
+) -> Vec<StartPage> {
+    let mut pages = Vec::new();
+    for (host, routes) in group_by_host(routes) {
+        if let Some(best) = best_candidate(&routes, ports) {
+            let Reverse(port) = best.port;
+            pages.push(StartPage {
+                url: Url {
+                    tls: best.tls,
+                    host: host.to_ascii_lowercase(),
+                    port,
+                    path: "/".to_owned(),
+                },
+                skip_reason: find_skip_reason(&routes, &best, directory),
+            });
+        }
+    }
+    pages
+}
+
+fn group_by_host(routes: &[Route]) -> BTreeMap<&str, Vec<&Route>> {
+    let mut by_host: BTreeMap<&str, Vec<&Route>> = BTreeMap::new();
+    for route in routes {
+        for host in route.hosts.iter().filter(|host| is_site_name(host)) {
+            by_host
+                .entry(host.trim_start_matches('.'))
+                .or_default()
+                .push(route);
+        }
+
+        // A route for any name is a site only if it forwards. Otherwise it is the proxy's default.
+        if route.hosts.is_empty()
+            && !route.backends.is_empty()
+            && route.rule.is_none()
+            && !route.tls
+        {
+            by_host.entry("localhost").or_default().push(route);
+        }
+    }
+    by_host
+}
+
+fn is_site_name(host: &str) -> bool {
+    let is_pattern = host.contains(['*', '~', '{', '$']);
+    !is_pattern && !host.ends_with(".localhost")
+}
+
+fn best_candidate(routes: &[&Route], ports: &BTreeMap<u16, u16>) -> Option<Candidate> {
+    let mut candidates = Vec::new();
+    for route in routes {
+        for (&published, &target) in ports {
+            if listens_on(route, target) {
+                candidates.push(Candidate {
+                    has_start_page: route.path == "/",
+                    tls: uses_tls(route, target),
+                    is_standard_port: [80, 443].contains(&published),
+                    port: Reverse(published),
+                });
+            }
+        }
+    }
+    candidates.into_iter().max()
+}
+
+/// A route that names no ports is assumed to use the standard ones.
+fn listens_on(route: &Route, port: u16) -> bool {
+    if route.ports.is_empty() {
+        port == 443 || (port == 80 && !route.tls)
+    } else {
+        route.ports.contains(&port)
+    }
+}
+
+fn uses_tls(route: &Route, port: u16) -> bool {
+    match port {
+        80 => false,
+        443 => route.tls || route.rule.is_none(),
+        _ => route.tls,
+    }
+}
+
+fn find_skip_reason(
+    routes: &[&Route],
+    best: &Candidate,
+    directory: &Directory,
+) -> Option<&'static str> {
+    if routes.iter().any(|route| route.is_on_demand) {
+        Some("a request would wake it or order a certificate")
+    } else if !best.has_start_page {
+        Some("no route serves its start page")
+    } else if routes
+        .iter()
+        .any(|route| route.path == "/" && route.is_guarded)
+    {
+        Some("it has a login, a rate limit or a list of allowed addresses")
+    } else if routes
+        .iter()
+        .any(|route| route.path == "/" && is_stopped(route, directory))
+    {
+        Some("its service is scaled to 0")
+    } else {
+        None
+    }
+}
+
+fn is_stopped(route: &Route, directory: &Directory) -> bool {
+    let mut names = route
+        .backends
+        .iter()
+        .map(|backend| &backend.host)
+        .chain(&route.owner);
+    names.any(|name| is_scaled_to_zero(name, directory))
+}
+
+fn is_scaled_to_zero(name: &str, directory: &Directory) -> bool {
+    let services: Vec<_> = directory
+        .services()
+        .iter()
+        .filter(|service| service.is_called(name))
+        .collect();
+    !services.is_empty() && services.iter().all(|service| service.replicas == Some(0))
+}
