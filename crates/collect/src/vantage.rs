@@ -174,7 +174,7 @@ impl Identity {
             match self.read_local("swarm/certificates/swarm-node.crt") {
                 Ok(Some(pem)) => {
                     let certificate = swarm_facts::parse::certificate_of_pem(&pem);
-                    return certificate.is_ok_and(|own| own.common_name == self.swarm.node_id);
+                    return certificate.is_ok_and(|local| local.common_name == self.swarm.node_id);
                 }
                 Ok(None) => return false,
                 Err(_) => {}

@@ -2,6 +2,7 @@
 
 use crate::engine::settings;
 use crate::host::files::{self, Mount};
+use crate::host::largest_files;
 use crate::{Artifact, ArtifactLocation, Session, io_gap, spawn_detached};
 use nix::errno::Errno;
 use nix::sys::statvfs::{FsFlags, statvfs};
@@ -117,7 +118,7 @@ fn free_space(
 
     Ok(Some(Disk {
         largest: if is_almost_full && is_host_path && !read_only {
-            crate::host::largest_files::find_largest(&real, &mountinfo, size / 10)
+            largest_files::find_largest(&real, &mountinfo, size / 10)
         } else {
             Vec::new()
         },

@@ -1,5 +1,6 @@
 //! Reads the node's files, without blocking on special files and without leaving the chosen root directory.
 
+use crate::host::in_root;
 use crate::{Artifact, ArtifactLocation, Session, io_gap, spawn_detached};
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
@@ -125,7 +126,7 @@ pub(crate) fn read_in(root: &Path, path: &Path) -> Result<Option<FileContent>, G
     // Absolute symbolic links must stay under the root; otherwise they lead to files of this host.
     let directory =
         File::open(root).map_err(|error| io_gap(&error, &format!("open {}", root.display())))?;
-    match crate::host::in_root::open(&directory, path, open_flags()) {
+    match in_root::open(&directory, path, open_flags()) {
         Ok(file) => read_open_file(file.into(), &doing).map(Some),
         Err(error) => classify_open_error(error, &doing),
     }

@@ -3,6 +3,7 @@
 //! A netlink socket belongs to the network namespace of the thread that opens it, so a thread that has entered a namespace
 //! uses the same functions.
 
+use crate::kernel::ethtool;
 use crate::{Artifact, Session, io_gap};
 use netlink_packet_core::{
     DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader,
@@ -39,7 +40,7 @@ const RECEIVE_TIMEOUT: TimeVal = TimeVal::new(2, 0);
 pub(crate) async fn collect_interfaces(session: &Session) -> Vec<Artifact> {
     let read = || {
         let mut links = with_network_files(list_interfaces().map_err(|error| to_gap(&error))?);
-        crate::kernel::ethtool::add_drivers_and_features(&mut links);
+        ethtool::add_drivers_and_features(&mut links);
         Ok(links)
     };
     session

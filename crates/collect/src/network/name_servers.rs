@@ -1,5 +1,6 @@
 //! Probes the node's DNS servers, for `show NODE`.
 
+use crate::host::os;
 use crate::workloads::netns::probe_server;
 use crate::{Artifact, ArtifactLocation, Session, join_all, millis};
 use std::net::IpAddr;
@@ -14,8 +15,7 @@ pub(crate) async fn collect_name_servers(session: &Session) -> Vec<Artifact> {
     let Some(focus) = &session.options.focus else {
         return Vec::new();
     };
-    let is_asked =
-        focus.trim_start_matches("node/") == crate::host::os::hostname(&session.options.root);
+    let is_asked = focus.trim_start_matches("node/") == os::hostname(&session.options.root);
     if !is_asked || session.off_node_gap().is_some() {
         return Vec::new();
     }

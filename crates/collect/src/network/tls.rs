@@ -32,6 +32,15 @@ pub(crate) fn recording_config() -> Result<(ClientConfig, Arc<Unverified>), rust
     Ok((builder.with_no_client_auth(), verifier))
 }
 
+/// Starts an HTTP client that contacts only the given server: it uses no proxy and follows no redirect.
+pub(crate) fn probe_client(config: ClientConfig) -> reqwest::ClientBuilder {
+    reqwest::Client::builder()
+        .tls_backend_preconfigured(config)
+        .no_proxy()
+        .redirect(reqwest::redirect::Policy::none())
+        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+}
+
 /// Accepts any certificate. This serves contexts with `SkipTLSVerify`, and probes that examine the certificate itself.
 #[derive(Debug)]
 pub(crate) struct Unverified {

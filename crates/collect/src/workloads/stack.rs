@@ -1,5 +1,6 @@
 //! A stack before its deployment, and the state of this node and swarm that matters to it.
 
+use crate::network::lookup;
 use crate::{Artifact, ArtifactLocation, Session, StoredObjects, spawn_detached};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::collections::{BTreeMap, BTreeSet};
@@ -281,13 +282,24 @@ fn find_changed_configs(
         .resources
         .iter()
         .filter(|resource| resource.kind == Kind::Config && !resource.external);
-    let differs = |config: &StackResource| {
-        let name = config.name_in(stack.as_deref())?;
-        let data = existing?.get(&name).filter(|data| !data.is_empty())?;
-        let file = read_regular_file(&resolved(directory, &config.file.as_ref()?.value))?;
-        (BASE64_STANDARD.encode(file) != *data).then_some(name)
-    };
-    configs.filter_map(differs).collect()
+
+    let mut changed = Vec::new();
+    for config in configs {
+        if let Some(name) = config.name_in(stack.as_deref())
+            && let Some(stored) = existing.and_then(|existing| existing.get(&name))
+            && !stored.is_empty()
+            && encode_file(config, directory).is_some_and(|encoded| encoded != *stored)
+        {
+            changed.push(name);
+        }
+    }
+    changed
+}
+
+/// Encodes a config's file in base64, as the API returns it.
+fn encode_file(config: &StackResource, directory: &str) -> Option<String> {
+    let path = resolved(directory, &config.file.as_ref()?.value);
+    Some(BASE64_STANDARD.encode(read_regular_file(&path)?))
 }
 
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
@@ -298,8 +310,7 @@ async fn resolve_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
         .take(MAX_SERVERS)
         .filter(|name| name.parse::<std::net::IpAddr>().is_err())
     {
-        let lookup =
-            tokio::time::timeout(LOOKUP_TIMEOUT, crate::network::lookup::addresses_of(&name)).await;
+        let lookup = tokio::time::timeout(LOOKUP_TIMEOUT, lookup::addresses_of(&name)).await;
         if let Ok(found) = lookup {
             servers.insert(name, found.is_ok_and(|addrs| !addrs.is_empty()));
         }

@@ -71,6 +71,6 @@ async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Vol
             });
         }
     }
-    volumes.sort_by(|one, other| one.name.cmp(&other.name));
+    volumes.sort_by(|a, b| a.name.cmp(&b.name));
     Some(volumes)
 }

@@ -1,5 +1,6 @@
 //! Opens the files of a machine whose root file system may be mounted at another directory.
 
+use crate::host::in_root;
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
 use std::ffi::OsString;
@@ -22,7 +23,7 @@ impl Root {
         }
 
         // Resolve absolute links inside the root, or they would lead to this machine's own files.
-        Ok(crate::host::in_root::open(File::open(&self.0)?, path, flags)?.into())
+        Ok(in_root::open(File::open(&self.0)?, path, flags)?.into())
     }
 
     pub(super) fn open_regular(&self, path: &Path) -> io::Result<File> {

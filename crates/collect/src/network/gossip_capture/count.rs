@@ -79,21 +79,13 @@ fn push_unless_duplicate(datagrams: &mut Vec<Datagram>, datagram: Datagram) {
 
 pub(super) fn summarize(addr: IpAddr, traffic: &PeerTraffic, capture_end: Duration) -> PeerCapture {
     let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-    let answers = |datagrams: &[Datagram]| {
-        to_u32(
-            datagrams
-                .iter()
-                .filter(|datagram| datagram.is_answer())
-                .count(),
-        )
-    };
     let received = &traffic.received;
     let sent = &traffic.sent;
     PeerCapture {
         received: to_u32(received.len()),
         sent: to_u32(sent.len()),
-        answers: answers(received),
-        answered: answers(sent),
+        answers: to_u32(count_answers(received)),
+        answered: to_u32(count_answers(sent)),
         unanswered: to_u32(count_unanswered(sent, received, capture_end)),
         ignored: to_u32(count_unanswered(received, sent, capture_end)),
         refused: traffic.refused,
@@ -101,6 +93,13 @@ pub(super) fn summarize(addr: IpAddr, traffic: &PeerTraffic, capture_end: Durati
         esp_sent: traffic.esp_sent,
         ..PeerCapture::nothing(addr)
     }
+}
+
+fn count_answers(datagrams: &[Datagram]) -> usize {
+    datagrams
+        .iter()
+        .filter(|datagram| datagram.is_answer())
+        .count()
 }
 
 /// Counts the pings in `forward` after which nothing in `backward` could be the answer.

@@ -4,6 +4,7 @@ pub(crate) mod manager;
 
 pub use manager::greet;
 
+use crate::network::lookup;
 use crate::network::probe::tcp::connect_despite_loss;
 use crate::{Artifact, ArtifactLocation, Session};
 use std::fmt;
@@ -45,7 +46,7 @@ async fn first_address(target: &str) -> Result<Option<std::net::SocketAddr>, Str
 
     let (name, port) = target.rsplit_once(':').ok_or("invalid socket address")?;
     let port: u16 = port.parse().map_err(|_| "invalid port value")?;
-    let found = crate::network::lookup::addresses_of(name).await?;
+    let found = lookup::addresses_of(name).await?;
     Ok(found.first().map(|addr| (*addr, port).into()))
 }
 

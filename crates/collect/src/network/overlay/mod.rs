@@ -308,27 +308,15 @@ impl Paths {
             .filter_map(|endpoint| mtu_towards(endpoint, &links))
             .min()
             .unwrap_or_default();
-        let mut nodes: BTreeMap<IpAddr, Vec<Endpoint>> = BTreeMap::new();
-        for endpoint in endpoints {
-            if mtu_towards(&endpoint, &links).is_some()
-                && !options.skipped_nodes.contains(&endpoint.node)
-            {
-                nodes.entry(endpoint.node).or_default().push(endpoint);
-            }
-        }
+        let mut nodes = group_by_node(endpoints, &links, &options.skipped_nodes);
 
         // Prefer the endpoints that answer TCP as well. On the ingress network only the load balancers do, and elsewhere all do.
-        let balancers: Option<BTreeSet<IpAddr>> = self.ingress.as_ref().map(|known| {
-            nodes
-                .values()
-                .filter_map(|node| known.balancer(node))
-                .collect::<BTreeSet<_>>()
-        });
-        let answers_tcp = |addr: Ipv4Addr| {
-            balancers
-                .as_ref()
-                .is_none_or(|balancers| balancers.contains(&addr.into()))
-        };
+        let mut balancers = BTreeSet::new();
+        if let Some(ingress) = &self.ingress {
+            balancers.extend(nodes.values().filter_map(|node| ingress.balancer(node)));
+        }
+        let is_ingress = self.ingress.is_some();
+        let answers_tcp = |addr: Ipv4Addr| !is_ingress || balancers.contains(&IpAddr::V4(addr));
         for endpoints in nodes.values_mut() {
             endpoints.sort_by_cached_key(|endpoint| !answers_tcp(endpoint.addr));
         }
@@ -369,6 +357,21 @@ impl Paths {
             unforwarded,
         })
     }
+}
+
+/// Groups the endpoints to probe, leaving out those that no local interface leads to.
+fn group_by_node(
+    endpoints: Vec<Endpoint>,
+    links: &[Interface],
+    skipped_nodes: &BTreeSet<IpAddr>,
+) -> BTreeMap<IpAddr, Vec<Endpoint>> {
+    let mut nodes: BTreeMap<IpAddr, Vec<Endpoint>> = BTreeMap::new();
+    for endpoint in endpoints {
+        if mtu_towards(&endpoint, links).is_some() && !skipped_nodes.contains(&endpoint.node) {
+            nodes.entry(endpoint.node).or_default().push(endpoint);
+        }
+    }
+    nodes
 }
 
 /// A bridge's namespace is named like `1-` and the start of the network's ID. The number grows each time the engine recreates it.

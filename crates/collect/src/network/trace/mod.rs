@@ -35,15 +35,12 @@ pub(crate) async fn collect_losses(session: &Session, clients: &[Client]) -> Opt
         return None;
     }
 
-    let snapshot = Snapshot::from_bundle(
-        &session
-            .partial(&[
-                FactGroup::Networks,
-                FactGroup::Containers,
-                FactGroup::TaskNetns,
-            ])
-            .await,
-    );
+    let needs = [
+        FactGroup::Networks,
+        FactGroup::Containers,
+        FactGroup::TaskNetns,
+    ];
+    let snapshot = Snapshot::from_bundle(&session.partial(&needs).await);
     let node = Node {
         host: snapshot.hosts.first()?,
         files: overlay::list_namespaces(session).await.ok()?,
@@ -84,16 +81,20 @@ pub(crate) async fn collect_losses(session: &Session, clients: &[Client]) -> Opt
     }
 
     let rules = firewall::Reader::of(session).await;
-    let followed = join_all(
-        ways.into_iter()
-            .map(|way| spawn_detached(move || Ok(follow::follow(way, rules).ok().flatten()))),
-    )
-    .await;
-    let mut losses: Vec<Loss> = followed.into_iter().flatten().flatten().collect();
+    let traces = ways.into_iter().map(|way| follow_on_thread(way, rules));
+    let mut losses: Vec<Loss> = join_all(traces).await.into_iter().flatten().collect();
     if let Some(proxy) = proxy {
         losses.extend(lost_replies(proxy, session).await);
     }
     (!losses.is_empty()).then(|| place.collected_as_json(&losses))
+}
+
+/// A trace that fails is treated like one that finds no loss.
+async fn follow_on_thread(way: Way, rules: firewall::Reader) -> Option<Loss> {
+    match spawn_detached(move || Ok(follow::follow(way, rules))).await {
+        Ok(Ok(loss)) => loss,
+        _ => None,
+    }
 }
 
 /// The probes that got no answer, each with the container that sent it.
@@ -117,7 +118,7 @@ fn unanswered_probes(clients: &[Client]) -> Vec<(&ContainerId, SocketAddr)> {
     unanswered
 }
 
-/// Where the replies of a proxy with ports on the host are lost on their way to clients.
+/// For a proxy with ports on the host, finds where its replies to clients are lost.
 async fn lost_replies(proxy: &Container, session: &Session) -> Option<Loss> {
     if proxy.ports.is_empty() {
         return None;

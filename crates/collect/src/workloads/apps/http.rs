@@ -200,11 +200,7 @@ fn build_client(
     addr: IpAddr,
 ) -> Result<(Client, Arc<tls::Unverified>), Box<dyn Error>> {
     let (config, chain) = tls::recording_config()?;
-    let builder = Client::builder()
-        .tls_backend_preconfigured(config)
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
-        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+    let builder = tls::probe_client(config)
         .resolve(name, SocketAddr::new(addr, 0))
         .timeout(REQUEST_TIMEOUT);
     Ok((builder.build()?, chain))

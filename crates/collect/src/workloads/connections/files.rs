@@ -21,7 +21,7 @@ pub(super) fn find_anonymous_volume(
     process: &Process,
     inspected: &Inspected,
 ) -> Option<AnonymousVolume> {
-    let mounts = inspected.mounts.as_deref().unwrap_or_default();
+    let mounts = inspected.mounts();
     let (named, unnamed): (Vec<&Mount>, Vec<&Mount>) = mounts
         .iter()
         .partition(|mount| find_spec(inspected, mount).is_some_and(|spec| !spec.source.is_empty()));

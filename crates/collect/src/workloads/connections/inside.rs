@@ -215,20 +215,12 @@ pub(super) fn connect_to(
     let has_embedded_dns = read_or_empty(process, "etc/resolv.conf").contains("127.0.0.11");
     process.enter()?;
 
-    let names: BTreeSet<String> = probed
-        .iter()
-        .map(|dependency| dependency.host.clone())
-        .filter(|host| resolve_without_dns(host, hosts).is_empty())
-        .collect();
-    let mut answers = BTreeMap::new();
     // Only the embedded DNS server knows services, so no other server is asked.
-    if has_embedded_dns {
-        for names in Vec::from_iter(names).chunks(MAX_WAITING) {
-            for answer in resolve_names(names).map_err(probe_gap)? {
-                answers.insert(answer.name, answer.result);
-            }
-        }
-    }
+    let answers = if has_embedded_dns {
+        look_up_hosts(&probed, hosts).map_err(probe_gap)?
+    } else {
+        DnsAnswers::new()
+    };
 
     let mut planned = Vec::new();
     for dependency in probed {
@@ -274,6 +266,24 @@ pub(super) fn connect_to(
         });
     }
     Ok(())
+}
+
+type DnsAnswers = BTreeMap<String, Result<Vec<IpAddr>, String>>;
+
+fn look_up_hosts(dependencies: &[&mut Dependency], hosts: &HostsFile) -> io::Result<DnsAnswers> {
+    let names: BTreeSet<String> = dependencies
+        .iter()
+        .map(|dependency| dependency.host.clone())
+        .filter(|host| resolve_without_dns(host, hosts).is_empty())
+        .collect();
+
+    let mut answers = DnsAnswers::new();
+    for batch in Vec::from_iter(names).chunks(MAX_WAITING) {
+        for answer in resolve_names(batch)? {
+            answers.insert(answer.name, answer.result);
+        }
+    }
+    Ok(answers)
 }
 
 fn probe_gap(error: io::Error) -> GapReason {

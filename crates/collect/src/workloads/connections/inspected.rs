@@ -19,6 +19,10 @@ pub(super) struct Inspected {
 }
 
 impl Inspected {
+    pub(super) fn mounts(&self) -> &[Mount] {
+        self.mounts.as_deref().unwrap_or_default()
+    }
+
     pub(super) fn attachments(&self) -> Vec<Attachment> {
         let networks = self.network_settings.networks.iter().flatten();
         networks

@@ -32,7 +32,7 @@ pub(crate) async fn collect_inventory(session: &Session) -> Vec<Artifact> {
 
 async fn take_inventory(session: &Session) -> Result<Inventory, GapReason> {
     let mut running: Vec<RunningContainer> = running::list_containers(session).await?;
-    running.sort_by(|one, other| one.name().cmp(other.name()));
+    running.sort_by(|a, b| a.name().cmp(b.name()));
 
     let mut inventory = Inventory::default();
     let mut inspections = Vec::new();
@@ -118,7 +118,7 @@ async fn data_mounts(session: &Session, container: &RunningContainer) -> Vec<Dat
             });
         }
     }
-    mounts.sort_by(|one, other| one.target.cmp(&other.target));
+    mounts.sort_by(|a, b| a.target.cmp(&b.target));
     mounts
 }
 

@@ -18,6 +18,7 @@ pub(crate) mod stopped;
 
 use crate::engine::api::running;
 use crate::engine::log_driver::is_removed;
+use crate::network::trace;
 use crate::workloads::netns::Process;
 use crate::{Artifact, ArtifactLocation, Session, join_all, join_at_most, millis, spawn_detached};
 pub(crate) use directory::Directory;
@@ -58,7 +59,7 @@ pub(crate) async fn collect_clients(session: &Session) -> Vec<Artifact> {
 
     let losses = tokio::time::timeout(
         session.detail_timeout(TRACE_TIMEOUT),
-        crate::network::trace::collect_losses(session, &clients),
+        trace::collect_losses(session, &clients),
     );
     let (losses, volumes) = tokio::join!(
         losses,
@@ -158,7 +159,7 @@ fn choose_clients(
     mut listed: Vec<RunningContainer>,
     may_have_failed: bool,
 ) -> Vec<Client> {
-    listed.sort_by(|one, other| one.name().cmp(other.name()));
+    listed.sort_by(|a, b| a.name().cmp(b.name()));
 
     let mut replicas: BTreeMap<&str, usize> = BTreeMap::new();
     let mut ranked = Vec::new();
@@ -347,12 +348,7 @@ fn examine_inside(
 ) -> Result<Client, GapReason> {
     let process =
         Process::new(inspected.state.pid, &client.container).map_err(unreachable_as_stopped)?;
-    let mounts = inspected.mounts.as_deref().unwrap_or_default();
-    let deleted = process
-        .local_mounts()
-        .into_iter()
-        .filter(|mount| mount.is_source_deleted);
-    client.replaced_mounts = deleted.map(|mount| mount.point).collect();
+    client.replaced_mounts = replaced_mounts(&process);
     client.anonymous_volume = files::find_anonymous_volume(&process, inspected);
 
     let hosts = swarm_facts::parse::hosts_file(&inside::read_or_empty(&process, "etc/hosts"));
@@ -368,7 +364,7 @@ fn examine_inside(
         client.outer_address = inside::outer_address();
     }
 
-    // The files that are read after this only add detail to an error that the output shows.
+    // Record a read failure now, because the files that are read later only add detail.
     client.unread_inside = process
         .failure()
         .or_else(|| listeners.as_ref().err().cloned())
@@ -377,11 +373,7 @@ fn examine_inside(
         return Err(container_stopped());
     }
     if client.present_errors().next().is_some() {
-        client.quoted_setting =
-            quoted_setting(client.present_errors(), &read_settings(&process, inspected));
-        client.long_messages = long_messages(client.present_errors(), &output.tail);
-        client.edited_file = files::last_edited(mounts);
-        client.with_line_break = files::secrets_with_line_break(&process);
+        note_error_details(&mut client, &process, inspected, &output.tail);
     }
 
     let listens_nowhere = listeners
@@ -400,9 +392,8 @@ fn examine_inside(
             &read_settings(&process, inspected),
         );
     }
-    let attachments = client.attachments.clone();
     add_failures(&mut client.dependencies, output.failures(now), |host| {
-        inside::possible_addresses(host, &hosts, directory, &attachments)
+        inside::possible_addresses(host, &hosts, directory, &client.attachments)
     });
     proxy.remove_unused(&mut client.dependencies);
 
@@ -413,12 +404,34 @@ fn examine_inside(
             why
         }
     })?;
+
     let local = loopback_ports(&client.listeners);
     if !local.is_empty() {
         client.loopback = loopback_line(&read_settings(&process, inspected), &local);
     }
-    files::add_sources(&mut client, mounts, |path| process.real_path(path));
+    files::add_sources(&mut client, inspected.mounts(), |path| {
+        process.real_path(path)
+    });
     Ok(client)
+}
+
+/// Lists the mount points whose source was deleted on the node.
+fn replaced_mounts(process: &Process) -> Vec<String> {
+    process
+        .local_mounts()
+        .into_iter()
+        .filter(|mount| mount.is_source_deleted)
+        .map(|mount| mount.point)
+        .collect()
+}
+
+/// Looks for the causes of the logged errors in the container's settings and secrets.
+fn note_error_details(client: &mut Client, process: &Process, inspected: &Inspected, output: &str) {
+    client.quoted_setting =
+        quoted_setting(client.present_errors(), &read_settings(process, inspected));
+    client.long_messages = long_messages(client.present_errors(), output);
+    client.edited_file = files::last_edited(inspected.mounts());
+    client.with_line_break = files::secrets_with_line_break(process);
 }
 
 fn read_settings(process: &Process, inspected: &Inspected) -> proxy::Files {

@@ -26,8 +26,8 @@ use swarm_facts::connection::{
 use swarm_facts::container::{Attachment, HostsFile};
 use swarm_facts::link::Outcome;
 use swarm_facts::service::{Service, Task};
-use swarm_facts::swarm::NodeState;
-use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{GapReason, NodeId, SignedDuration, TaskState, Timestamp, artifact};
 
 /// The most services that are read; those whose task is the newest come first.
 const MAX_SERVICES: usize = 32;
@@ -80,29 +80,8 @@ pub(super) async fn read_clients(
         return Vec::new();
     };
 
-    // Group the tasks by service, with the most relevant task first.
-    let ready_nodes: BTreeSet<&NodeId> = nodes
-        .iter()
-        .filter(|node| node.state == NodeState::Ready)
-        .map(|node| &node.id)
-        .collect();
-    let mut candidates: Vec<&Task> = tasks
-        .iter()
-        .filter(|task| {
-            task.node
-                .as_ref()
-                .is_some_and(|node| ready_nodes.contains(node))
-        })
-        .collect();
-    candidates.retain(|task| {
-        services.contains_key(&task.service) && relevance(task, session.taken).is_some()
-    });
-    candidates.sort_by_cached_key(|task| {
-        (
-            &task.service,
-            Reverse((relevance(task, session.taken), task.since)),
-        )
-    });
+    let mut candidates = relevant_tasks(tasks, nodes, session.taken);
+    candidates.retain(|task| services.contains_key(&task.service));
 
     let this_node = Some(&info.swarm.node_id);
     let mut best_tasks = Vec::new();
@@ -123,6 +102,7 @@ pub(super) async fn read_clients(
             extra_replicas.extend(remote.take(super::MAX_REPLICAS - 1));
         }
     }
+
     best_tasks.sort_by_cached_key(|task| {
         let service = services[&task.service];
         let publishes_ports = !service.ports.is_empty();
@@ -150,6 +130,28 @@ pub(super) async fn read_clients(
         ));
     }
     join_all(reads).await.into_iter().flatten().collect()
+}
+
+/// Lists the tasks on ready nodes whose output is worth reading. They are grouped by service, with the most relevant task first.
+fn relevant_tasks<'a>(tasks: &'a [Task], nodes: &[Node], now: Timestamp) -> Vec<&'a Task> {
+    let ready_nodes: BTreeSet<&NodeId> = nodes
+        .iter()
+        .filter(|node| node.state == NodeState::Ready)
+        .map(|node| &node.id)
+        .collect();
+
+    let mut relevant = Vec::new();
+    for task in tasks {
+        if let Some(node) = &task.node
+            && ready_nodes.contains(node)
+            && relevance(task, now).is_some()
+        {
+            relevant.push(task);
+        }
+    }
+    relevant
+        .sort_by_cached_key(|task| (&task.service, Reverse((relevance(task, now), task.since))));
+    relevant
 }
 
 /// Tries the backends of the proxies on other nodes, each from a container of this node that shares its networks.
@@ -282,7 +284,7 @@ async fn read_output(
     session: &Session,
     service: &Service,
     task: &Task,
-) -> Result<String, swarm_facts::GapReason> {
+) -> Result<String, GapReason> {
     ensure_readable(service)?;
     let engine = session.engine().await?;
     engine
@@ -324,23 +326,7 @@ async fn read_client(
         started: task.since,
         ..Client::default()
     };
-
-    let (repeated, logged) = errors(Line::all(&output), session.taken);
-    let mut last_errors = Vec::new();
-    if task.state == TaskState::Running {
-        client.repeated = repeated;
-        client.errors = logged;
-        note_requests(&mut client, &output, session);
-        client.long_messages = connection::long_messages(client.present_errors(), &output);
-    } else {
-        last_errors.extend(
-            logged
-                .into_iter()
-                .chain(repeated)
-                .rev()
-                .take(MAX_LAST_ERRORS),
-        );
-    }
+    let last_errors = note_errors(&mut client, task, &output, session);
 
     // Files matter only if they may explain an error or a loopback listener, or if they configure a proxy.
     let local_ports = loopback_ports(&client.announced);
@@ -356,22 +342,12 @@ async fn read_client(
         Vec::new()
     };
     if !binds.is_empty() {
-        let mounts = binds.clone();
-        let (mounted, edited) = spawn_detached(move || {
-            let mounted: Files = mounts.iter().filter_map(read_bound_file).collect();
-            Ok((mounted, files::last_edited(&mounts)))
-        })
-        .await
-        .ok()?;
+        let (mounted, edited) = read_bound_files(binds.clone()).await.ok()?;
         texts.extend(mounted);
         client.edited_file = edited;
     }
 
-    client.quoted_setting =
-        connection::quoted_setting(client.present_errors().chain(&last_errors), &texts);
-    if client.quoted_setting.is_none() && !last_errors.is_empty() {
-        client.quoted_setting = connection::echoed_setting(&output, &texts);
-    }
+    note_quoted_setting(&mut client, &last_errors, &output, &texts);
 
     let mut proxy = Configuration::of_service(service, &texts, &directory.labelled_services());
     proxy.add_upstreams(&mut client.dependencies);
@@ -399,6 +375,44 @@ async fn read_client(
     proxy.remove_unused(&mut client.dependencies);
     remove_unconfirmed_hosts(&mut client, directory);
     Some(client)
+}
+
+/// Records the errors of a running task. The last errors of a failed task are returned instead, because they only serve to find a setting.
+fn note_errors(client: &mut Client, task: &Task, output: &str, session: &Session) -> Vec<String> {
+    let (repeated, logged) = errors(Line::all(output), session.taken);
+    if task.state != TaskState::Running {
+        return logged
+            .into_iter()
+            .chain(repeated)
+            .rev()
+            .take(MAX_LAST_ERRORS)
+            .collect();
+    }
+
+    client.repeated = repeated;
+    client.errors = logged;
+    note_requests(client, output, session);
+    client.long_messages = connection::long_messages(client.present_errors(), output);
+    Vec::new()
+}
+
+fn note_quoted_setting(client: &mut Client, last_errors: &[String], output: &str, files: &Files) {
+    client.quoted_setting =
+        connection::quoted_setting(client.present_errors().chain(last_errors), files);
+    if client.quoted_setting.is_none() && !last_errors.is_empty() {
+        client.quoted_setting = connection::echoed_setting(output, files);
+    }
+}
+
+/// Reads the bind-mounted files, and finds the one that was edited last.
+async fn read_bound_files(
+    mounts: Vec<Mount>,
+) -> Result<(Files, Option<connection::EditedFile>), GapReason> {
+    spawn_detached(move || {
+        let texts = mounts.iter().filter_map(read_bound_file).collect();
+        Ok((texts, files::last_edited(&mounts)))
+    })
+    .await
 }
 
 /// A setting that only looks like a host may be a secret, so it must not be recorded.

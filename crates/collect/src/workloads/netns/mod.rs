@@ -7,6 +7,7 @@ mod vip_probe;
 
 pub(crate) use vip_probe::connect_all;
 
+use crate::kernel::firewall;
 use crate::{Artifact, ArtifactLocation, Session, millis, spawn_detached};
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
@@ -166,7 +167,7 @@ async fn examine_container(
 ) -> Vec<Artifact> {
     let places = Places::new(&container);
     let id = container.id.clone();
-    let rules = crate::kernel::firewall::Reader::of(session).await;
+    let rules = firewall::Reader::of(session).await;
     let inside =
         match spawn_detached(move || Ok(inside::examine(&container, probe_vips, &upstream, rules)))
             .await

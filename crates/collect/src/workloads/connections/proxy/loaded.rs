@@ -155,11 +155,7 @@ fn query_api(port: u16, path: &str) -> Result<Option<Value>, GapReason> {
 }
 
 async fn fetch_json(port: u16, path: &str) -> Result<Option<Value>, Box<dyn Error>> {
-    let client = reqwest::Client::builder()
-        .tls_backend_preconfigured(tls::accepting_config()?)
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
-        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+    let client = tls::probe_client(tls::accepting_config()?)
         .timeout(API_TIMEOUT)
         .build()?;
 

@@ -148,12 +148,12 @@ impl Configuration {
                 "{} runs on another node, and neither its image nor its command shows whether a proxy reads its files",
                 service.name
             );
+            if let Some(table) = &mut table {
+                table.keep_servers();
+                table.routes.clear();
+                table.unread = Some(GapReason::Undecidable { what: what.clone() });
+            }
             configuration.doubt = Some(GapReason::Undecidable { what });
-        }
-        if let (Some(table), Some(doubt)) = (&mut table, &configuration.doubt) {
-            table.keep_servers();
-            table.routes.clear();
-            table.unread = Some(doubt.clone());
         }
         configuration.table = table.map(limit_routes);
         configuration

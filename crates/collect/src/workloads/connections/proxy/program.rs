@@ -16,7 +16,7 @@ const CADDY_WITHOUT_FILE: [&str; 5] = [
 /// A program whose configuration can be read.
 pub(super) struct Program {
     pub(super) proxy: Proxy,
-    /// Its command line.
+    /// The command line.
     pub(super) words: Vec<String>,
     working_dir: String,
 }

@@ -2,8 +2,8 @@
 
 use crate::millis;
 use crate::network::tls;
+use reqwest::Response;
 use reqwest::header::{HOST, HeaderName, LOCATION, SET_COOKIE};
-use reqwest::{Client, Response};
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
@@ -64,31 +64,15 @@ pub(super) async fn http_get(
     limit: Duration,
 ) -> Result<HttpAnswer, GapReason> {
     let (config, chain) = tls::recording_config().map_err(|error| setup_gap(&error))?;
-    let client = Client::builder()
-        .tls_backend_preconfigured(config)
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
-        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+    let client = tls::probe_client(config)
         .resolve(&url.host, addr)
         .connect_timeout(limit / 2)
         .timeout(limit)
         .build()
         .map_err(|error| setup_gap(&error))?;
 
-    // `resolve` only overrides names. An IP address in the URL may be outside the swarm, so replace it.
-    let host = if url.host.parse::<IpAddr>().is_ok() {
-        addr.ip().to_string()
-    } else {
-        url.host.clone()
-    };
-    let dialled = Url {
-        tls,
-        host,
-        port: addr.port(),
-        path: url.path.clone(),
-    };
     let request = client
-        .get(dialled.to_string())
+        .get(url_to_dial(url, addr, tls).to_string())
         .header(HOST, url.authority())
         .build();
     let request = request.map_err(|error| setup_gap(&error.without_url()))?;
@@ -101,6 +85,7 @@ pub(super) async fn http_get(
     let sets_cookie = received
         .and_then(|response| header_text(response, SET_COOKIE))
         .is_some();
+
     let mut head = Vec::new();
     let reply = match response {
         Ok(response) => read_to_end(response, &mut head).await,
@@ -121,6 +106,21 @@ pub(super) async fn http_get(
         location,
         sets_cookie,
     })
+}
+
+/// `ClientBuilder::resolve` only overrides names. An IP address in the URL may be outside the swarm, so it is replaced.
+fn url_to_dial(url: &Url, addr: SocketAddr, tls: bool) -> Url {
+    let host = if url.host.parse::<IpAddr>().is_ok() {
+        addr.ip().to_string()
+    } else {
+        url.host.clone()
+    };
+    Url {
+        tls,
+        host,
+        port: addr.port(),
+        path: url.path.clone(),
+    }
 }
 
 fn setup_gap(error: &dyn Error) -> GapReason {

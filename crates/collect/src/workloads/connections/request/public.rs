@@ -1,6 +1,7 @@
 //! Requests a URL at its public address, as an outside client would.
 
 use super::get::{Trail, http_get};
+use crate::network::lookup;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 use swarm_facts::connection::request::{PublicExchange, Url};
@@ -23,7 +24,7 @@ pub(super) fn resolve_without_dns(host: &str) -> Option<Vec<IpAddr>> {
 
 /// Resolves a name as the other programs of this node do.
 pub(super) async fn resolve(host: &str) -> Vec<IpAddr> {
-    tokio::time::timeout(RESOLVE_LIMIT, crate::network::lookup::addresses_of(host))
+    tokio::time::timeout(RESOLVE_LIMIT, lookup::addresses_of(host))
         .await
         .ok()
         .and_then(Result::ok)

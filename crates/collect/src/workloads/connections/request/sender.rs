@@ -208,6 +208,7 @@ impl<'s> Sender<'s> {
                 .await?;
             if !other.url.tls && other.explains_better(&arrival, outer) {
                 std::mem::swap(&mut arrival, &mut other);
+                arrival.departure.service = arrival.entrance.service.clone();
             }
             discarded.extend(other.redirects.followed);
             discarded.push(other.answered.exchange);
@@ -290,7 +291,7 @@ impl<'s> Sender<'s> {
             departure,
             url: last,
             entrance,
-            answered,
+            mut answered,
             ..
         } = arrival;
         let inside = Url {
@@ -320,11 +321,9 @@ impl<'s> Sender<'s> {
             .routes()
             .iter()
             .any(|route| route.is_guarded && (route.hosts.is_empty() || route.names_host(&last)));
-        let answered = if is_guarded {
-            answered
-        } else {
-            self.repeat(request, &last).await.unwrap_or(answered)
-        };
+        if !is_guarded && let Some(failed) = self.repeat(request, &last).await {
+            answered = failed;
+        }
 
         // Bypass the proxy only for a request that has failed.
         if request.front.reply.may_be_of_backend() && !request.backends.is_empty() {
@@ -364,10 +363,8 @@ impl<'s> Sender<'s> {
             .map(|answered| answered.exchange)
             .collect();
         let failed = failed?;
-        request.repeats.push(std::mem::replace(
-            &mut request.front,
-            failed.exchange.clone(),
-        ));
+        let first = std::mem::replace(&mut request.front, failed.exchange.clone());
+        request.repeats.push(first);
         Some(failed)
     }
 
