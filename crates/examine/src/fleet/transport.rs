@@ -94,11 +94,11 @@ fn find_manager_for_service<'a>(
     let FirstHost::Direct(session) = first else {
         return Err("the engine is reached over ssh");
     };
-    let Ok(nodes) = known.nodes.listed() else {
+    let Ok(nodes) = known.nodes.get() else {
         return Err("no manager with a leader answers here");
     };
     if fleet.hosts.is_some() {
         return Err("--hosts names hosts and not nodes");
     }
-    Ok((session, nodes))
+    Ok((session, &nodes.value))
 }
