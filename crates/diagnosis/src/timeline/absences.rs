@@ -20,7 +20,7 @@ pub(super) struct Absence {
     pub(super) proof: Proof,
 }
 
-/// ExitKind the absence showed.
+/// How the absence showed.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Seen {
     /// The node's own log shows that dockerd did not run.
@@ -39,7 +39,7 @@ pub(super) enum Seen {
     Session(String),
 }
 
-/// ExitKind dockerd ended.
+/// How dockerd ended.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Ending {
     /// `None` if dockerd logged nothing.

@@ -9,7 +9,7 @@ use super::signs::{Sign, SignKind};
 use std::collections::{BTreeMap, BTreeSet};
 use swarm_facts::SignedDuration;
 
-/// ExitKind long gossip may suspect a member before it gives the member up.
+/// How long gossip may suspect a member before it gives the member up.
 const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(45);
 
 /// Overlapping losses of one node, and the period that covers them.

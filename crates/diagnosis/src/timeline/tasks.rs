@@ -14,7 +14,7 @@ use swarm_terminal::text::count;
 
 /// Failures of a service with at most this much time between them are one episode.
 const MAX_GAP_WITHIN_EPISODE: SignedDuration = SignedDuration::from_mins(2);
-/// ExitKind long after its return a node reports the tasks that it lost.
+/// How long after its return a node reports the tasks that it lost.
 const MAX_REPORT_DELAY: SignedDuration = SignedDuration::from_secs(10);
 
 /// A task that failed.
