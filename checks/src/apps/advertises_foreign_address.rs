@@ -10,17 +10,17 @@ check! {
     /// A clustered application advertises an address that leads to another task, or to none.
     ///
     /// ## Why it matters
-    /// Peers connect to the address that a member advertises. The name of a service with several tasks resolves to its
-    /// VIP, so any of them answers. The name of another service leads to another application. A fixed IP address belongs to
+    /// Peers connect to the address that a member advertises. The name of a service with several tasks resolves to its VIP,
+    /// so any of them answers. The name of another service leads to another application. A fixed IP address belongs to
     /// whichever task holds it now, and task addresses change with every restart. A name that does not resolve leads
-    /// nowhere. Each member starts, and the cluster does not form or falls apart again.
+    /// nowhere. Each member starts, but the cluster does not form or falls apart again.
     ///
     /// ## How to fix it
     /// Give each task a unique hostname that is not the name of a service, and advertise that name.
     ///
     /// ## When it is wrong
-    /// Another service forwards what arrives at its name, as a proxy does. A single task behind a VIP is reachable there
-    /// and is not reported; nor are addresses outside the task's own networks.
+    /// Another service, such as a proxy, may forward the connections that arrive under its name. A single task behind a VIP
+    /// is reachable there and is not reported; nor are addresses outside the task's own networks.
     ///
     /// Source: Docker docs, "Use swarm mode networking" (the name of a service resolves to its VIP).
     "apps/advertises-foreign-address": Error, "a clustered application advertises an address that it does not hold";

@@ -9,16 +9,16 @@ check! {
     /// A clustered application advertises `localhost`.
     ///
     /// ## Why it matters
-    /// Peers connect to the address that a member advertises. A peer that connects to `localhost` reaches itself: members
-    /// do not see one another, appear under one name, replace one another, or stay alone. From outside all looks healthy,
-    /// because the port answers. NiFi advertises `localhost` when `nifi.web.http.host` or `nifi.cluster.node.address` is
-    /// blank.
+    /// Peers connect to the address that a member advertises. A peer that connects to `localhost` reaches itself. As a
+    /// result, members do not see one another, appear under one name, replace one another, or stay alone. From outside all
+    /// looks healthy, because the port answers. NiFi advertises `localhost` when `nifi.web.http.host` or
+    /// `nifi.cluster.node.address` is blank.
     ///
     /// ## How to fix it
     /// Give each task a unique hostname that is not the name of a service, and configure that name.
     ///
     /// ## When it is wrong
-    /// A start script that is not visible from here overrides the setting.
+    /// A start script that the doctor cannot see may override the setting.
     ///
     /// Source: `NiFiProperties.getNodeApiAddress`, `getClusterNodeProtocolAddress`.
     "apps/advertises-loopback": Error, "a clustered application advertises localhost";

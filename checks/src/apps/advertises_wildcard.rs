@@ -19,7 +19,7 @@ check! {
     /// listen on all interfaces, use the setting that only binds.
     ///
     /// ## When it is wrong
-    /// A start script that is not visible from here overrides the setting.
+    /// A start script that the doctor cannot see may override the setting.
     ///
     /// Source: `NiFiProperties.getNodeApiAddress`; 31z4/zookeeper-docker#115.
     "apps/advertises-wildcard": Error, "a clustered application advertises 0.0.0.0";

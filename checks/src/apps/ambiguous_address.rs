@@ -10,17 +10,17 @@ check! {
     /// A clustered application picks the address that it advertises from several networks.
     ///
     /// ## Why it matters
-    /// A task that publishes a port through the routing mesh has an address on the ingress network besides those on its
-    /// own networks. Elasticsearch that listens on 0.0.0.0 publishes the lowest of its addresses, which is that of
-    /// the ingress network; Cassandra broadcasts the first. VerneMQ takes the address of the interface with the default route,
-    /// which leads to `docker_gwbridge` and is not reachable from other nodes. Peers cannot connect to such an address, and no
+    /// A task that publishes a port through the routing mesh has an address on the ingress network besides those on its own
+    /// networks. If Elasticsearch listens on 0.0.0.0, it publishes its lowest address, which is the ingress address.
+    /// Cassandra broadcasts its first address. VerneMQ takes the address of the interface with the default route, which
+    /// leads to `docker_gwbridge` and is not reachable from other nodes. Peers cannot connect to such an address, and no
     /// cluster forms.
     ///
     /// ## How to fix it
     /// Configure the address to advertise, or publish no port through the routing mesh.
     ///
     /// ## When it is wrong
-    /// The order of the addresses is such that the application picks the right one.
+    /// The addresses may happen to be in an order that makes the application pick the right one.
     ///
     /// Source: elastic/elasticsearch#49916; docker-library/cassandra#168, #169; `vernemq.sh` of vernemq/docker-vernemq.
     "apps/ambiguous-address": Error, "a clustered application picks its address from several networks";

@@ -8,15 +8,16 @@ check! {
     /// Redis replicas connect to their primary through a VIP, so that Sentinel learns the balancer's address.
     ///
     /// ## Why it matters
-    /// The primary takes the address of a replica from its connection. Behind a VIP that is an address of the load
-    /// balancer. Sentinel reports it to clients and reconfigures replicas with it, so that a failover fails.
+    /// The primary learns a replica's address from the replica's connection. Behind a VIP, it sees the load balancer's
+    /// address instead. Sentinel passes this address to clients and reconfigures replicas with it, so failover does not
+    /// work.
     ///
     /// ## How to fix it
     /// Let each replica announce its own name with `replica-announce-ip` (`REDIS_REPLICA_IP` in bitnami's image), or
     /// connect to `tasks.NAME` of the primary.
     ///
     /// ## When it is wrong
-    /// No Sentinel monitors the primary. Then nothing is reported.
+    /// If no Sentinel monitors the primary, nothing is reported.
     ///
     /// Source: redis/redis#6218; bitnami/bitnami-docker-redis-sentinel#13.
     "apps/balancer-address": Error, "replicas are known by the address of the load balancer";

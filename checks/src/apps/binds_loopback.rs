@@ -12,9 +12,9 @@ check! {
     /// A clustered application listens on loopback only.
     ///
     /// ## Why it matters
-    /// Connections through a published port, a service's VIP or from a peer arrive at the task's addresses, where nothing
-    /// listens: they are refused, while a health check inside the container succeeds. NiFi outside its official image
-    /// listens at `127.0.0.1` by default.
+    /// Connections from a published port, a service's VIP or a peer arrive at the task's addresses. Nothing listens on
+    /// those addresses, so the connections are refused, although a health check inside the container succeeds. NiFi outside
+    /// its official image listens at `127.0.0.1` by default.
     ///
     /// ## How to fix it
     /// Give each task a unique hostname that is not the name of a service, and configure that name.

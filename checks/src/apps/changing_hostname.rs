@@ -7,12 +7,12 @@ check! {
     /// An application stores its data under its hostname, and its hostname changes with every task.
     ///
     /// ## Why it matters
-    /// RabbitMQ keeps its database in a folder with the name of the node, `rabbit@HOSTNAME`. Without `hostname:` that is
-    /// the id of the container. The next task finds the volume, creates another folder in it, and starts without queues
-    /// and users; the old data stays in the volume.
+    /// RabbitMQ keeps its database in a folder with the name of the node, `rabbit@HOSTNAME`. Without `hostname:`, the
+    /// hostname is the container ID. The next task finds the volume, creates another folder in it, and starts without
+    /// queues and users; the old data stays in the volume.
     ///
     /// ## How to fix it
-    /// Set a hostname that stays. To keep the data, name it after the existing folder.
+    /// Set a fixed hostname. To keep the data, use the hostname in the name of the existing folder.
     ///
     /// ## When it is wrong
     /// Queues and users are created again at every start, for example from a file with definitions.

@@ -8,17 +8,17 @@ check! {
     /// NiFi publishes its web port, and binds only the address of its hostname.
     ///
     /// ## Why it matters
-    /// The hostname of a task stands for its address on its overlay network. The routing mesh delivers to its address on the
-    /// ingress network, and a port in host mode to that on docker_gwbridge. NiFi then answers other containers, and refuses
-    /// every connection through the published port. The official image binds the hostname unless a variable names another host.
+    /// A task's hostname resolves to its overlay address. But the routing mesh delivers to the task's ingress address, and
+    /// a port in host mode delivers to its docker_gwbridge address. NiFi then answers other containers, and refuses every
+    /// connection through the published port. The official image binds the hostname unless a variable names another host.
     ///
     /// ## How to fix it
     /// Keep the web host, because NiFi advertises it to its cluster. List the interfaces of the task as
     /// `nifi.web.http.network.interface.*`, or publish only a proxy in front of NiFi.
     ///
     /// ## When it is wrong
-    /// The image has those lines already. This check reads the settings of a service whose task was not examined;
-    /// `service/target-port-closed` looks at the sockets of one that was.
+    /// The image may already list the interfaces. This check reads the service's settings if its task was not examined. If
+    /// the task was examined, `service/target-port-closed` looks at its sockets.
     ///
     /// Source: `JettyServer` of NiFi; libnetwork `service_linux.go`.
     "apps/hostname-closes-port": Warning, "the published port of NiFi does not lead to the hostname that it binds";

@@ -7,8 +7,8 @@ check! {
     /// A clustered application looks for its peers by multicast, which overlay networks do not carry.
     ///
     /// ## Why it matters
-    /// Every task starts and works alone. The servers of Keycloak then do not share sessions: a login is lost as soon as
-    /// the next request arrives at another task.
+    /// Every task starts and works alone. Keycloak servers then do not share sessions, so a login is lost as soon as a
+    /// request reaches a different task.
     ///
     /// ## How to fix it
     /// Let the servers find each other in their database, or by the name `tasks.SERVICE`.

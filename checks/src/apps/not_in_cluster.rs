@@ -21,8 +21,8 @@ check! {
     /// run says "Starting". A certificate that lacks the name that the node advertises is reported immediately.
     ///
     /// ## How to fix it
-    /// The remedy follows the cause in the output. A coordinator is elected in ZooKeeper: check that
-    /// `nifi.zookeeper.connect.string` leads to it. A disconnected node joins again when its task restarts.
+    /// The remedy depends on the cause in the node's output. The coordinator is elected in ZooKeeper, so check that
+    /// `nifi.zookeeper.connect.string` points to ZooKeeper. A disconnected node rejoins when its task restarts.
     ///
     /// ## When it is wrong
     /// The node was disconnected on purpose, or needs more than ten minutes to load its flow.

@@ -9,8 +9,8 @@ check! {
     ///
     /// ## Why it matters
     /// Galera and Hazelcast connect to each address of the names in their list. The VIP of a service leads to one of its
-    /// tasks, which may be the caller itself. MinIO looks for its own address among its endpoints: where its own name
-    /// resolves to the VIP, it finds none and does not start.
+    /// tasks, which may be the caller itself. MinIO looks for its own address among its endpoints. If its name resolves to
+    /// the VIP, MinIO finds no match and does not start.
     ///
     /// ## How to fix it
     /// List `tasks.NAME`, which resolves to every task. For MinIO give each service the hostname that the endpoints

@@ -13,9 +13,9 @@ check! {
     /// that name, its peers are refused as well.
     ///
     /// ## How to fix it
-    /// List the host and port that browsers use in `NIFI_WEB_PROXY_HOST`: the official image writes
-    /// `nifi.web.proxy.host` from it at each start, and NiFi 2.x puts those names into the certificate that it generates. A
-    /// certificate of your own has to list them, and the name that the node advertises.
+    /// List the host and port that browsers use in `NIFI_WEB_PROXY_HOST`. The official image copies this variable to
+    /// `nifi.web.proxy.host` at each start, and NiFi 2.x adds the names to the certificate that it generates. If you use
+    /// your own certificate, it has to list these names and the name that the node advertises.
     ///
     /// ## When it is wrong
     /// The check assumes that callers use the node's address. If all of them use a listed name, nothing is missing.

@@ -9,15 +9,17 @@ check! {
     /// The nodes of a NiFi cluster that needs a login are published as one service through the routing mesh.
     ///
     /// ## Why it matters
-    /// A login is valid on the NiFi node that issued it. The routing mesh sends each connection to the next task, so that a browser
-    /// reaches nodes that do not know its login: the user interface shows "Unauthorized" or the login page again, now and then.
+    /// A login is valid on the NiFi node that issued it. The routing mesh sends each connection to the next task, so a
+    /// browser also reaches nodes that do not know its login. From time to time, the user interface shows "Unauthorized" or
+    /// returns to the login page.
     ///
     /// ## How to fix it
     /// Publish the port in host mode and open one node in the browser, or put a reverse proxy with session affinity in front, such as
     /// Traefik with the label `loadbalancer.sticky.cookie`.
     ///
     /// ## When it is wrong
-    /// If users log in with client certificates only, or all of them come through a proxy that does not use the published port.
+    /// This finding can be wrong if users log in with client certificates only, or all of them come through a proxy that
+    /// does not use the published port.
     ///
     /// Source: NiFi administration guide, "Session Affinity"; NIFI-8648.
     "apps/session-affinity-missing": Warning, "the routing mesh sends the requests of one login to different NiFi nodes";

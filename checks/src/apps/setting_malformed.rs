@@ -7,8 +7,8 @@ check! {
     /// A setting of a clustered application has an invalid value.
     ///
     /// ## Why it matters
-    /// `nifi.remote.input.host==nifi1` sets the host to `=nifi1`: no error is shown, and the name never resolves. The same
-    /// holds for a blank or a scheme in a host, and for letters in a port.
+    /// `nifi.remote.input.host==nifi1` sets the host to `=nifi1`. No error is shown, and the name never resolves. A space
+    /// or a scheme in a host, or letters in a port, cause the same kind of failure.
     ///
     /// ## How to fix it
     /// Write the setting as `name=value`, and restart the task.

@@ -13,7 +13,8 @@ check! {
     /// earlier, they alternate, or neither joins.
     ///
     /// ## How to fix it
-    /// Give each member a unique value. With several replicas a template such as `{{.Task.Slot}}` makes one for each.
+    /// Give each member a unique value. With several replicas, use a template such as `{{.Task.Slot}}` to give each its own
+    /// value.
     ///
     /// ## When it is wrong
     /// The image makes the value unique when it starts.

@@ -8,9 +8,9 @@ check! {
     ///
     /// ## Why it matters
     /// With `RABBITMQ_USE_LONGNAME=true` the node name contains the full hostname. A container's default hostname is its
-    /// short id, without a domain: RabbitMQ does not start, or its peers do not resolve it. Peer discovery by DNS derives
-    /// the name of each node from its address, and the engine's DNS server returns the name of the task, such as
-    /// `queue.1.ID.NETWORK`, which is no node's name.
+    /// short ID, which has no domain, so RabbitMQ does not start or its peers cannot resolve the name. Peer discovery by
+    /// DNS looks up each node's name from its address. The engine's DNS server returns the task name, such as
+    /// `queue.1.ID.NETWORK`, which does not match any RabbitMQ node.
     ///
     /// ## How to fix it
     /// Use short node names with a unique hostname for each task, or set a hostname with a domain that peers resolve. List

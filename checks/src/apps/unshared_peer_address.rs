@@ -13,17 +13,17 @@ check! {
     /// A clustered application connects to a peer at an address of a network that tasks do not share.
     ///
     /// ## Why it matters
-    /// A task has an address on each of its networks: on those of its service, on `docker_gwbridge`, and on the ingress
-    /// network where it publishes a port. Programs that choose the address for their peers themselves may take one of the
-    /// last two. `docker_gwbridge` is local to each node. On the ingress network a task accepts only its published ports. Each
-    /// task starts, and the cluster does not form.
+    /// A task has an address on each of its service's networks, on `docker_gwbridge`, and, if it publishes a port, on the
+    /// ingress network. Programs that choose the address for their peers themselves may take one of the last two.
+    /// `docker_gwbridge` is local to each node. On the ingress network a task accepts only its published ports. Each task
+    /// starts, and the cluster does not form.
     ///
     /// ## How to fix it
     /// Configure the address or the interface that the peer advertises: a unique hostname of the task, or the interface of
     /// the overlay network that the tasks share. Or publish its port with `mode: host`, which adds no ingress network.
     ///
     /// ## When it is wrong
-    /// The log lines are of an earlier version of the service.
+    /// The log lines may come from an earlier version of the service.
     ///
     /// Source: moby `libnetwork/service_linux.go` (the rules for the ingress address of a task); hazelcast-docker#10,
     /// milvus#17191, elastic/elasticsearch#49916.

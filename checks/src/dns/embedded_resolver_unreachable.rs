@@ -14,12 +14,12 @@ check! {
     /// counts as running.
     ///
     /// ## How to fix it
-    /// Restart the task: the engine writes the rules when it starts a container. Then find what deletes them.
+    /// Restart the task, because the engine writes the rules when it starts a container. Then find out what deletes them.
     ///
     /// ## When it is wrong
-    /// On a node that is so busy that two questions in a row are not answered within 0.7 s each. A task that starts,
-    /// stops or drains is not judged by its own name: the engine does not know that name yet, forwards the question,
-    /// and an unreachable upstream server then looks like silence.
+    /// The node may be so busy that two queries in a row get no answer within 0.7 s each. A task that is starting, stopping
+    /// or draining is not tested with its own name. The engine does not know that name yet and forwards the query, so an
+    /// unreachable upstream server would make the embedded server look dead.
     ///
     /// Source: libnetwork `resolver_unix.go`, `setupIPTable`; moby `daemon/cluster/executor/container/controller.go`
     /// (names are published while a task is healthy).

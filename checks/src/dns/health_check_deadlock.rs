@@ -22,12 +22,12 @@ check! {
     /// A start period does not help, because it does not publish the names either.
     ///
     /// ## How to fix it
-    /// Switch the health checks off, so that the names exist. Then let each test only the program in its own container, for
-    /// example a connection to 127.0.0.1, and let the program itself retry its peers.
+    /// Turn the health checks off so that the names are published. Then make each health check test only the program in its
+    /// own container, for example by connecting to 127.0.0.1. Leave it to the program to retry its peers.
     ///
     /// ## When it is wrong
-    /// If the health check fails for another reason. The confidence is high only if the health check itself contains
-    /// the name.
+    /// This finding can be wrong if the health check fails for another reason. The confidence is high only if the health
+    /// check itself contains the name.
     ///
     /// Source: moby#35451; moby `daemon/cluster/executor/container/controller.go`, `Start` (service binding is activated
     /// after the health check succeeds).

@@ -25,8 +25,8 @@ check! {
     /// shared network.
     ///
     /// ## When it is wrong
-    /// If one name is meant to resolve to several services. Services of one stack, or without a stack, that run the
-    /// same image count as one group and are not reported.
+    /// You can ignore this finding if one name is meant to resolve to several services. Services of one stack, or without a
+    /// stack, that run the same image count as one group and are not reported.
     ///
     /// Source: moby#30134, moby `daemon/libnetwork/agent.go` (addServiceBinding), docker/cli
     /// `cli/compose/convert/service.go`.

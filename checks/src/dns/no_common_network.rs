@@ -19,7 +19,7 @@ check! {
     /// Attach both services to one network.
     ///
     /// ## When it is wrong
-    /// If the name is meant for a host outside the swarm that has the same name as a service.
+    /// This finding can be wrong if the name is meant for a host outside the swarm that has the same name as a service.
     ///
     /// Source: Docker docs, "Use swarm mode networking" (service discovery is per network).
     "dns/no-common-network": Error, "a service is configured with the name of a service that shares no network with it";

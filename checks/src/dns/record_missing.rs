@@ -18,7 +18,7 @@ check! {
     /// Replace the tasks of the service with `docker service update --force`: new tasks get new records.
     ///
     /// ## When it is wrong
-    /// While a task starts. Services that changed within the last minute are not judged.
+    /// This finding can be wrong while a task starts. Services that changed within the last minute are not judged.
     ///
     /// Source: moby#53141, moby#50129; moby `daemon/libnetwork/service_common.go`, `addServiceBinding`.
     "dns/record-missing": Error, "the embedded DNS server does not return running tasks of a service";

@@ -9,17 +9,17 @@ check! {
     ///
     /// ## Why it matters
     /// Only the embedded DNS server at 127.0.0.11 knows service and task names; it forwards all other names. If
-    /// `/etc/resolv.conf` is mounted from the node or rewritten in the container, questions go to other servers.
-    /// Service names then do not resolve in the container, and all other names do. Engines before 26 also leave the servers
-    /// of the node in the container if the option `ndots` has no number, as in `options ndots: 2`: their DNS server does not
-    /// start.
+    /// `/etc/resolv.conf` is mounted from the node or rewritten in the container, queries go to other servers. Service
+    /// names then do not resolve in the container, and all other names do. On engines before 26, the embedded DNS server
+    /// does not start if the option `ndots` has no number, as in `options ndots: 2`. The container then keeps the node's
+    /// DNS servers too.
     ///
     /// ## How to fix it
     /// Remove the mount. Configure other servers with `dns:`; the embedded DNS server forwards to them. Write `ndots:2` without
     /// a space.
     ///
     /// ## When it is wrong
-    /// If the container runs its own DNS server that forwards to 127.0.0.11.
+    /// This finding can be wrong if the container runs its own DNS server that forwards to 127.0.0.11.
     ///
     /// Source: libnetwork `sandbox_dns_unix.go`, `rebuildDNS`; docker/for-linux#444.
     "dns/resolver-bypassed": Error, "a container does not use the embedded DNS server";

@@ -6,17 +6,17 @@ check! {
     /// Containers look for service names in the search domain of the node first.
     ///
     /// ## Why it matters
-    /// The engine writes `ndots:0` into the `/etc/resolv.conf` of a container, so that the name `db` means the service. If the
-    /// node or the service sets `ndots`, that option is kept, and with a search domain the container asks for `db.example.com`
-    /// before `db`. The embedded DNS server forwards that question. A host of that name or a wildcard record answers it, and the
-    /// connection goes to another machine. Otherwise each name takes one more question, and fails while the upstream
-    /// server is slow.
+    /// The engine writes `ndots:0` into the `/etc/resolv.conf` of a container, so that the name `db` means the service. If
+    /// the node or the service sets `ndots`, that option is kept, and with a search domain the container asks for
+    /// `db.example.com` before `db`. The embedded DNS server forwards that query. If a host with that name or a wildcard
+    /// record exists, the connection goes to another machine. Otherwise each lookup needs an extra query, and fails while
+    /// the upstream server is slow.
     ///
     /// ## How to fix it
     /// Set the option `ndots:0` for the service, or remove `ndots` from `/etc/resolv.conf` of the nodes and replace the tasks.
     ///
     /// ## When it is wrong
-    /// When no name of a service exists in the search domain. Then only time is lost.
+    /// If none of the service names exists in the search domain, the extra query only costs time.
     ///
     /// Source: moby#41819; moby `libnetwork/internal/resolvconf`; resolv.conf(5).
     "dns/search-domain-first": Warning, "containers look for service names in the search domain first";

@@ -8,14 +8,14 @@ check! {
     ///
     /// ## Why it matters
     /// The embedded DNS server answers service and task names itself, and forwards all other names to the servers in
-    /// `dns:`. It sends these questions from inside the container. If no server answers, external names do not resolve
-    /// and each lookup takes seconds. Service names still resolve, which hides the cause.
+    /// `dns:`. It sends these queries from inside the container. If no server answers, external names do not resolve and
+    /// each lookup takes seconds. Service names still resolve, which hides the cause.
     ///
     /// ## How to fix it
     /// Configure a server that answers. Or remove `dns:`; the container then uses the servers of its node.
     ///
     /// ## When it is wrong
-    /// If the server answers only some names, or only over TCP.
+    /// This finding can be wrong if the server answers only some names, or only over TCP.
     ///
     /// Source: libnetwork `resolver.go`, `forwardExtDNS`.
     "dns/server-unreachable": Error, "a DNS server configured for a service does not answer";

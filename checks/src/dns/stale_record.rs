@@ -19,7 +19,8 @@ check! {
     /// restart the engine of the node.
     ///
     /// ## When it is wrong
-    /// For some seconds after a task has ended. Services that changed within the last minute are not judged.
+    /// This finding can be wrong for some seconds after a task has ended. Services that changed within the last minute are
+    /// not judged.
     ///
     /// Source: moby#30134, moby#28836; moby `daemon/libnetwork/service_common.go`, `rmServiceBinding`.
     "dns/stale-record": Error, "the embedded DNS server returns the address of a task that does not exist";

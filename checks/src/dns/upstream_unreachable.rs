@@ -15,7 +15,7 @@ use swarm_model::{
 };
 
 check! {
-    /// An upstream DNS server of the node does not answer questions that containers ask.
+    /// An upstream DNS server of the node does not answer queries from containers.
     ///
     /// ## Why it matters
     /// The embedded DNS server answers service and task names itself. It forwards all other names to the servers in
@@ -23,15 +23,15 @@ check! {
     /// answer, each lookup of an external name waits 4 s for it. If none answers, external names do not resolve in
     /// containers, while service names still do.
     ///
-    /// It also drops questions while more than 1024 of them wait (100 before 19.03), because a server is slow or a program asks
-    /// too often; then external names fail now and then.
+    /// The embedded DNS server also drops queries while more than 1024 are pending (100 before 19.03). This happens if a
+    /// server is slow or a program sends too many queries. External names then fail intermittently.
     ///
     /// ## How to fix it
     /// Configure DNS servers that containers can reach: with `"dns"` in daemon.json of the node, or with `dns:` in the
-    /// service. A server on 127.0.0.1 is asked from the node itself; it has to run there.
+    /// service. A server on 127.0.0.1 is queried from the node itself, so it has to run on the node.
     ///
     /// ## When it is wrong
-    /// On a node without access to the Internet where a program asks for external names without success.
+    /// The node may have no Internet access, while a program keeps trying to resolve external names.
     ///
     /// Source: moby `daemon/libnetwork/resolver.go`, `exchange` (the lines, from 23.0 on; 20.10 logs them only with
     /// `debug`); moby#34972, moby#27399, moby#47716.

@@ -13,7 +13,7 @@ use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
-    /// /etc/hosts of a container overrides a service name with another address than DNS returns.
+    /// A container's /etc/hosts maps a service name to a different address than DNS does.
     ///
     /// ## Why it matters
     /// Other containers resolve a service name to its VIP. The container itself reads its `/etc/hosts` first. With
@@ -27,9 +27,10 @@ check! {
     /// `tasks.NAME`. Or set `endpoint_mode: dnsrr`. Remove service names from `extra_hosts`.
     ///
     /// ## When it is wrong
-    /// With one replica this is a known way to make an application bind to its own address. The severity is then info.
-    /// An entry for a node or an outside host may be deliberate, so `--fix --yes` removes only one for an unused overlay address.
-    /// A worker learns of a service only once its tasks run. Until then, an entry for that service leaves the check incomplete.
+    /// With one replica this is a known way to make an application bind to its own address. The severity is then info. An
+    /// entry for a node or an outside host may be deliberate, so `--fix --yes` removes an entry only if it points to an
+    /// unused overlay address. A worker learns of a service only once its tasks run. Until then, an entry for that service
+    /// leaves the check incomplete.
     ///
     /// Source: moby#30963.
     "dns/vip-pinned-in-hosts": Warning, "a container's /etc/hosts overrides a service name";

@@ -16,7 +16,7 @@ check! {
     /// host=ssh://…`); or require client certificates with `--tlsverify` on port 2376.
     ///
     /// ## When it is wrong
-    /// If a firewall admits one trusted host only.
+    /// You can ignore this finding if a firewall admits one trusted host only.
     ///
     /// Source: Docker docs "Protect the Docker daemon socket"; moby `cmd/dockerd/daemon.go` (`loadListeners` warns of it).
     "engine/api-exposed": Warning, "the Docker API is exposed over TCP without authentication";

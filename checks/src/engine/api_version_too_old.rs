@@ -16,9 +16,9 @@ check! {
     ///
     /// ## Why it matters
     /// Engine 29.0 to 29.2 accept API 1.44 and later, 29.3 and later accept 1.40. Images that request an older version get
-    /// "client version 1.24 is too old. Minimum supported API version is 1.44": a Traefik without routes answers 404 for
-    /// every name, a Portainer shows no environment, and updates by Watchtower stop. The service itself keeps running.
-    /// A plain container that serves the swarm is reported if it keeps logging that error.
+    /// "client version 1.24 is too old. Minimum supported API version is 1.44". Traefik then has no routes and answers 404
+    /// for every name, Portainer shows no environment, and Watchtower stops updating. The service itself keeps running. A
+    /// plain container that serves the swarm is reported if it keeps logging that error.
     ///
     /// ## How to fix it
     /// Update the image to a version that negotiates the API version. Until then `"min-api-version": "1.24"` in the
@@ -26,7 +26,7 @@ check! {
     /// `DOCKER_API_VERSION`, raise it.
     ///
     /// ## When it is wrong
-    /// If the program reaches another engine than that of its node, or does not use the socket that is mounted.
+    /// The program may talk to an engine other than its node's, or may not use the mounted socket.
     ///
     /// Source: moby `daemon/config/config.go` (`defaultMinAPIVersion`); traefik#12253, portainer#12936, watchtower#2122.
     "engine/api-version-too-old": Warning, "a service uses an API version that the engine rejects";

@@ -26,7 +26,7 @@ check! {
     /// If it exits at each start, first remove the cause that its last message names.
     ///
     /// ## When it is wrong
-    /// In the second in which an engine restarts its containerd, and where the engine uses a containerd in another
+    /// The engine may have been restarting its containerd at that very second, or may use a containerd in another
     /// namespace.
     ///
     /// Source: moby `libcontainerd/supervisor/remote_daemon.go`; containerd docs "Operations".

@@ -22,11 +22,11 @@ check! {
     /// caused the crash still exists.
     ///
     /// ## How to fix it
-    /// Killed because memory was exhausted: limit or reserve the memory of services, keep tasks off managers, or add memory.
-    /// Crashed with a Go panic: upgrade the engine.
+    /// If dockerd was killed because memory ran out, set memory limits or reservations for services, keep tasks off
+    /// managers, or add memory. If it crashed with a Go panic, upgrade the engine.
     ///
     /// ## When it is wrong
-    /// When the cause was removed since. Crashes older than a day are not reported.
+    /// The cause may have been fixed since the crash. Crashes older than a day are not reported.
     ///
     /// Source: systemd.service(5); moby `contrib/init/systemd/docker.service` (`Restart=always`).
     "engine/crashed": Warning, "dockerd crashed and was restarted";

@@ -14,7 +14,8 @@ check! {
     /// the engine.
     ///
     /// ## When it is wrong
-    /// When dockerd is started with `--config-file` and another file, and its arguments could not be read.
+    /// This finding can be wrong when dockerd is started with `--config-file` and another file, and its arguments could not
+    /// be read.
     ///
     /// Source: moby `daemon/config/config.go`.
     "engine/daemon-json-malformed": Error, "daemon.json is not valid JSON";

@@ -14,18 +14,19 @@ check! {
     /// `daemon.json` is valid JSON and contains options that dockerd rejects.
     ///
     /// ## Why it matters
-    /// One unknown key, one value of the wrong type, or one option that is set in the file and as a flag: dockerd exits at
-    /// startup with "unable to configure the Docker daemon with file". An engine that was running when the file was changed
+    /// dockerd exits at startup with "unable to configure the Docker daemon with file" if a key is unknown, a value has the
+    /// wrong type, or an option is set both in the file and as a flag. An engine that was running when the file was changed
     /// keeps running, and fails at its next start.
     ///
     /// ## How to fix it
-    /// Correct or remove the key. An option that is set in both places has to be removed from one: the systemd unit usually
-    /// has `-H fd://`, so `hosts` in the file needs a drop-in whose `ExecStart` has no `-H`.
+    /// Correct or remove the key. If an option is set both in the file and as a flag, remove one of the two. The systemd
+    /// unit usually has `-H fd://`, so to use `hosts` in the file, you need a drop-in whose `ExecStart` has no `-H`.
     ///
     /// ## When it is wrong
-    /// When a distribution added the key to its build. A fix asks `dockerd --validate` first, and keeps a key that dockerd
-    /// accepts. If the engine is newer than this doctor, a key that the doctor does not know makes the check unknown. An
-    /// engine that was started after the file was last written has accepted it, and there is no finding.
+    /// This finding can be wrong when a distribution added the key to its build. A fix asks `dockerd --validate` first, and
+    /// keeps a key that dockerd accepts. If the engine is newer than this doctor, a key that the doctor does not know makes
+    /// the check unknown. An engine that was started after the file was last written has accepted it, and there is no
+    /// finding.
     ///
     /// Source: moby `daemon/config/config.go`, `findConfigurationConflicts`.
     "engine/daemon-json-refused": Error, "daemon.json has options that dockerd rejects";

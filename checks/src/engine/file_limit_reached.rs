@@ -16,7 +16,7 @@ check! {
     /// Raise the limit of the engine's unit. The limit of the running process can be raised without a restart.
     ///
     /// ## When it is wrong
-    /// When dockerd leaks file descriptors: then a higher limit only delays the failure.
+    /// If dockerd leaks file descriptors, a higher limit only delays the failure.
     ///
     /// Source: moby `contrib/init/systemd/docker.service` (`LimitNOFILE`, `TasksMax`); moby#45838.
     "engine/file-limit-reached": Error, "dockerd reached its open-file or process limit";

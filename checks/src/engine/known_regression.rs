@@ -7,15 +7,15 @@ check! {
     /// This version of the engine has a known regression that breaks this swarm.
     ///
     /// ## Why it matters
-    /// Some releases broke a function of swarm mode that worked before and works again in a later release. This check reports
-    /// those whose effect is certain as soon as the nodes talk to each other. If another check finds the effect of a
-    /// regression, its finding names the version. `posture/known-regression` lists those that have no symptom yet.
+    /// Some releases broke a swarm feature that a later release fixed. This check reports the regressions that are certain
+    /// to strike as soon as the nodes talk to each other. If another check finds the effect of a regression, its finding
+    /// names the version. `posture/known-regression` lists those that have no symptom yet.
     ///
     /// ## How to fix it
     /// Upgrade to the version named, one node at a time and managers last.
     ///
     /// ## When it is wrong
-    /// If a distribution applied the fix to its own build of the version.
+    /// This finding can be wrong if a distribution applied the fix to its own build of the version.
     ///
     /// Source: the address in each row of `crates/model/src/engine/regressions.toml`.
     "engine/known-regression": Warning, "this engine or kernel version has a known regression";

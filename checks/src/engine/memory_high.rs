@@ -6,16 +6,16 @@ check! {
     /// dockerd uses a large part of the memory of the node.
     ///
     /// ## Why it matters
-    /// dockerd usually needs 100 to 500 MiB. A leak grows for days or weeks, mostly on the leader, until the kernel kills dockerd or
-    /// a task. Known origins: clients that follow `docker service logs` and reconnect, a damaged network database, and tasks that
-    /// restart without end.
+    /// dockerd usually needs 100 to 500 MiB. A leak grows for days or weeks, mostly on the leader, until the kernel kills
+    /// dockerd or a task. Known causes are clients that follow `docker service logs` and reconnect, a damaged network
+    /// database, and tasks that keep restarting.
     ///
     /// ## How to fix it
-    /// Restart the engine at a quiet time, and upgrade it. If the memory grows again within days, find what asks the engine: log
-    /// collectors, monitoring, a user interface.
+    /// Restart the engine at a quiet time, and upgrade it. If memory use grows again within days, find out which clients
+    /// call the engine, such as log collectors, monitoring or a user interface.
     ///
     /// ## When it is wrong
-    /// On a node with thousands of containers.
+    /// This finding can be wrong on a node with thousands of containers.
     ///
     /// Source: moby#46068, moby#43072, moby#39916.
     "engine/memory-high": Warning, "dockerd uses a large part of the node's memory";

@@ -13,10 +13,9 @@ check! {
     /// The engine uses the firewall backend nftables, and this engine is in a swarm.
     ///
     /// ## Why it matters
-    /// The network drivers of swarm mode write iptables rules only, so dockerd exits at startup with both:
-    /// "--firewall-backend=nftables is incompatible with swarm mode". If the option was added to daemon.json while the
-    /// engine ran, the node works until the engine is restarted and then stays down. Outside a swarm the option makes
-    /// `docker swarm init` and `join` fail.
+    /// Swarm's network drivers only write iptables rules, so dockerd exits at startup with "--firewall-backend=nftables is
+    /// incompatible with swarm mode". If the option was added to daemon.json while the engine ran, the node works until the
+    /// engine is restarted and then stays down. Outside a swarm the option makes `docker swarm init` and `join` fail.
     ///
     /// ## How to fix it
     /// Set `"firewall-backend": "iptables"` in daemon.json, or remove the flag from the unit, and restart the engine.

@@ -17,7 +17,7 @@ check! {
     /// Enable the unit. If the host has already booted without the engine, the finding is an error: start the engine too.
     ///
     /// ## When it is wrong
-    /// Another unit names it under `Wants=` or `Requires=`, or a cluster manager starts it.
+    /// Another unit may list the engine's unit under `Wants=` or `Requires=`, or a cluster manager may start the engine.
     ///
     /// Source: flatcar/Flatcar#705; Docker docs, "Linux post-installation steps".
     "engine/not-enabled": Info, "the engine does not start at boot";

@@ -8,16 +8,16 @@ check! {
     /// Two engines run on this host, or a second one tries to start.
     ///
     /// ## Why it matters
-    /// A snap beside the package of Docker, or a dockerd that was started by hand, has its own data root. The `docker` command
-    /// reaches only one of them, and after a reboot it may be the other one: the node seems to have left its swarm, and its
-    /// containers and images are gone. Both write the same firewall rules and bridges. With one data root the second engine
-    /// exits.
+    /// A Docker snap installed next to the regular package has its own data root, and so does a dockerd that was started by
+    /// hand. The `docker` command reaches only one engine, and may reach the other one after a reboot. The node then seems
+    /// to have left its swarm and lost its containers and images. Both write the same firewall rules and bridges. If they
+    /// share a data root, the second engine exits.
     ///
     /// ## How to fix it
     /// Keep the engine that is the node of the swarm. Remove the other one, and restart the first.
     ///
     /// ## When it is wrong
-    /// When the second engine is meant to be there, with its own socket, bridge and data root.
+    /// You can ignore this finding when the second engine is meant to be there, with its own socket, bridge and data root.
     ///
     /// Source: moby#47741, moby#29519, docker/for-linux#162; moby `cmd/dockerd/daemon.go`.
     "engine/second-engine": Error, "two engines run on this host";

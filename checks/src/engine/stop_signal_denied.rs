@@ -9,16 +9,16 @@ check! {
     /// AppArmor does not let the engine send signals to containers.
     ///
     /// ## Why it matters
-    /// A container that is to be stopped receives no SIGTERM. The engine waits for the grace period and kills it, so a database
-    /// is not closed and each update of a service takes longer. If the engine itself is confined, as in a snap, the
-    /// container runs on beside its replacement.
+    /// Containers do not receive SIGTERM when they are stopped. The engine waits for the grace period and then kills them,
+    /// so databases do not shut down cleanly and every service update takes longer. If the engine itself is confined, as in
+    /// a snap, the container runs on beside its replacement.
     ///
     /// ## How to fix it
-    /// Upgrade the engine: its profile `docker-default` has to accept signals from the AppArmor profile of runc, which Ubuntu has
-    /// since 23.10. Until then unload the profile of runc.
+    /// Upgrade the engine. Its `docker-default` profile has to accept signals from runc's AppArmor profile, which Ubuntu
+    /// has shipped since 23.10. Until then unload the profile of runc.
     ///
     /// ## When it is wrong
-    /// When the engine was upgraded since: denials of the last hour are reported.
+    /// The engine may already have been upgraded. The check reports denials from the last hour.
     ///
     /// Source: moby#47749, moby#36809, canonical/docker-snap#272.
     "engine/stop-signal-denied": Error, "the engine may not send stop signals to containers";

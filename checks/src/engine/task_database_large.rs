@@ -7,15 +7,16 @@ check! {
     /// The file in which the node stores its tasks, `swarm/worker/tasks.db`, has grown to hundreds of MiB.
     ///
     /// ## Why it matters
-    /// It usually has a few MiB. It grows while tasks restart without end, and never shrinks. dockerd maps it into memory and reads it
-    /// at each start: the node then stays Down after a restart, starts old tasks, or fails with "cannot allocate memory".
+    /// The file is normally a few MiB. It grows while tasks keep restarting, and never shrinks. dockerd maps it into memory
+    /// and reads it at every start. With a large file, the node stays Down after a restart, starts old tasks, or fails with
+    /// "cannot allocate memory".
     ///
     /// ## How to fix it
     /// Stop the engine, move the file away, and start the engine. The managers send the node its tasks again. Then fix the
     /// service that restarts.
     ///
     /// ## When it is wrong
-    /// If the file grew long ago and is mostly free pages: then it only takes disk space.
+    /// The file may have grown long ago and now be mostly free pages. In that case it only wastes disk space.
     ///
     /// Source: swarmkit#2367, moby#34827, moby#39039.
     "engine/task-database-large": Warning, "the task database of the node is very large";

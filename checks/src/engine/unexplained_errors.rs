@@ -22,13 +22,13 @@ check! {
     /// reboot that keeps tasks from starting.
     ///
     /// ## How to fix it
-    /// Read the lines, each with the number of times it was logged, and search for their text. Lines that repeat and are
+    /// Read the lines and search for their text. The finding shows how often each was logged. Lines that repeat and are
     /// recent matter most.
     ///
     /// ## When it is wrong
-    /// When the line has no consequence. Errors of connections and of tasks, errors that healthy engines log now and then, and errors
-    /// that were logged once or twice, are left out a minute after the last line. Lines that healthy engines write are left out by the table in
-    /// `crates/catalogue/errors/engine-log.toml`.
+    /// The error may be harmless. Some errors are no longer reported a minute after they were last logged. These are
+    /// connection and task errors, errors that healthy engines log occasionally, and errors that appeared only once or
+    /// twice. Lines that healthy engines write are left out by the table in `crates/catalogue/errors/engine-log.toml`.
     ///
     /// Source: moby and swarmkit at 17.03 to 29 (`Errorf` and `Fatalf` calls).
     "engine/unexplained-errors": Info, "dockerd logged errors that no check explains";

@@ -6,8 +6,9 @@ check! {
     /// systemd refuses the unit of the engine, because it does not have exactly one `ExecStart=` command.
     ///
     /// ## Why it matters
-    /// An `ExecStart=` in a drop-in adds to that of the unit, unless an empty `ExecStart=` comes before it. systemd then
-    /// refuses to start or restart the engine. A dockerd that already runs goes on, so the mistake shows at the next reboot.
+    /// An `ExecStart=` in a drop-in adds a second command to the unit, unless an empty `ExecStart=` comes before it.
+    /// systemd then refuses to start or restart the engine. A running dockerd is not affected, so the mistake shows up at
+    /// the next reboot.
     ///
     /// ## How to fix it
     /// Write an empty `ExecStart=` line, and then one with the command. Run `systemctl daemon-reload`.

@@ -19,9 +19,9 @@ check! {
     /// another node: dockerd is not running, it hangs, this user may not access its socket, or this host has no engine.
     ///
     /// ## How to fix it
-    /// Not running: remove the cause that the last log lines name, then start it. Hung: find out what it waits for before
-    /// you restart it. Permission denied: run the doctor as root or as a member of the socket's group. No engine: run the
-    /// doctor on the node, or name the engine with `-H` or `--context`.
+    /// If dockerd is not running, fix the cause shown in its last log lines, then start it. If it hangs, find out what it
+    /// is waiting for before you restart it. If permission is denied, run the doctor as root or as a member of the socket's
+    /// group. If this host has no engine, run the doctor on the node, or select the engine with `-H` or `--context`.
     ///
     /// ## When it is wrong
     /// An engine that is starting or stopping is reported as unknown, and so is one that a booting host has yet to start.

@@ -10,16 +10,17 @@ check! {
     /// The engine versions of the nodes are far apart.
     ///
     /// ## Why it matters
-    /// Engines are tested with the release before and after them. Over a longer distance joins fail (engines from 28 on
-    /// require ALPN, which managers before 28 omit once their certificate was renewed), encrypted overlay networks may not
-    /// connect (SPI mismatch of 29.0 to 29.2.0), and services can use options that old nodes do not know. While a leader before
-    /// 20.10 leads newer managers, `docker service ls` fails on these with "unknown method ListServiceStatuses".
+    /// Each engine release is tested with the previous and the next one. With a larger gap, joins fail, because engines
+    /// from 28 on require ALPN and managers before 28 omit it once their certificate has been renewed. Encrypted overlay
+    /// networks may not connect (the SPI mismatch in 29.0 to 29.2.0), and services can use options that old nodes do not
+    /// know. If the leader is older than 20.10, `docker service ls` fails on newer managers with "unknown method
+    /// ListServiceStatuses".
     ///
     /// ## How to fix it
     /// Upgrade the oldest nodes, one release at a time: workers first, then one manager after the other.
     ///
     /// ## When it is wrong
-    /// During an upgrade.
+    /// You can ignore this finding during an upgrade.
     ///
     /// Source: swarmkit#3189, moby#51798, docker/cli#2875; Docker docs "Upgrade a swarm".
     "engine/version-skew": Warning, "the engine versions of the nodes are far apart";

@@ -18,7 +18,7 @@ check! {
     /// recommend that.
     ///
     /// ## When it is wrong
-    /// When isolation between tasks on one node is not needed; then a sysctl of 0 is harmless.
+    /// If you do not need isolation between tasks on one node, a sysctl of 0 is harmless.
     ///
     /// Source: moby `libnetwork/drivers/bridge/setup_bridgenetfiltering.go`.
     "host/br-netfilter-missing": Error, "bridged packets do not pass iptables (br_netfilter)";

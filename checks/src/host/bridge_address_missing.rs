@@ -20,7 +20,7 @@ check! {
     /// NetworkManager.
     ///
     /// ## When it is wrong
-    /// When the network is internal, or its gateway was disabled on purpose.
+    /// This finding can be wrong when the network is internal, or its gateway was disabled on purpose.
     ///
     /// Source: systemd.network(5), `Unmanaged=`; moby `libnetwork/drivers/bridge/setup_ipv4_linux.go`.
     "host/bridge-address-missing": Error, "a bridge of the engine has no gateway address";

@@ -13,7 +13,7 @@ check! {
     /// Add the route again, and exclude the subnet in the VPN client or the script that deleted it.
     ///
     /// ## When it is wrong
-    /// If the route is in another table than the main one, as with a VRF.
+    /// The route may be in a table other than the main one, for example with a VRF.
     ///
     /// Source: Linux `net/ipv4/fib_frontend.c` (`fib_add_ifaddr`).
     "host/bridge-route-missing": Error, "the route to docker_gwbridge is missing";

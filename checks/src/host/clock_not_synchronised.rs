@@ -15,7 +15,7 @@ check! {
     /// Install and start a time service such as chrony, and verify that it reaches its time servers.
     ///
     /// ## When it is wrong
-    /// When something outside the kernel's knowledge sets the clock, such as a hypervisor. Inside a container the check
+    /// Something that the kernel does not know about, such as a hypervisor, may set the clock. Inside a container the check
     /// does not apply, because a container uses the clock of its host.
     ///
     /// Source: adjtimex(2), `STA_UNSYNC`; moby#25112.

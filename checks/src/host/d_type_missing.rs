@@ -13,7 +13,7 @@ check! {
     /// Format the file system again with `ftype=1`, or move the data root to another one.
     ///
     /// ## When it is wrong
-    /// Never: the engine itself found it.
+    /// This finding is never wrong, because the engine itself detected the problem.
     ///
     /// Source: moby `daemon/graphdriver/overlayutils/overlayutils.go`, `ErrDTypeNotSupported`.
     "host/d-type-missing": Warning, "the file system of the data root has no d_type support";

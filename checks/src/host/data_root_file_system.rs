@@ -6,15 +6,15 @@ check! {
     /// The data root of the engine is on a network file system or in memory.
     ///
     /// ## Why it matters
-    /// On NFS, CIFS or another network file system the engine cannot use its storage driver, locks do not work as it expects, and each
-    /// raft write of a manager waits for the network. In memory (tmpfs) the state of the node is lost at reboot: it leaves the
-    /// swarm without a trace, and a manager is lost from the quorum.
+    /// On NFS, CIFS or another network file system the engine cannot use its storage driver, locks do not work as it
+    /// expects, and each raft write of a manager waits for the network. On tmpfs, the node loses its state at reboot and
+    /// leaves the swarm without a trace. If it is a manager, the quorum loses a member.
     ///
     /// ## How to fix it
     /// Move the data root to a local disk: stop the engine, copy the directory with all attributes, set `data-root`, start it.
     ///
     /// ## When it is wrong
-    /// On a node that is created again at each boot and joins as a worker.
+    /// You can ignore this finding on a node that is created again at each boot and joins as a worker.
     ///
     /// Source: Docker docs "Docker storage drivers", section "Supported backing filesystems".
     "host/data-root-file-system": Warning, "the engine's data root is on a network file system or in memory";

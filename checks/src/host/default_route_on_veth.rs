@@ -7,14 +7,15 @@ check! {
     /// The default route of the node leads into the veth interface of a container.
     ///
     /// ## Why it matters
-    /// ConnMan and dhcpcd take each new veth interface for a NIC. They get no DHCP answer there, and add an address in 169.254.0.0/16
-    /// and a default route. About a minute after a task starts, the node loses registries, DNS servers and nodes in other subnets.
+    /// ConnMan and dhcpcd mistake each new veth interface for a NIC. They get no DHCP answer there, and add an address in
+    /// 169.254.0.0/16 and a default route. About a minute after a task starts, the node loses registries, DNS servers and
+    /// nodes in other subnets.
     ///
     /// ## How to fix it
     /// Delete the route, and exclude Docker's interfaces from the network manager.
     ///
     /// ## When it is wrong
-    /// If another default route has the same metric and comes first; `ip route` shows the order.
+    /// This finding can be wrong if another default route has the same metric and comes first; `ip route` shows the order.
     ///
     /// Source: connman.conf(5), `NetworkInterfaceBlacklist`; dhcpcd.conf(5), `denyinterfaces`.
     "host/default-route-on-veth": Error, "the default route leads into a container";

@@ -22,8 +22,8 @@ check! {
     /// Drain the node, and replace the disk if it fails.
     ///
     /// ## When it is wrong
-    /// When the errors come from a device that the engine does not use, such as a removable medium. Errors of floppy and optical
-    /// drives and of loop and network block devices are ignored.
+    /// This finding can be wrong when the errors come from a device that the engine does not use, such as a removable
+    /// medium. Errors of floppy and optical drives and of loop and network block devices are ignored.
     ///
     /// Source: Linux `block/blk-core.c`, `fs/ext4/super.c`, `fs/xfs/xfs_fsops.c`, `fs/btrfs/messages.c`, `kernel/hung_task.c`; swarmkit#2939.
     "host/disk-errors": Error, "the kernel reports disk errors";

@@ -11,20 +11,21 @@ use swarm_model::{
 };
 
 check! {
-    /// The file system of the engine's data root has no free space, no free inodes, or is read-only. The file systems of
-    /// /var/lib/containerd, /var/log and /run are checked as well. If only a copy of the log is available, the check looks for
-    /// errors of dockerd about its own files.
+    /// The file system of the engine's data root is out of space, out of inodes, or read-only.
     ///
     /// ## Why it matters
     /// Tasks are rejected because images and containers cannot be written. A manager cannot append to the raft log and
-    /// drops out of the quorum. An engine that starts on a full disk may leave a truncated raft log.
+    /// drops out of the quorum. An engine that starts on a full disk may leave a truncated raft log. The file systems of
+    /// /var/lib/containerd, /var/log and /run are checked as well. If only a copy of the log is available, the check looks
+    /// for errors that dockerd logged about its own files.
     ///
     /// ## How to fix it
     /// Free space before the engine is started again: old images and build caches, container logs without a size limit,
     /// unused volumes. A file system that became read-only usually had a disk error: check the kernel log.
     ///
     /// ## When it is wrong
-    /// On a disk where so little free space is planned and monitored. `--threshold host/disk-full=10%` warns earlier.
+    /// You can ignore this finding on a disk where so little free space is planned and monitored.
+    /// `--threshold host/disk-full=10%` warns earlier.
     ///
     /// Source: etcd `wal` preallocates segments of 64 MB; Docker docs "Prune unused Docker objects".
     "host/disk-full": Error, "the disk of the engine's data root is full or read-only";

@@ -18,7 +18,8 @@ check! {
     /// holders of a client certificate, and 2375 to no one.
     ///
     /// ## When it is wrong
-    /// When only hosts outside the swarm are meant to connect and the firewall allows them. For SSH the severity is info.
+    /// You can ignore this finding when only hosts outside the swarm are meant to connect and the firewall allows them. For
+    /// SSH the severity is info.
     ///
     /// Source: Docker docs "Protect the Docker daemon socket", "Configure remote access for Docker daemon".
     "host/firewall-drops-access": Warning, "the firewall of the node blocks the Docker API port or SSH";

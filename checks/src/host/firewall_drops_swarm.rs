@@ -23,8 +23,9 @@ check! {
     /// Run the commands of the remedy. They use the tool that owns the rule.
     ///
     /// ## When it is wrong
-    /// A rule that depends on more than the packet, such as a rate limit or a set that packets fill, leaves the check
-    /// unknown, unless packets of the overlays are lost to every other node. Then another cause of the loss is possible.
+    /// If a rule depends on more than the packet itself, such as a rate limit or a dynamic set, the result is unknown. The
+    /// exception is when overlay packets to all other nodes are lost. The rule is then reported, although the loss may have
+    /// another cause.
     ///
     /// Source: Docker docs "Open protocols and ports between the hosts"; Linux `net/netfilter/nf_tables_core.c`.
     "host/firewall-drops-swarm": Error, "the firewall of the node blocks swarm traffic";

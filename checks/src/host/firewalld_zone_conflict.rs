@@ -4,12 +4,12 @@ use swarm_model::networks::gateway_bridge::GATEWAY;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
-    /// firewalld has the bridge docker_gwbridge in another zone than `docker`.
+    /// firewalld has the bridge docker_gwbridge in a zone other than `docker`.
     ///
     /// ## Why it matters
-    /// At its start, dockerd adds each of its bridges to the zone `docker`. firewalld refuses that with ZONE_CONFLICT, and dockerd
-    /// does not restore the network. No task on an overlay network can start then. `--fix` of 1.0.0 and of the previews made
-    /// such a binding, to the zone `trusted`.
+    /// At its start, dockerd adds each of its bridges to the zone `docker`. firewalld refuses that with ZONE_CONFLICT, and
+    /// dockerd does not restore the network. No task on an overlay network can start then. In 1.0.0 and the previews,
+    /// `--fix` caused this by binding the bridge to the zone `trusted`.
     ///
     /// ## How to fix it
     /// Remove the bridge from that zone, and restart the engine.

@@ -24,15 +24,17 @@ check! {
     /// registries and APIs time out.
     ///
     /// ## How to fix it
-    /// Run the commands of the remedy. They use the tool that owns the rule, and put a new rule in front of it. `--fix` opens a
-    /// published port only after asking you. If the rules admit only some sources, it offers that only for 80 and 443.
+    /// Run the commands of the remedy. They use the tool that owns the rule, and put a new rule in front of it. `--fix`
+    /// opens a published port only after asking you. If the rules allow only some sources, it offers to open only ports 80
+    /// and 443.
     ///
     /// ## When it is wrong
-    /// When containers must not reach anything outside. Rules that allow some destinations, or only replies, are taken for such a
-    /// policy, which is a warning until a container fails to connect. A port of the routing mesh, or one that some clients reach,
-    /// may be closed on purpose, so that is a warning. The check evaluates one outgoing connection, to port 443 of an address
-    /// behind the default route, and connections from there and from the networks of the node to each published port.
-    /// Rules for other addresses or ports are not detected. A rule that blocks single tasks is a warning, unless fail2ban or CrowdSec added it.
+    /// Containers may be cut off from the outside on purpose. The check assumes so if the rules allow some destinations or
+    /// only replies, and gives only a warning until a container fails to connect. A port of the routing mesh, or one that
+    /// some clients reach, may be closed on purpose, so that is a warning. The check evaluates one outgoing connection, to
+    /// port 443 of an address behind the default route. It also evaluates connections to each published port, from that
+    /// address and from the node's networks. Rules for other addresses or ports are not detected. A rule that blocks single
+    /// tasks is a warning, unless fail2ban or CrowdSec added it.
     ///
     /// Source: moby `libnetwork/drivers/bridge/setup_ip_tables.go`; Docker docs "Packet filtering and firewalls";
     /// tailscale#12206; firewalld.conf(5), `StrictForwardPorts`.

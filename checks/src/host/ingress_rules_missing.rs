@@ -17,23 +17,25 @@ use swarm_model::{
 };
 
 check! {
-    /// The firewall rules of this node do not lead a published port to the ingress routing mesh.
+    /// This node's firewall rules do not forward a published port to the ingress routing mesh.
     ///
     /// ## Why it matters
-    /// For each published port the engine writes a DNAT rule that leads to the ingress sandbox, and a rule that accepts those packets.
-    /// Up to 29.7 they are in the chain DOCKER-INGRESS, and later in the chain DOCKER. A reload of firewalld, `iptables -t nat -F` or a
-    /// script that loads other rules removes them. On a reload of firewalld only engines from 25.0.13 and from 29.0 create them
-    /// again. Then published ports do not answer on this node. In 28.0.0 a rule that drops packets to docker_gwbridge comes first.
+    /// For each published port the engine writes a DNAT rule that leads to the ingress sandbox, and a rule that accepts
+    /// those packets. Up to 29.7 they are in the chain DOCKER-INGRESS, and later in the chain DOCKER. A reload of
+    /// firewalld, `iptables -t nat -F` or a script that loads other rules removes them. After a firewalld reload, only
+    /// engines from 25.0.13 and from 29.0 restore the rules. Without the rules, published ports do not answer on this node.
+    /// In 28.0.0 a rule that drops packets to docker_gwbridge comes first.
     ///
     /// The check follows a packet of the port's own protocol through the rules. Engines after 29.7 also hold each port with
-    /// docker-proxy, which serves it without a DNAT rule if the chain INPUT admits the packet. They publish no port of a service
-    /// if another program holds one of them.
+    /// docker-proxy, which serves it without a DNAT rule if the chain INPUT admits the packet. If another program holds one
+    /// of a service's ports, these engines publish none of them.
     ///
     /// ## How to fix it
     /// Restart the engine. Keep your own rules in DOCKER-USER. Upgrade 28.0.0. If a program holds the port, stop it first.
     ///
     /// ## When it is wrong
-    /// In the first seconds after a service is published. A DNAT rule of your own may take the port on purpose, so that is a warning.
+    /// This finding can be wrong in the first seconds after a service is published. A DNAT rule of your own may take the
+    /// port on purpose, so that is a warning.
     ///
     /// Source: moby `libnetwork/service_linux.go`, moby#50443, moby#49536, moby#53118, firewalld#503.
     "host/ingress-rules-missing": Error, "the firewall rules of the ingress routing mesh are missing";

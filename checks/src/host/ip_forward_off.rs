@@ -16,7 +16,7 @@ check! {
     /// Enable forwarding, and find the file in /etc/sysctl.d that disables it.
     ///
     /// ## When it is wrong
-    /// On a node whose containers must not reach anything outside.
+    /// You can ignore this finding on a node whose containers must not reach anything outside.
     ///
     /// Source: moby `libnetwork/drivers/bridge/setup_ip_forwarding.go`.
     "host/ip-forward-off": Error, "forwarding of IPv4 packets is disabled";

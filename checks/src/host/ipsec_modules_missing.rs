@@ -10,16 +10,16 @@ check! {
     /// The kernel has no IPsec support, or iptables cannot match VXLAN packets, so encrypted overlay networks do not work.
     ///
     /// ## Why it matters
-    /// An overlay network with `--opt encrypted` needs the modules `xfrm_user` and `esp4` with AES-GCM. The engine marks the
-    /// packets to encrypt with an iptables rule that uses `u32` (before 24.0) or `bpf`. Without IPsec its tasks are rejected.
-    /// Without the iptables match the packets of the network leave the node unencrypted.
+    /// An overlay network with `--opt encrypted` needs the modules `xfrm_user` and `esp4` with AES-GCM. The engine marks
+    /// the packets to encrypt with an iptables rule that uses `u32` (before 24.0) or `bpf`. Without IPsec, the network's
+    /// tasks are rejected. Without the iptables match the packets of the network leave the node unencrypted.
     ///
     /// ## How to fix it
     /// Install the package with the remaining kernel modules, load the module that the log line needs, and restart the engine.
     /// Engines since 24.0 use `xt_bpf` in place of `xt_u32`, which RHEL 8 and 9 do not have.
     ///
     /// ## When it is wrong
-    /// When no network is encrypted any more.
+    /// You can ignore this finding when no network is encrypted any more.
     ///
     /// Source: moby `libnetwork/drivers/overlay/joinleave.go`, `encryption.go`; moby#43382.
     "host/ipsec-modules-missing": Error, "the kernel cannot encrypt overlay networks";

@@ -15,7 +15,7 @@ check! {
     /// Keep one backend, flush the tables of the other one, and restart the engine; or reboot.
     ///
     /// ## When it is wrong
-    /// When a second engine on this host uses the other backend.
+    /// This finding can be wrong when a second engine on this host uses the other backend.
     ///
     /// Source: iptables-nft(8), netfilter wiki "Legacy xtables tooling"; moby#46636.
     "host/iptables-backends-mixed": Warning, "the rules of Docker are in both iptables backends";

@@ -17,7 +17,8 @@ check! {
     /// Remove the option from daemon.json or from the arguments of dockerd, and restart the engine.
     ///
     /// ## When it is wrong
-    /// When you maintain the NAT rules for docker_gwbridge yourself. Nothing is reported if a rule masquerades outgoing traffic.
+    /// This finding can be wrong when you maintain the NAT rules for docker_gwbridge yourself. Nothing is reported if a
+    /// rule masquerades outgoing traffic.
     ///
     /// Source: Docker docs "Packet filtering and firewalls", section "Prevent Docker from manipulating firewall rules".
     "host/iptables-disabled": Warning, "the engine is configured not to manage firewall rules";

@@ -4,20 +4,20 @@ use swarm_model::networks::nsenter;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
-    /// New connections through VIPs and published ports may wait for one second: IPVS checks connections whose source port is
-    /// used again, on a kernel before 5.9.
+    /// On kernels before 5.9, IPVS can delay new connections to VIPs and published ports by one second.
     ///
     /// ## Why it matters
-    /// A client or proxy that opens many short connections uses its source ports again within a minute. IPVS then drops the first
-    /// packet of the new connection, and the client repeats it after one second. Under load a part of all requests takes 1 s or
-    /// 3 s longer. Engines from 20.10 switch this off (`conn_reuse_mode=0`) in each load balancer namespace. It stays on if
-    /// `ip_vs` was not loaded when the namespace was created.
+    /// IPVS checks connections that reuse a source port. A client or proxy that opens many short connections reuses its
+    /// ports within a minute. IPVS then drops the first packet of the new connection, and the client repeats it after one
+    /// second. Under load, some requests take 1 s or 3 s longer. Engines from 20.10 switch this off (`conn_reuse_mode=0`)
+    /// in each load balancer namespace. It stays on if `ip_vs` was not loaded when the namespace was created.
     ///
     /// ## How to fix it
-    /// Switch it off in the namespaces that exist. Load `ip_vs` at boot, before the engine starts, or run a kernel from 5.9 on.
+    /// Turn off IPVS's check for reused ports in the existing namespaces. Load `ip_vs` at boot, before the engine starts,
+    /// or run a kernel from 5.9 on.
     ///
     /// ## When it is wrong
-    /// If no client opens many connections.
+    /// You can ignore this finding if no client opens many connections.
     ///
     /// Source: Linux `Documentation/networking/ipvs-sysctl.rst`; moby `daemon/libnetwork/osl/namespace_linux.go`; moby#35082.
     "host/ipvs-connection-reuse": Warning, "new connections through VIPs may wait for one second";

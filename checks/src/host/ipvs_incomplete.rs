@@ -21,7 +21,7 @@ check! {
     /// Install the package with the remaining kernel modules, or run a kernel that has them. The engine tries again after a restart.
     ///
     /// ## When it is wrong
-    /// When the lines are from a service that was removed while its rules were written.
+    /// This finding can be wrong when the lines are from a service that was removed while its rules were written.
     ///
     /// Source: moby#26930, moby#28190, openwrt#12028; moby `libnetwork/service_linux.go`, `addLBBackend`, and `contrib/check-config.sh`.
     "host/ipvs-incomplete": Error, "the kernel lacks a part of IPVS that VIPs and published ports need";

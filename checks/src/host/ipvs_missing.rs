@@ -17,8 +17,8 @@ check! {
     /// engine starts.
     ///
     /// ## When it is wrong
-    /// When no service uses a VIP or publishes a port through the routing mesh. Inside a container that does not see the
-    /// modules of its host the check is unknown.
+    /// You can ignore this finding when no service uses a VIP or publishes a port through the routing mesh. Inside a
+    /// container that does not see the modules of its host the check is unknown.
     ///
     /// Source: moby#24005, moby `contrib/check-config.sh`, `libnetwork/internal/ipvs` (asked for once in the life of a dockerd).
     "host/ipvs-missing": Warning, "the kernel has no IPVS, so service VIPs and published ports do not work";

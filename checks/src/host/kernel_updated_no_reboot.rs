@@ -7,7 +7,7 @@ use swarm_facts::swarm::LocalState;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Target};
 
 check! {
-    /// The kernel package was updated and the host was not rebooted: the modules of the running kernel are gone.
+    /// The running kernel's modules are gone, because the kernel was updated without a reboot.
     ///
     /// ## Why it matters
     /// The engine loads `vxlan`, `ip_vs`, `br_netfilter`, `xfrm_user` and others when they are first needed. After the update
@@ -20,7 +20,7 @@ check! {
     /// Drain the node (`docker node update --availability drain`), reboot it, and activate it again.
     ///
     /// ## When it is wrong
-    /// When all modules that the node will ever need are loaded. Then nothing is reported.
+    /// If all the modules that the node will ever need are already loaded, nothing is reported.
     ///
     /// Source: modprobe(8); the modules are loaded on first use in moby `libnetwork/drivers/overlay` and `libnetwork/osl`.
     "host/kernel-updated-no-reboot": Warning, "the kernel was updated and the host was not rebooted";

@@ -9,10 +9,10 @@ check! {
     /// reaches no local DNS cache, proxy, registry or log collector. Other nodes still reach this one.
     ///
     /// ## How to fix it
-    /// Set it up, and restore `auto lo` in /etc/network/interfaces if the line was removed.
+    /// Bring the interface up, and restore `auto lo` in /etc/network/interfaces if the line was removed.
     ///
     /// ## When it is wrong
-    /// In a network namespace that was made for this run.
+    /// This finding can be wrong in a network namespace that was made for this run.
     ///
     /// Source: Linux `net/ipv4/route.c` (`RTN_LOCAL`).
     "host/loopback-down": Error, "the loopback interface is down";

@@ -15,7 +15,7 @@ check! {
     /// Set `vm.max_map_count` to 262144 on each node that may run the service.
     ///
     /// ## When it is wrong
-    /// When the value was raised after the line was logged, until the task has restarted.
+    /// You may have raised the value after the line was logged. The finding stays until the task restarts.
     ///
     /// Source: Elasticsearch docs "Virtual memory" and "Bootstrap checks"; OpenSearch docs "Important settings".
     "host/max-map-count-low": Error, "vm.max_map_count is too low for a search engine on this node";

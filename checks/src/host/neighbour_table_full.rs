@@ -18,7 +18,7 @@ check! {
     /// the initial network namespace: in a container set them on its host.
     ///
     /// ## When it is wrong
-    /// When something scans a large network from this host.
+    /// This finding can be wrong when something scans a large network from this host.
     ///
     /// Source: Linux `net/core/neighbour.c`; moby `libnetwork/drivers/overlay/ostweaks_linux.go`; libnetwork#1522, #1789.
     "host/neighbour-table-full": Error, "the neighbour table of the kernel is full";

@@ -18,7 +18,7 @@ check! {
     /// the other one with `update-alternatives --config iptables`. Then start the engine.
     ///
     /// ## When it is wrong
-    /// When the lines are from before a fix; lines before the last successful start of the engine are ignored.
+    /// The log lines may be older than your fix. Lines from before the engine's last successful start are ignored.
     ///
     /// Source: docker/docker-ce-packaging#1340, docker/for-linux#1559; iptables `libxtables/xtables.c`.
     "host/netfilter-modules-missing": Error, "dockerd cannot create firewall rules: a netfilter module is missing";

@@ -13,11 +13,11 @@ check! {
     /// and the node becomes Down.
     ///
     /// ## How to fix it
-    /// Restore the server or the network to it: the processes continue by themselves. If the server does not return, unmount the
-    /// share with `umount -f -l`, and restart the engine.
+    /// Bring back the server or the network path to it, and the processes will continue by themselves. If the server does
+    /// not return, unmount the share with `umount -f -l`, and restart the engine.
     ///
     /// ## When it is wrong
-    /// When the share was unmounted since. A server that answered again is not reported.
+    /// The share may have been unmounted in the meantime. A server that answered again is not reported.
     ///
     /// Source: Linux `net/sunrpc/clnt.c` ("not responding", "OK"); nfs(5), option `hard`.
     "host/nfs-server-unreachable": Error, "an NFS server does not answer this node";

@@ -19,7 +19,7 @@ check! {
     /// managers, or add memory. Raise the limit of a container that needs more.
     ///
     /// ## When it is wrong
-    /// When a limit is meant to end a process that leaks memory.
+    /// You can ignore this finding when a limit is meant to end a process that leaks memory.
     ///
     /// Source: Linux `mm/oom_kill.c`.
     "host/out-of-memory": Warning, "the OOM killer killed processes on this node";

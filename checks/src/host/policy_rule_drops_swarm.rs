@@ -13,7 +13,7 @@ check! {
     /// Delete the rule, now and in the network configuration or the VPN that adds it.
     ///
     /// ## When it is wrong
-    /// If an earlier rule sends the packets to another table.
+    /// This finding can be wrong if an earlier rule sends the packets to another table.
     ///
     /// Source: Linux `ip-rule(8)`.
     "host/policy-rule-drops-swarm": Error, "a policy routing rule rejects packets to a port of the swarm";

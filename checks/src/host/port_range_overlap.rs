@@ -9,9 +9,10 @@ check! {
     /// The ephemeral port range of the host was extended into the ports that swarm publishes.
     ///
     /// ## Why it matters
-    /// The kernel takes a port from `net.ipv4.ip_local_port_range` for each outgoing connection. Swarm assigns published ports without
-    /// a number from 30000 to 32767. The default range starts at 32768. When it starts lower, an outgoing connection can hold a
-    /// published port, and publishing fails with "address already in use" from time to time.
+    /// The kernel takes a port from `net.ipv4.ip_local_port_range` for each outgoing connection. If you publish a port
+    /// without choosing its number, swarm picks one from 30000 to 32767. The default ephemeral range starts at 32768. When
+    /// it starts lower, an outgoing connection can hold a published port, and publishing fails with "address already in
+    /// use" from time to time.
     ///
     /// ## How to fix it
     /// Start the range at 32768 again, or add the ports to `net.ipv4.ip_local_reserved_ports`.

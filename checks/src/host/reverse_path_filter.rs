@@ -10,16 +10,17 @@ check! {
     /// The strict reverse path filter drops packets from other nodes on a host with several interfaces.
     ///
     /// ## Why it matters
-    /// With `rp_filter=1` the kernel drops a packet if the route back to its source leaves by another interface than the packet arrived
-    /// on. On a node whose swarm address is on one interface while the route to the other nodes leaves by another, that drops
-    /// their packets without a log line: gossip, raft and overlay traffic.
+    /// With `rp_filter=1`, the kernel drops a packet if the route back to its source uses a different interface than the
+    /// one it arrived on. This affects a node whose swarm address is on one interface while its route to the other nodes
+    /// uses another. Their gossip, raft and overlay packets are dropped, and nothing is logged.
     ///
     /// ## How to fix it
     /// Set `rp_filter` to 2 (loose) on the interface with the swarm address, or correct the routes so that traffic to the other
     /// nodes leaves by that interface.
     ///
     /// ## When it is wrong
-    /// When the other nodes send to an address of the interface that the route uses, so that nothing arrives on the other one.
+    /// This finding can be wrong when the other nodes send to an address of the interface that the route uses, so that
+    /// nothing arrives on the other one.
     ///
     /// Source: Linux `Documentation/networking/ip-sysctl.rst` (rp_filter).
     "host/reverse-path-filter": Error, "the strict reverse path filter drops packets from other nodes";

@@ -17,12 +17,12 @@ check! {
     /// refuses one, the task runs and counts as healthy, and the port, the VIP or the names do not work on this node.
     ///
     /// ## How to fix it
-    /// Fix what iptables reports: a missing chain comes back with a restart of the engine, a missing extension with the
-    /// remaining modules of the kernel, or with a reboot after a kernel update. Then replace the tasks.
+    /// Fix the error that iptables reports. If a chain is missing, restart the engine. If an extension is missing, install
+    /// the remaining kernel modules, or reboot if the kernel was updated. Then replace the tasks.
     ///
     /// ## When it is wrong
-    /// When the service was removed at the same moment. Lines before the last start of the engine, and lines older than an
-    /// hour, do not count.
+    /// This finding can be wrong when the service was removed at the same moment. Lines before the last start of the
+    /// engine, and lines older than an hour, do not count.
     ///
     /// Source: moby `libnetwork/service_linux.go`, `libnetwork/resolver_unix.go`; moby#33287, vmware/photon#558.
     "host/rule-refused": Error, "iptables refuses a firewall rule of dockerd";

@@ -7,16 +7,16 @@ check! {
     /// IPv4 forwarding is disabled in a load balancer namespace of the engine (`ingress_sbox` or `lb_*`).
     ///
     /// ## Why it matters
-    /// Service VIPs and published ports are forwarded inside these namespaces. A new namespace takes `ip_forward` from the initial
-    /// namespace of the kernel. In an LXC container that is the outer host, where forwarding may be off while it is on inside. Then
-    /// VIPs and published ports do not answer, and `tasks.NAME` works.
+    /// Service VIPs and published ports are forwarded inside these namespaces. A new namespace takes `ip_forward` from the
+    /// initial namespace of the kernel. For an LXC container, that namespace belongs to the outer host, which may have
+    /// forwarding off even if the container has it on. Then VIPs and published ports do not answer, and `tasks.NAME` works.
     ///
     /// ## How to fix it
     /// Set `net.ipv4.ip_forward=1` on the outer host before the engine starts, and restart the engine. The commands of the remedy
     /// enable it in the namespaces that exist now.
     ///
     /// ## When it is wrong
-    /// When no service uses a VIP on this node.
+    /// You can ignore this finding when no service uses a VIP on this node.
     ///
     /// Source: moby#38723; Linux `net/ipv4/devinet.c` (`devinet_init_net`).
     "host/sandbox-forwarding-off": Error, "forwarding of IPv4 packets is disabled in the engine's load balancer namespaces";

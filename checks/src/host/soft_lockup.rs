@@ -5,18 +5,19 @@ use swarm_facts::log::Line;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, freshness};
 
 check! {
-    /// Processors of this node stand still for many seconds at a time.
+    /// CPUs of this node stall for many seconds at a time.
     ///
     /// ## Why it matters
-    /// A processor on which nothing runs for 20 s or more sends no heartbeat: managers lose the leader role, and nodes are shown as
-    /// Down and come back. On a virtual machine the hypervisor did not let it run.
+    /// A CPU that stalls for 20 s or more sends no heartbeats. Managers lose the leader role, and nodes go Down and come
+    /// back. On a virtual machine, a stall means that the hypervisor did not schedule the CPU.
     ///
     /// ## How to fix it
-    /// On a virtual machine: look for a host with too many virtual processors or too little memory, and for snapshots, backups and
-    /// live migrations at the time of the lines. On hardware: update kernel and firmware.
+    /// On a virtual machine, check whether the host has too many virtual CPUs or too little memory. Also look for
+    /// snapshots, backups and live migrations at the time of the log lines. On physical hardware, update the kernel and
+    /// firmware.
     ///
     /// ## When it is wrong
-    /// When a single pause of the virtual machine caused the lines. One line is not reported.
+    /// This finding can be wrong when a single pause of the virtual machine caused the lines. One line is not reported.
     ///
     /// Source: Linux `kernel/watchdog.c`, `kernel/rcu/tree_stall.h`.
     "host/soft-lockup": Warning, "processors of the node stand still";

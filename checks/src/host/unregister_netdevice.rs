@@ -4,11 +4,11 @@ use swarm_facts::{Host, SignedDuration};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, freshness};
 
 check! {
-    /// The kernel cannot remove the network interface of an ended container, and lets the engine wait.
+    /// The engine is blocked because the kernel cannot remove a stopped container's network interface.
     ///
     /// ## Why it matters
-    /// While the kernel waits for the last reference to the interface it holds a lock that each new network namespace needs. No
-    /// container starts or stops on the node, and dockerd hangs with the first one.
+    /// While the kernel waits for the last reference to the interface it holds a lock that each new network namespace
+    /// needs. No container can start or stop on the node, and dockerd hangs on the first attempt.
     ///
     /// ## How to fix it
     /// Reboot the node. This is a kernel bug, so upgrade the kernel before rebooting.

@@ -18,14 +18,15 @@ check! {
     /// - Podman answers the Docker API if `podman-docker` is installed, and has no swarm mode.
     /// - The snap of Docker reads only files below the home directories: bind mounts of other paths are missing on this node.
     ///
-    /// The node joins and is Ready in each of them.
+    /// In each of these environments, the node joins and is Ready.
     ///
     /// ## How to fix it
     /// Run the engine as root on a Linux host or in a VM. For LXC: load `ip_vs`, `ip_vs_rr`, `vxlan`, `overlay`, `br_netfilter` and
     /// `xt_ipvs` on the outer host, and enable nesting.
     ///
     /// ## When it is wrong
-    /// On a single node that is used for development. An LXC container with all modules loaded can work; the severity is info.
+    /// You can ignore this finding on a single node that is used for development. An LXC container with all modules loaded
+    /// can work; the severity is info.
     ///
     /// Source: Docker docs "Rootless mode", section "Known limitations", and "Getting started with Swarm mode"; moby#26106, lxc#4278;
     /// canonical/docker-snap, README.

@@ -18,7 +18,7 @@ check! {
     /// linux-modules-extra-raspi. Minimal cloud kernels need the standard kernel and a reboot.
     ///
     /// ## When it is wrong
-    /// On a node that runs no task on an overlay network.
+    /// You can ignore this finding on a node that runs no task on an overlay network.
     ///
     /// Source: moby `contrib/check-config.sh`, section "overlay"; libnetwork#1166, canonical/microcloud#143.
     "host/vxlan-missing": Error, "the kernel has no VXLAN support, so overlay networks do not work";

@@ -12,11 +12,11 @@ check! {
     /// locked, while its swarm component is in state error, and while an earlier join continues in the background.
     ///
     /// ## How to fix it
-    /// Check which swarm the host is in. To leave it: drain the host, demote it if it is a manager, and leave; then remove its
-    /// entry on a manager of the present swarm.
+    /// Check which swarm the host is in. To leave that swarm, drain the host, demote it if it is a manager, and leave. Then
+    /// remove its entry on one of that swarm's managers.
     ///
     /// ## When it is wrong
-    /// When the host is in the swarm that it is meant to join. Nothing has to be done then.
+    /// You can ignore this finding when the host is in the swarm that it is meant to join. Nothing has to be done then.
     ///
     /// Source: moby `daemon/cluster/swarm.go` (`Join`, `errSwarmExists`).
     "join/already-a-member": Error, "this host is already in a swarm";

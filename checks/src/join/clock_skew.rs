@@ -8,16 +8,16 @@ check! {
     /// The certificates of the manager are not valid by the clock of this host.
     ///
     /// ## Why it matters
-    /// The join fails with "certificate has expired or is not yet valid". A node certificate is valid from one hour before it
-    /// was issued, and the root CA certificate of a new swarm from some minutes before. A clock that is behind by more makes
-    /// every join fail.
+    /// The join fails with "certificate has expired or is not yet valid". A node certificate is valid from one hour before
+    /// it was issued, and the root CA certificate of a new swarm from some minutes before. If this host's clock is further
+    /// behind than that, every join fails.
     ///
     /// ## How to fix it
     /// Set the clock of this host and keep it synchronised. If the clock of the manager is wrong, or its certificate is
     /// expired, fix it there.
     ///
     /// ## When it is wrong
-    /// When the certificates of the swarm are expired, which is a problem of the manager.
+    /// The swarm's certificates may really have expired. In that case, the problem is on the manager.
     ///
     /// Source: swarmkit `ca/certificates.go`, for-linux#400.
     "join/clock-skew": Error, "the manager's certificates are not valid by the clock of this host";

@@ -8,14 +8,14 @@ check! {
     /// The manager accepts the join, and its gossip port is not reachable.
     ///
     /// ## Why it matters
-    /// The join succeeds and the node is Ready, and it stays isolated: it does not learn the tasks of other nodes, service
-    /// names do not resolve, and overlay networks carry no traffic. Only the log shows it.
+    /// The join succeeds and the node is Ready, but it stays isolated. It does not learn about tasks on other nodes,
+    /// service names do not resolve, and overlay networks carry no traffic. Only the log shows the problem.
     ///
     /// ## How to fix it
     /// Open 7946/tcp, 7946/udp and 4789/udp between all nodes in both directions.
     ///
     /// ## When it is wrong
-    /// In the seconds in which the engine of the manager starts.
+    /// This finding can be wrong in the seconds in which the engine of the manager starts.
     ///
     /// Source: moby `libnetwork/agent.go`.
     "join/gossip-port-blocked": Error, "the manager's gossip port is not reachable";

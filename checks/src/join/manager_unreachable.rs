@@ -17,11 +17,11 @@ check! {
     /// error.
     ///
     /// ## How to fix it
-    /// A host that refuses the port while 7946 answers is a worker: give the address of a manager. Otherwise check that the
-    /// engine runs there, and open 2377/tcp in the firewalls on the path.
+    /// If the host refuses the port but answers on 7946, it is a worker, so use a manager's address instead. Otherwise
+    /// check that the engine runs there, and open 2377/tcp in the firewalls on the path.
     ///
     /// ## When it is wrong
-    /// When the manager listens on another port than 2377: give it as `ADDRESS:PORT`.
+    /// The manager may listen on a port other than 2377. If so, specify it as `ADDRESS:PORT`.
     ///
     /// Source: swarmkit `ca/certificates.go`, moby `daemon/cluster/swarm.go`.
     "join/manager-unreachable": Error, "the manager to join is not reachable";

@@ -17,7 +17,7 @@ check! {
     /// VXLAN port. A proxy on the path has to forward the port without changes.
     ///
     /// ## When it is wrong
-    /// When the manager is too slow to answer within seconds.
+    /// This finding can be wrong when the manager is too slow to answer within seconds.
     ///
     /// Source: swarmkit `ca/certificates.go`, moby#38967.
     "join/not-a-manager": Error, "the endpoint is not a swarm manager";

@@ -16,7 +16,7 @@ check! {
     /// Restart the engine of that manager, or join through a manager that was started after its certificate was renewed.
     ///
     /// ## When it is wrong
-    /// When a TLS-intercepting proxy is on the path.
+    /// This finding can be wrong when a TLS-intercepting proxy is on the path.
     ///
     /// Source: swarmkit#3189, grpc-go 1.67.
     "join/not-a-swarm-manager-port": Error, "the manager selects no TLS ALPN protocol, and this engine requires one";

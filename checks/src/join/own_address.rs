@@ -5,15 +5,15 @@ check! {
     /// The address of the manager to join is an address of this host.
     ///
     /// ## Why it matters
-    /// The join does not reach a manager. The address in the command is the address of a manager, not of the joining host; the
-    /// latter is `--advertise-addr`.
+    /// The join does not reach a manager. The join command takes a manager's address. The joining host's own address
+    /// belongs in `--advertise-addr`.
     ///
     /// ## How to fix it
-    /// Give the address of a manager. `docker swarm join-token worker` prints the whole command there.
+    /// Use a manager's address. Run `docker swarm join-token worker` on a manager to print the whole command.
     ///
     /// ## When it is wrong
-    /// When the address moves between hosts, as with keepalived, and this host has it at present. A join to such an address is
-    /// not reliable.
+    /// This finding can be wrong when the address moves between hosts, as with keepalived, and this host has it at present.
+    /// A join to such an address is not reliable.
     ///
     /// Source: moby `daemon/cluster/swarm.go` (`Join`).
     "join/own-address": Error, "the address of the manager to join is an address of this host";

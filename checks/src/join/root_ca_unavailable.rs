@@ -6,14 +6,14 @@ check! {
     /// The manager does not return the root CA of its swarm.
     ///
     /// ## Why it matters
-    /// A join starts with this request and fails without an answer: "failed to retrieve remote root CA certificate". A locked
-    /// manager, or a proxy in its place, does not answer.
+    /// A join starts by requesting the root CA. If there is no answer, it fails with "failed to retrieve remote root CA
+    /// certificate". A locked manager does not answer this request, and neither does a proxy in the manager's place.
     ///
     /// ## How to fix it
     /// Run swarm-doctor on the manager first, or join through another manager.
     ///
     /// ## When it is wrong
-    /// During an election, which takes seconds.
+    /// This finding can be wrong during an election, which takes seconds.
     ///
     /// Source: swarmkit `ca/certificates.go` (`GetRemoteCA`), `ca/server.go`.
     "join/root-ca-unavailable": Error, "the manager does not return its root CA";

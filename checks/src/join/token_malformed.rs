@@ -7,14 +7,14 @@ check! {
     /// The join token is malformed.
     ///
     /// ## Why it matters
-    /// The engine rejects it with "invalid join token" and does not name the mistake. Usually the end was lost while copying,
-    /// or it is the unlock key of a manager.
+    /// The engine rejects it with "invalid join token" and does not name the mistake. Usually the end of the token was lost
+    /// while copying, or a manager's unlock key was used instead.
     ///
     /// ## How to fix it
     /// Print the token on a manager with `-q`, and copy the whole line.
     ///
     /// ## When it is wrong
-    /// Never: the check parses the token like the engine.
+    /// This finding is never wrong, because the check parses the token the same way as the engine.
     ///
     /// Source: swarmkit `ca/config.go` (`ParseJoinToken`).
     "join/token-malformed": Error, "the join token is malformed";

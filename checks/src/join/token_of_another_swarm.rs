@@ -11,12 +11,12 @@ check! {
     /// with "remote CA does not match fingerprint".
     ///
     /// ## How to fix it
-    /// Print the token on the manager to join. If it was printed there, the root CA was changed since, by
-    /// `docker swarm ca --rotate` or because the swarm was re-created: print it again.
+    /// Print the token again on the manager that you want to join. If your token came from that manager, the root CA has
+    /// changed since, either through `docker swarm ca --rotate` or because the swarm was re-created.
     ///
     /// ## When it is wrong
-    /// Never, while the digests differ. Only the manager knows whether the secret at the end of the token is valid, and only
-    /// the join shows it.
+    /// This finding is never wrong as long as the digests differ. Only the manager knows whether the secret at the end of
+    /// the token is valid, and only the join shows it.
     ///
     /// Source: swarmkit `ca/certificates.go` (`GetRemoteCA`).
     "join/token-of-another-swarm": Error, "the join token belongs to another swarm";

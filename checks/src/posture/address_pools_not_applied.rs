@@ -11,7 +11,7 @@ check! {
     /// Give networks a subnet with `--subnet`, or create the swarm with `--default-addr-pool`.
     ///
     /// ## When it is wrong
-    /// If the overlay subnets collide with nothing.
+    /// You can ignore this finding if the overlay subnets collide with nothing.
     ///
     /// Source: Docker docs "docker swarm init", option `--default-addr-pool`; for-linux#387.
     "posture/address-pools-not-applied": Info, "the address pools in daemon.json do not apply to overlays";

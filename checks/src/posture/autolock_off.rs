@@ -8,11 +8,11 @@ check! {
     /// the keys of the manager.
     ///
     /// ## How to fix it
-    /// `docker swarm update --autolock=true`, and keep the unlock key outside of the swarm: every restart of a manager then
-    /// needs it.
+    /// Run `docker swarm update --autolock=true`, and keep the unlock key outside the swarm. You will need the key every
+    /// time a manager restarts.
     ///
     /// ## When it is wrong
-    /// If the disks of the managers are encrypted, or unattended restarts matter more.
+    /// You can ignore this finding if the disks of the managers are encrypted, or unattended restarts matter more.
     ///
     /// Source: Docker docs "Lock your swarm to protect its encryption key".
     "posture/autolock-off": Info, "the raft log and the TLS keys can be read from a copy of the disk";

@@ -1,17 +1,17 @@
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
-    /// Node certificates are valid for less than a day or more than a year.
+    /// Node certificates are valid for less than a day or more than 400 days.
     ///
     /// ## Why it matters
-    /// Nodes renew their certificate in the second half of its life. With a short one, a node that is off for a weekend
-    /// cannot return. With a long one, a stolen certificate stays useful.
+    /// Nodes renew their certificate in the second half of its lifetime. If the lifetime is short, a node that is off for a
+    /// weekend cannot return. If it is long, a stolen certificate stays usable.
     ///
     /// ## How to fix it
-    /// `docker swarm update --cert-expiry 2160h` (the default of 90 days).
+    /// Run `docker swarm update --cert-expiry 2160h` to restore the default of 90 days.
     ///
     /// ## When it is wrong
-    /// If the value was chosen with this in mind.
+    /// You can ignore this finding if the value was chosen with this in mind.
     ///
     /// Source: swarmkit `ca/certificates.go`; Docker docs "docker swarm update".
     "posture/certificate-lifetime": Info, "node certificates are valid for an unusual time";

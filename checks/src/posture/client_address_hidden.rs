@@ -15,7 +15,7 @@ check! {
     /// front of the swarm speak the PROXY protocol.
     ///
     /// ## When it is wrong
-    /// If the address of clients does not matter.
+    /// You can ignore this finding if the address of clients does not matter.
     ///
     /// Source: moby#25526; Docker docs "Use swarm mode routing mesh".
     "posture/client-address-hidden": Info, "programs behind the routing mesh do not see the address of clients";

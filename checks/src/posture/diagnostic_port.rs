@@ -6,13 +6,14 @@ check! {
     /// `network-diagnostic-port` is set in daemon.json.
     ///
     /// ## Why it matters
-    /// The diagnostic server answers HTTP without authentication and can change the network database: joins, leaves, entries.
+    /// The diagnostic server accepts HTTP requests without authentication. These can change the network database by
+    /// joining, leaving or editing entries.
     ///
     /// ## How to fix it
     /// Remove the key, and reload the engine.
     ///
     /// ## When it is wrong
-    /// While a problem is examined with it.
+    /// You can ignore this finding while you use the port to debug a problem.
     ///
     /// Source: moby `libnetwork/diagnostic/server.go`; moby docs "Troubleshooting swarm networks".
     "posture/diagnostic-port": Warning, "the diagnostic server of gossip is on";

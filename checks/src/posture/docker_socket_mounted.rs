@@ -12,7 +12,7 @@ check! {
     /// nodes that need it.
     ///
     /// ## When it is wrong
-    /// If the program manages the swarm, such as Portainer or Traefik, and is trusted.
+    /// You can ignore this finding if the program manages the swarm, such as Portainer or Traefik, and is trusted.
     ///
     /// Source: Docker docs "Docker Engine security", section "Docker daemon attack surface".
     "posture/docker-socket-mounted": Warning, "a service has access to the Docker API of its node";

@@ -9,10 +9,10 @@ check! {
     /// Known vulnerabilities of the engine, runc and containerd stay open, and fixes for swarm go to newer releases only.
     ///
     /// ## How to fix it
-    /// Upgrade node by node: drain, upgrade, activate; the managers last.
+    /// Drain, upgrade and reactivate one node at a time. Upgrade the managers last.
     ///
     /// ## When it is wrong
-    /// If a distribution maintains the package. Versions of Debian (`+dfsg`) are not reported.
+    /// You can ignore this finding if a distribution maintains the package. Versions of Debian (`+dfsg`) are not reported.
     ///
     /// Source: moby `project/BRANCHES-AND-TAGS.md`; endoflife.date "Docker Engine".
     "posture/engine-end-of-life": Info, "the engine gets no security updates";

@@ -10,7 +10,7 @@ check! {
     /// Give the CA an https address, and its root certificate with `cacert=`.
     ///
     /// ## When it is wrong
-    /// If the certificate of the CA is from a public CA that the managers trust.
+    /// You can ignore this finding if the certificate of the CA is from a public CA that the managers trust.
     ///
     /// Source: Docker docs "docker swarm ca", option `--external-ca`.
     "posture/external-ca-unpinned": Warning, "the TLS certificate of the external CA is not checked";

@@ -4,15 +4,15 @@ check! {
     /// The image of a service has no digest.
     ///
     /// ## Why it matters
-    /// Each node pulls the tag when it starts a task: after the tag moved, nodes run different images under one name, and a
-    /// rollback starts the new one. The manager adds the digest where the client can ask the registry; clients of 29 do not
-    /// with `service update --image`.
+    /// Each node pulls the tag when it starts a task. If the tag has moved, nodes run different images under one name, and
+    /// a rollback starts the new image. The manager adds the digest if the client can query the registry. Version 29
+    /// clients do not query it for `service update --image`.
     ///
     /// ## How to fix it
     /// Name the image by digest, or deploy with a client that resolves it.
     ///
     /// ## When it is wrong
-    /// If the image is local to the nodes, or the tag never moves.
+    /// You can ignore this finding if the image is local to the nodes, or the tag never moves.
     ///
     /// Source: docker/cli#7302; Docker docs "docker service create", option `--no-resolve-image`.
     "posture/image-not-pinned": Info, "nodes may run different images of one service";

@@ -6,14 +6,15 @@ check! {
     /// The kernel of a swarm node is older than Linux 4.
     ///
     /// ## Why it matters
-    /// VXLAN, IPVS in namespaces and overlay2 have bugs there that were fixed later: connections through VIPs stall,
-    /// interfaces stay (`unregister_netdevice: waiting for lo to become free`), and containers leak memory of the kernel.
+    /// These kernels have bugs in VXLAN, namespaced IPVS and overlay2 that were fixed later. Connections through VIPs
+    /// stall, interfaces cannot be removed (`unregister_netdevice: waiting for lo to become free`), and containers leak
+    /// kernel memory.
     ///
     /// ## How to fix it
     /// Upgrade the distribution, or install a newer kernel.
     ///
     /// ## When it is wrong
-    /// If the distribution carries the fixes, as Red Hat does in part for 3.10.
+    /// You can ignore this finding if the distribution carries the fixes, as Red Hat does in part for 3.10.
     ///
     /// Source: moby `contrib/check-config.sh`; moby#5618, #35548.
     "posture/kernel-too-old": Info, "the kernel is too old for overlay networks";

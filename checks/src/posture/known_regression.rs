@@ -6,14 +6,14 @@ check! {
     /// This version of the engine or of the kernel has a known regression that can hit this swarm.
     ///
     /// ## Why it matters
-    /// Some releases broke a function of swarm mode that worked before and works again in a later release. This check names
-    /// what can still happen. If another check finds the effect, its finding names the version.
+    /// Some releases broke a swarm feature that a later release fixed. This check lists the regressions that could still
+    /// affect you. If another check finds the symptom, its finding names the version.
     ///
     /// ## How to fix it
     /// Upgrade to the version named, one node at a time and managers last.
     ///
     /// ## When it is wrong
-    /// If a distribution applied the fix to its own build of the version.
+    /// You can ignore this finding if a distribution applied the fix to its own build of the version.
     ///
     /// Source: the address in each row of `crates/model/src/engine/regressions.toml`.
     "posture/known-regression": Info, "this engine or kernel version has a regression that can hit this swarm";

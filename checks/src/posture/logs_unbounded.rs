@@ -9,11 +9,11 @@ check! {
     /// The log of a container grows until the disk is full; then the engine, the tasks and, on a manager, raft fail.
     ///
     /// ## How to fix it
-    /// Set `log-opts` in daemon.json, or the log driver `local`, restart the engine, and create the tasks again: the setting
-    /// applies to new containers.
+    /// Set `log-opts` in daemon.json, or switch to the log driver `local`. Then restart the engine and re-create the tasks,
+    /// because the setting applies only to new containers.
     ///
     /// ## When it is wrong
-    /// If every service sets its own log options.
+    /// You can ignore this finding if every service sets its own log options.
     ///
     /// Source: Docker docs "JSON File logging driver"; moby `daemon/logger/jsonfilelog`.
     "posture/logs-unbounded": Info, "container logs grow without a limit";

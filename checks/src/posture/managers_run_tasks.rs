@@ -8,14 +8,14 @@ check! {
     /// Managers run tasks of replicated services although there are workers.
     ///
     /// ## Why it matters
-    /// A task that uses all CPU, memory or disk of a manager delays raft: the leader changes, or the swarm loses its quorum.
-    /// A program that is reached from the Internet runs on a host with the keys of the swarm.
+    /// A task that uses up a manager's CPU, memory or disk delays raft, so the leader changes or the swarm loses its
+    /// quorum. Also, a program that is exposed to the Internet then runs on a host that holds the swarm's keys.
     ///
     /// ## How to fix it
     /// Drain the managers, or constrain the services to workers.
     ///
     /// ## When it is wrong
-    /// In a small swarm whose managers have room.
+    /// You can ignore this finding in a small swarm whose managers have room.
     ///
     /// Source: Docker docs "Administer and maintain a swarm of Docker Engines", section "Run manager-only nodes".
     "posture/managers-run-tasks": Info, "managers run tasks of services";

@@ -6,14 +6,14 @@ check! {
     /// daemon.json of a swarm node sets `mtu`.
     ///
     /// ## Why it matters
-    /// The key applies to the network `bridge` only. Overlay networks and docker_gwbridge keep MTU 1450 and 1500: on a path
-    /// with a smaller MTU large packets are lost although the key is set.
+    /// The key applies to the network `bridge` only. Overlay networks keep an MTU of 1450, and docker_gwbridge keeps 1500.
+    /// So large packets are still lost on a path with a smaller MTU.
     ///
     /// ## How to fix it
     /// Create each overlay, the ingress network and docker_gwbridge with `--opt com.docker.network.driver.mtu=SIZE`.
     ///
     /// ## When it is wrong
-    /// If the overlays were created with the option.
+    /// You can ignore this finding if the overlays were created with the option.
     ///
     /// Source: moby `daemon/daemon_unix.go`, `initBridgeDriver`; Docker docs "Overlay network driver".
     "posture/mtu-not-applied": Info, "the MTU in daemon.json does not apply to overlays";

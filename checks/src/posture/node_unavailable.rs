@@ -6,13 +6,14 @@ check! {
     /// A worker is Ready, and its availability is drain or pause.
     ///
     /// ## Why it matters
-    /// It gets no tasks. After maintenance this is often forgotten, and the other nodes have its load.
+    /// The worker gets no tasks, so the other nodes carry its load. It is easy to forget to reactivate a node after
+    /// maintenance.
     ///
     /// ## How to fix it
-    /// `docker node update --availability active NODE`.
+    /// Run `docker node update --availability active NODE`.
     ///
     /// ## When it is wrong
-    /// If the node is kept free on purpose. Drained managers are not reported.
+    /// You can ignore this finding if the node is kept free on purpose. Drained managers are not reported.
     ///
     /// Source: Docker docs "Drain a node on the swarm".
     "posture/node-unavailable": Info, "a node was left drained or paused";

@@ -10,7 +10,7 @@ check! {
     /// Add only the capability that the program needs, and mount only the directories that it needs.
     ///
     /// ## When it is wrong
-    /// If the program has to manage the node, such as a monitoring agent.
+    /// You can ignore this finding if the program has to manage the node, such as a monitoring agent.
     ///
     /// Source: Docker docs "Docker Engine security", section "Linux kernel capabilities".
     "posture/privileged-service": Warning, "a service has rights over its node";

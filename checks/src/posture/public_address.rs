@@ -2,18 +2,18 @@ use swarm_model::links::local_addresses::is_public;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
-    /// Nodes advertise addresses of the Internet.
+    /// Nodes advertise public Internet addresses.
     ///
     /// ## Why it matters
-    /// 2377, 7946 and 4789 have to be open between the nodes, and overlay packets (VXLAN) have neither authentication nor
-    /// encryption: a host that can send UDP to 4789 reaches the containers.
+    /// Ports 2377, 7946 and 4789 have to be open between the nodes. Overlay packets (VXLAN) are neither authenticated nor
+    /// encrypted, so any host that can send UDP to 4789 can reach the containers.
     ///
     /// ## How to fix it
     /// Open the ports for the addresses of the other nodes only, encrypt the overlay networks, or use a private network or
     /// VPN and join with its addresses.
     ///
     /// ## When it is wrong
-    /// If a firewall in front of the nodes limits the ports to the nodes.
+    /// You can ignore this finding if a firewall in front of the nodes limits the ports to the nodes.
     ///
     /// Source: Docker docs "Getting started with swarm mode", section "Open protocols and ports between the hosts".
     "posture/public-address": Warning, "the swarm uses public addresses";

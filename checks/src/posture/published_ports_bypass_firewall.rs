@@ -6,15 +6,15 @@ check! {
     /// The node has ufw, and services publish ports.
     ///
     /// ## Why it matters
-    /// Packets for a published port are redirected before the chain INPUT: rules of ufw do not apply to them, and a port that
-    /// ufw denies is open to the Internet.
+    /// Packets for a published port are redirected before they reach the INPUT chain, so ufw's rules do not apply to them.
+    /// A port that ufw denies is still open to the Internet.
     ///
     /// ## How to fix it
     /// Filter in the chain DOCKER-USER, by the original port (`--ctorigdstport`), or publish the port in host mode on the
     /// nodes that need it.
     ///
     /// ## When it is wrong
-    /// If a firewall in front of the nodes filters.
+    /// You can ignore this finding if a firewall in front of the nodes filters the traffic.
     ///
     /// Source: Docker docs "Packet filtering and firewalls", section "Docker and ufw".
     "posture/published-ports-bypass-firewall": Info, "published ports bypass ufw and the INPUT chain";

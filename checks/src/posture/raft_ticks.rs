@@ -8,10 +8,11 @@ check! {
     /// for longer after a failure.
     ///
     /// ## How to fix it
-    /// `swarm-raft-heartbeat-tick` 1 and `swarm-raft-election-tick` 10 in daemon.json are the defaults.
+    /// Restore the defaults in daemon.json, which are 1 for `swarm-raft-heartbeat-tick` and 10 for
+    /// `swarm-raft-election-tick`.
     ///
     /// ## When it is wrong
-    /// If the values were chosen for links with a high RTT.
+    /// You can ignore this finding if the values were chosen for links with a high RTT.
     ///
     /// Source: swarmkit `manager/state/raft/raft.go`; moby `daemon/config/config.go`.
     "posture/raft-ticks": Info, "the raft timing is not the default";

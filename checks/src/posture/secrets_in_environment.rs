@@ -1,17 +1,17 @@
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
-    /// A variable of a service has the name of a secret and a value.
+    /// A service sets an environment variable whose name suggests a secret.
     ///
     /// ## Why it matters
     /// `docker service inspect` shows the value to everyone with access to a manager, `docker inspect` on the node shows it
     /// too, and it is in the raft log and in crash reports.
     ///
     /// ## How to fix it
-    /// Create a secret, and give the program its file: most images read `NAME_FILE`.
+    /// Create a secret, and point the program to the secret's file. Most images read the path from `NAME_FILE`.
     ///
     /// ## When it is wrong
-    /// If the value is public, or a placeholder.
+    /// You can ignore this finding if the value is public, or a placeholder.
     ///
     /// Source: Docker docs "Manage sensitive data with Docker secrets".
     "posture/secrets-in-environment": Warning, "a service has a password in its environment";

@@ -12,7 +12,7 @@ check! {
     /// regularly, and keep the unlock key.
     ///
     /// ## When it is wrong
-    /// If the swarm can be created again from stack files and the interruption does not matter.
+    /// You can ignore this finding if the swarm can be created again from stack files and the interruption does not matter.
     ///
     /// Source: Docker docs "Administer and maintain a swarm of Docker Engines".
     "posture/single-manager": Warning, "the swarm has one manager";

@@ -5,13 +5,14 @@ check! {
     /// A service with a volume starts the new task of an update before the old one stops.
     ///
     /// ## Why it matters
-    /// Two programs open the same data: the new one does not start because of a lock, or both write.
+    /// The old and the new task open the same data. Either a lock keeps the new task from starting, or both write to the
+    /// data.
     ///
     /// ## How to fix it
-    /// `docker service update --update-order stop-first SERVICE`.
+    /// Run `docker service update --update-order stop-first SERVICE`.
     ///
     /// ## When it is wrong
-    /// If the program is made for several writers on one volume.
+    /// You can ignore this finding if the program is made for several writers on one volume.
     ///
     /// Source: Docker docs "docker service update", option `--update-order`.
     "posture/start-first-stateful": Warning, "an update runs two copies of a database on one volume";

@@ -5,14 +5,14 @@ check! {
     /// A program that keeps data is killed when it does not stop within 10 seconds.
     ///
     /// ## Why it matters
-    /// Swarm sends SIGTERM and, after the grace period, SIGKILL: a database or a NiFi node that flushes its data meanwhile
-    /// has to repair it at the next start, or loses it.
+    /// Swarm sends SIGTERM, and then SIGKILL after the grace period. A database or NiFi node that is still flushing its
+    /// data has to repair the data at the next start, or loses it.
     ///
     /// ## How to fix it
-    /// `docker service update --stop-grace-period 1m SERVICE`.
+    /// Run `docker service update --stop-grace-period 1m SERVICE`.
     ///
     /// ## When it is wrong
-    /// If the program stops within seconds.
+    /// You can ignore this finding if the program stops within seconds.
     ///
     /// Source: Docker docs "docker service create", option `--stop-grace-period`; Apache NiFi docs "Administration",
     /// `nifi.flowcontroller.graceful.shutdown.period`.

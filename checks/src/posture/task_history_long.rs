@@ -8,10 +8,10 @@ check! {
     /// and lists exceed the message limit of 4 MiB.
     ///
     /// ## How to fix it
-    /// `docker swarm update --task-history-limit 5`.
+    /// Run `docker swarm update --task-history-limit 5`.
     ///
     /// ## When it is wrong
-    /// If the swarm has few services.
+    /// You can ignore this finding if the swarm has few services.
     ///
     /// Source: swarmkit `manager/orchestrator/taskreaper`; Docker docs "docker swarm update".
     "posture/task-history-long": Info, "the managers store many old tasks";

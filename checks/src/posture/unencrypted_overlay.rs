@@ -14,7 +14,7 @@ check! {
     /// Create the network again with `--opt encrypted`, or use a private network or VPN between the nodes.
     ///
     /// ## When it is wrong
-    /// If the programs encrypt their traffic with TLS.
+    /// You can ignore this finding if the programs encrypt their traffic with TLS.
     ///
     /// Source: Docker docs "Overlay network driver", section "Encrypt traffic on an overlay network".
     "posture/unencrypted-overlay": Info, "containers talk in clear text between the nodes";

@@ -8,14 +8,15 @@ use swarm_model::members::refused_requests::{is_no_older, refused_requests};
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
-    /// The managers refused to create or change a service, secret or config because of what was asked.
+    /// The managers refused an invalid request to create or change a service, secret or config.
     ///
     /// ## Why it matters
     /// `docker stack deploy` stops at the first refusal, so the rest of the file is not created or updated. Trying again does
     /// not help.
     ///
     /// ## How to fix it
-    /// Correct what the finding names, and deploy again. `swarm-doctor preflight --stack FILE` finds the line in the file.
+    /// Fix the problem shown in the finding, and deploy again. `swarm-doctor preflight --stack FILE` finds the line in the
+    /// file.
     ///
     /// ## When it is wrong
     /// The deployment has been corrected since. Refusals older than an hour are not reported. Newer engines log only a few refusals.

@@ -11,12 +11,13 @@ check! {
     /// A plain container that serves the swarm has stopped, keeps restarting, or is gone.
     ///
     /// ## Why it matters
-    /// Dokploy and many other setups run the proxy as a plain container on an overlay. Swarm does not restart it, and every service
-    /// stays at 1/1 while no site answers. The check reports a proxy whose ports nothing else has taken, and any other container on an
-    /// overlay that has failed. That one is an error if it has a route or a port, and otherwise a warning.
+    /// Dokploy and many other setups run the proxy as a plain container on an overlay. Swarm does not restart it, and every
+    /// service stays at 1/1 while no site answers. The check reports a proxy whose ports nothing else has taken, and any
+    /// other container on an overlay that has failed. Such a failed container is an error if it has a route or a port, and
+    /// a warning otherwise.
     ///
     /// ## How to fix it
-    /// Correct what its last error names, and start it. Remove a container that is no longer needed.
+    /// Fix the cause of the container's last error, and start the container. Remove a container that is no longer needed.
     ///
     /// ## When it is wrong
     /// The sites have moved to a tunnel or to a proxy on another host.

@@ -24,8 +24,8 @@ check! {
     /// The cause was removed a moment ago. The check needs three failures for one reason in ten minutes, the last within two
     /// minutes. If a manager was examined, `service/task-rejected` and `service/image-unavailable` use its list of tasks instead.
     ///
-    /// The service was removed in the last two minutes. A worker cannot determine that: the attempts also end when the
-    /// scheduler avoids a node on which tasks fail. Run `docker service ls` on a manager.
+    /// The service may also have been removed in the last two minutes. A worker cannot detect this, because the attempts
+    /// also stop when the scheduler avoids a node on which tasks fail. Run `docker service ls` on a manager to find out.
     ///
     /// Source: swarmkit `agent/task.go`; moby `daemon/cluster/executor/container/controller.go`.
     "service/container-not-started": Error, "the engine cannot start containers of tasks";

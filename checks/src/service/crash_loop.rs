@@ -29,9 +29,10 @@ check! {
     /// time that the program needs to start.
     ///
     /// ## When it is wrong
-    /// A program that is meant to exit belongs in a job, or in a service with `--restart-condition none`. Kills from outside,
-    /// such as `docker rm -f`, are a warning once all tasks have run for 90 s. A task that ended with its engine or its host does not count.
-    /// Neither do clean exits at least 20 s apart, if the service has no port, client or health check: they are taken for a schedule.
+    /// A program that is meant to exit belongs in a job, or in a service with `--restart-condition none`. Kills from
+    /// outside, such as `docker rm -f`, are a warning once all tasks have run for 90 s. A task that ended with its engine
+    /// or its host does not count. Clean exits at least 20 s apart do not count either if the service has no port, client
+    /// or health check. The check assumes that such a service runs on a schedule.
     ///
     /// Source: swarmkit `agent/exec/controller.go`, moby `daemon/cluster/executor/container/errors.go`.
     "service/crash-loop": Error, "the program of the service exits again and again";

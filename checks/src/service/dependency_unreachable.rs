@@ -19,17 +19,18 @@ check! {
     /// container, and names the first hop that fails. For tasks on other nodes a manager reads their output and their configs.
     /// If the target is an address of the container's own node, the check also looks at that node's sockets and firewall.
     ///
-    /// The finding is an error if the program is seen to fail on that connection, if a proxy's route needs it, or if you ask about
-    /// it. It is also an error if a running application cannot reach its only database, or if a variable misses a database that it
-    /// named before the last update or that nothing else in its stack names. It is a warning for any other setting alone, for one
-    /// or two lines about a host that no setting names, and for a host outside the swarm.
+    /// The finding is an error if the program is seen to fail on that connection, if a proxy's route needs it, or if you
+    /// ask about it. It is also an error if a running application cannot reach its only database. The same applies if a
+    /// variable fails to point to a database, and either it did before the last update or nothing else in the stack refers
+    /// to that database. The finding is a warning if the only evidence is some other setting, or one or two log lines about
+    /// a host that no setting mentions. It is also a warning for a host outside the swarm.
     ///
     /// ## How to fix it
     /// Use the name of the service and the port inside its container, not `localhost` or the published port. Put both on one
     /// network, and let the server listen on 0.0.0.0. `swarm-doctor why CLIENT NAME:PORT` shows each hop.
     ///
     /// ## When it is wrong
-    /// The setting is not used, the port is one of UDP, or the server takes minutes to open its port. A program that has
+    /// The setting may be unused, the port may be a UDP port, or the server may take minutes to open it. A program that has
     /// opened no port since a failed connection may still be starting.
     ///
     /// Source: Docker docs, "Networking overview" (DNS services) and "Overlay network driver".

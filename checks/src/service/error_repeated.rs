@@ -15,14 +15,15 @@ check! {
     /// A task, or a plain container that serves the swarm, writes the same known error again and again.
     ///
     /// ## Why it matters
-    /// A program that retries instead of exiting stays at 1/1 while it does no work: its password is refused, or it may not use the
-    /// socket of the engine. The check knows the same errors as `service/crash-loop` and `explain`, and needs three in five minutes.
-    /// The finding is an error if the program cannot reach what it needs, or if its clients keep failing too; then one line is enough.
-    /// An unknown error is an info, unless the task could not reach its database at startup. If the error comes from a database,
-    /// the check also looks at that database, its last update and its volume.
+    /// A program that retries instead of exiting stays at 1/1 but does no work. For example, its password is refused, or it
+    /// is not allowed to use the engine's socket. The check knows the same errors as `service/crash-loop` and `explain`,
+    /// and needs three in five minutes. The finding is an error if the program cannot reach what it needs, or if its
+    /// clients keep failing too; then one line is enough. An unknown error is an info, unless the task could not reach its
+    /// database at startup. If the error comes from a database, the check also looks at that database, its last update and
+    /// its volume.
     ///
     /// ## How to fix it
-    /// Correct what the line names.
+    /// Fix the error shown in the log line.
     ///
     /// ## When it is wrong
     /// The error is about one request or one user, and the service works for the others.

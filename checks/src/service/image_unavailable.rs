@@ -15,10 +15,10 @@ check! {
     /// Nodes do not have the image of a service and cannot pull it.
     ///
     /// ## Why it matters
-    /// Each node pulls for itself, and rejects the tasks if it cannot get a copy. That happens if the image was only
-    /// built on one node, the tag does not exist, the registry cannot be reached or does not trust the node, the
-    /// login was not sent along, or the image is not built for the node's platform. Swarm tries again every few
-    /// seconds. After a temporary error, such as a timeout, engine 29.7 does not: the task stays in the state `preparing`.
+    /// Each node pulls for itself, and rejects the tasks if it cannot get a copy. That happens if the image was only built
+    /// on one node, the tag does not exist, the registry cannot be reached or does not trust the node, the login was not
+    /// sent along, or the image is not built for the node's platform. Swarm tries again every few seconds. Engine 29.7 does
+    /// not retry after a temporary error, such as a timeout, so the task stays in the state `preparing`.
     ///
     /// ## How to fix it
     /// Pull the image by hand on one of the nodes named: docker prints the reason that the task's error leaves

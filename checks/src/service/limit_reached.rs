@@ -12,15 +12,16 @@ check! {
     /// A running task is at its limit of processes, open files or CPU time, or has filled /dev/shm or another tmpfs.
     ///
     /// ## Why it matters
-    /// The task keeps running, but it cannot start a worker, accept a connection or write a file. A CPU limit only slows it down, which
-    /// may be its purpose, so that is an info. So is a process that was killed at the memory limit, because the kernel does not say when.
-    /// The other limits are an error if the task repeats an error, if its clients fail, or if a server has no descriptor left.
+    /// The task keeps running, but it cannot start a worker, accept a connection or write a file. A CPU limit only slows
+    /// the task down, which may be intended, so its severity is info. A process killed at the memory limit also has the
+    /// severity info, because the kernel does not record when the kill happened. The other limits are an error if the task
+    /// repeats an error, if its clients fail, or if a server has no descriptor left.
     ///
     /// ## How to fix it
     /// Raise the limit. If the task reaches the new one too, it has a leak or too much work.
     ///
     /// ## When it is wrong
-    /// During a short peak, or if a program fills a tmpfs on purpose.
+    /// This finding can be wrong during a short peak, or if a program fills a tmpfs on purpose.
     ///
     /// Source: Linux `Documentation/admin-guide/cgroup-v2.rst` and `scheduler/sched-bwc.rst`; getrlimit(2).
     "service/limit-reached": Warning, "a running task has reached one of its limits";

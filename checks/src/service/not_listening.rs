@@ -18,7 +18,8 @@ check! {
     /// that is published, routed to, or named by another container, and knows the same errors as `service/crash-loop`.
     ///
     /// ## How to fix it
-    /// Correct what the line names, and restart the service. Start the server as the first process, or add a health check.
+    /// Fix the error shown in the log line, and restart the service. Start the server as the first process, or add a health
+    /// check.
     ///
     /// ## When it is wrong
     /// The error is harmless, and the program takes long to start without writing a line.

@@ -11,10 +11,10 @@ check! {
     /// A task ended without an error, and the restart policy of its service starts no other.
     ///
     /// ## Why it matters
-    /// Most servers exit with code 0 when they get SIGTERM, for example at a reboot of their node. With the restart condition
-    /// `on-failure` or `none` swarm takes that for a finished job. And `max_attempts` counts every replacement of a task, also after a
-    /// drain or a node that was down, and without a `window` it never starts again from 0. The service then stays at 0/1, and no task
-    /// shows an error.
+    /// Most servers exit with code 0 when they get SIGTERM, for example at a reboot of their node. With the restart
+    /// condition `on-failure` or `none`, swarm treats such an exit as a finished job. Also, `max_attempts` counts every
+    /// replacement of a task, even after a drain or a node outage. Without a `window`, the count never resets to 0. The
+    /// service then stays at 0/1, and no task shows an error.
     ///
     /// ## How to fix it
     /// Use the condition `any` without `max_attempts` for each program that has to run permanently.

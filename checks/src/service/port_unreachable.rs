@@ -19,9 +19,10 @@ check! {
     /// A published port does not accept a connection from this manager.
     ///
     /// ## Why it matters
-    /// The task runs, and its clients are turned away. A manager connects to each published TCP port on each node that should serve it,
-    /// without ssh, and without a line in the log of the program. For a refusal, it names what the output or the settings of the
-    /// service say about where it listens. If all ports would take more than 192 connections, each is tried on only some nodes.
+    /// The task is running, but clients cannot connect. From a manager, the check connects to each published TCP port on
+    /// each node that should serve it. This needs no ssh and leaves no line in the program's log. If a connection is
+    /// refused, the finding shows where the service listens according to its output or settings. If testing all ports would
+    /// take more than 192 connections, each port is tested on only some nodes.
     ///
     /// A firewall between the nodes may block the manager and still let clients in. So if only other nodes fail, the finding is an
     /// error only if they refuse port 80 or 443. If they refuse another port, or do not answer at 80 or 443, it is a warning that

@@ -13,15 +13,16 @@ use swarm_model::{
 };
 
 check! {
-    /// Fewer tasks of a service run than it wants.
+    /// A service has fewer running tasks than it should.
     ///
     /// ## Why it matters
     /// The service has less capacity than configured, or none. Usually another finding names the cause. If none
     /// does, the tasks are stuck: not allocated, not accepted by their node, or preparing without end.
     ///
     /// ## How to fix it
-    /// The state of the tasks shows what they wait for: `new` for addresses of a network, `assigned` for the node,
-    /// `preparing` for an image, a volume or a network, `starting` for the health check.
+    /// Check the state of the tasks to see what they are waiting for. A `new` task waits for network addresses, and an
+    /// `assigned` task for its node. A `preparing` task waits for an image, a volume or a network, and a `starting` task
+    /// for its health check.
     ///
     /// ## When it is wrong
     /// Pulling a large image may take longer than the three minutes that this check allows. Until then a service without

@@ -16,15 +16,16 @@ use swarm_model::{
 };
 
 check! {
-    /// A request that you asked for fails: that of `why URL`, one of the configured `urls`, or one of `--sites`.
+    /// A request that you asked for with `why URL`, the configured `urls` or `--sites` fails.
     ///
     /// ## Why it matters
-    /// Only a request shows that a site works. The check compares the answers at the public address, at the published port and at each
-    /// backend, and reports where they differ. If another check has found an error there, that is the cause. Otherwise the finding
-    /// names a limit, the error in the log, and what the last update changed. A plain `run` sends no request, and skips this check.
+    /// Only a request shows that a site works. The check compares the answers at the public address, at the published port
+    /// and at each backend, and reports where they differ. If another check has found an error at that hop, that error is
+    /// the cause. Otherwise the finding names a limit, the error in the log, and what the last update changed. A plain
+    /// `run` sends no request, and skips this check.
     ///
     /// ## How to fix it
-    /// Correct what the finding names. `swarm-doctor why URL` shows each hop.
+    /// Fix the problem shown in the finding. `swarm-doctor why URL` shows each hop.
     ///
     /// ## When it is wrong
     /// The page needs a cookie or a header that the doctor does not send, or the site is in maintenance.

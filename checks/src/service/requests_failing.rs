@@ -8,19 +8,19 @@ use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
 
 check! {
-    /// Most recent requests on a route fail or are slow, by the access log of a service.
+    /// A service's access log shows that most recent requests on a route fail or are slow.
     ///
     /// ## Why it matters
-    /// Swarm shows 1/1 while each request gets an error. The check reads the last 100 lines of one task of each service, in the
-    /// formats of nginx, Traefik, Caddy and HAProxy. It needs five answers with 500, 502, 503 or 504 on one route, in a row or as the
-    /// majority, up to the last 30 s. Three are enough if none has succeeded, or if the service repeats an error. A log that leaves out
-    /// successful requests gives a warning.
+    /// Swarm shows 1/1 while each request gets an error. The check reads the last 100 lines of one task of each service, in
+    /// the formats of nginx, Traefik, Caddy and HAProxy. It reports a route after five responses with status 500, 502, 503
+    /// or 504. They must be consecutive or the majority, and continue into the last 30 s. Three are enough if none has
+    /// succeeded, or if the service repeats an error. If the log omits successful requests, the finding is a warning.
     ///
     /// The check follows the requests to the last service that fails, and names its error, a limit that it has reached, and what
     /// its last update changed. Slow requests are a warning if such a reason is found, and otherwise an info.
     ///
     /// ## How to fix it
-    /// Correct what the finding names. `swarm-doctor why URL` tries the request.
+    /// Fix the problem shown in the finding. `swarm-doctor why URL` tries the request.
     ///
     /// ## When it is wrong
     /// A single client keeps sending a request that the application cannot handle, or a page for maintenance answers 503.

@@ -16,16 +16,16 @@ check! {
     /// A route is declared in a file or in labels, and the proxy does not serve it.
     ///
     /// ## Why it matters
-    /// A proxy drops a route that it cannot use, keeps running, and answers 404. The check compares what is declared with what
-    /// Traefik's API lists, if `api.insecure` is on, and with the configuration that Caddy has saved. Without the API it reads Traefik's
-    /// log. It also finds a route at port 443 without TLS, and a file that nginx has not read since it changed, which is a warning.
-    /// Traefik logs no error for two more causes: it drops the routes of an unhealthy container, and before version 3.7 a wildcard
-    /// in `Host` matches no request.
-    /// It follows each site in the labels of a service to an entrance, also in the specification before the last update.
-    /// A route file that is malformed or too large leaves the check incomplete.
+    /// A proxy drops a route that it cannot use, keeps running, and answers 404. The check compares what is declared with
+    /// what Traefik's API lists, if `api.insecure` is on, and with the configuration that Caddy has saved. Without the API
+    /// it reads Traefik's log. It also finds a route at port 443 without TLS, and a file that nginx has not read since it
+    /// changed, which is a warning. Two more causes leave no error in Traefik's log. Traefik drops the routes of an
+    /// unhealthy container, and before version 3.7 a wildcard in `Host` matches no request. The check traces each site in a
+    /// service's labels to an entry point, and does the same for the specification from before the last update. A route
+    /// file that is malformed or too large leaves the check incomplete.
     ///
     /// ## How to fix it
-    /// Correct what the proxy's reason names. Reload nginx or Caddy after a change of their files.
+    /// Fix the problem that the proxy reports. Reload nginx or Caddy after you change their files.
     ///
     /// ## When it is wrong
     /// The route is left over, or is meant for another proxy. A load balancer sends plain HTTP to port 443.

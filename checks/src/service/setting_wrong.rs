@@ -6,9 +6,10 @@ check! {
     /// A running service has a setting that cannot work.
     ///
     /// ## Why it matters
-    /// The service is at 1/1 and does not do its job. These are rules of `preflight --stack`, applied to what is deployed: Traefik or
-    /// Portainer's agent without the socket of the engine, a route for Caddy without a shared network, a secret that is read and
-    /// not given, and a volume beside the data folder of a database. The last two are warnings.
+    /// The service is at 1/1 and does not do its job. The check applies rules from `preflight --stack` to deployed
+    /// services. It finds Traefik or Portainer's agent without the engine's socket, a Caddy route without a shared network,
+    /// a secret that a service reads but is not given, and a volume that misses a database's data folder. The last two are
+    /// warnings.
     ///
     /// ## How to fix it
     /// Update the service as the remedy says, and make the same change in the stack file.

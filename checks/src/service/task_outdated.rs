@@ -5,9 +5,9 @@ check! {
     /// A task still has an image or a mounted file that was replaced on its node.
     ///
     /// ## Why it matters
-    /// Swarm replaces tasks only when the specification changes. An image that is built again under the same tag, without a
-    /// registry, changes nothing in it, so `docker stack deploy` leaves the old code running. A mount stays bound to the file or
-    /// folder that existed at the start: an editor, `sed -i` or a new checkout puts another one in its place.
+    /// Swarm replaces tasks only when the specification changes. Rebuilding an image under the same tag without a registry
+    /// does not change the specification, so `docker stack deploy` leaves the old code running. A mount stays bound to the
+    /// file or folder that existed when the task started, even after an editor, `sed -i` or a new checkout has replaced it.
     ///
     /// ## How to fix it
     /// Run `docker service update --force`. Give each build a unique tag, and mount the folder instead of the file.

@@ -8,9 +8,10 @@ check! {
     /// A service, a published port, a route, a connection or a member of a cluster does not work, and no other check knows why.
     ///
     /// ## Why it matters
-    /// The doctor measures these before it looks for reasons, so a failure is an error even if its cause is new to it. The finding says
-    /// what was seen, and names the last error and the last update of the service. It gives way to any finding that explains the failure.
-    /// So if you exclude a check, this one reports the failure in its place. To accept a failure, ignore its finding instead.
+    /// The doctor tests whether these work before it looks for causes, so a failure is an error even if the cause is
+    /// unknown. The finding shows what was observed, along with the service's last error and last update. It appears only
+    /// if no other finding explains the failure. If you exclude the check that does, this one reports the failure instead.
+    /// To accept a failure, ignore that check's finding rather than excluding the check.
     ///
     /// ## How to fix it
     /// Read the output of the service, and compare it with its last change.

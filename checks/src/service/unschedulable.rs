@@ -15,15 +15,15 @@ check! {
     /// No node can run a task of the service.
     ///
     /// ## Why it matters
-    /// The task stays `pending` until something changes: no node satisfies a constraint, the matching nodes are down,
-    /// drained or paused, no node has the reserved memory or CPUs, another service holds the host port, or a plugin is
-    /// missing on all nodes.
+    /// The task stays `pending` until something changes. This happens if no node satisfies a constraint, or the matching
+    /// nodes are down, drained or paused. It also happens if no node has the reserved memory or CPUs, another service holds
+    /// the host port, or a plugin is missing on all nodes.
     ///
     /// ## How to fix it
-    /// Give a node what is required (a label, its availability, more resources), or require less.
+    /// Give a node what the service requires (a label, availability or more resources), or relax the requirements.
     ///
     /// ## When it is wrong
-    /// A service that is meant to wait until its node joins. Scale it to 0 until then.
+    /// The service may be meant to wait until its node joins. Scale it to 0 until then.
     ///
     /// Source: swarmkit `manager/scheduler/filter.go`, `manager/constraint/constraint.go`.
     "service/unschedulable": Error, "no node can run a task of the service";

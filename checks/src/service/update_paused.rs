@@ -22,8 +22,8 @@ check! {
     /// was ordered.
     ///
     /// ## How to fix it
-    /// Fix the reason why the new task failed and update again, or roll back. A rollback reverts only the last update:
-    /// after a second one, even with only `--force`, it returns to the settings that failed.
+    /// Fix the reason why the new task failed and update again, or roll back. A rollback reverts only the last update. If
+    /// you have updated a second time, even with only `--force`, it returns to the settings that failed.
     ///
     /// ## When it is wrong
     /// A rollback is reported for one day, and only if tasks of the update failed. A paused update is not reported

@@ -13,13 +13,14 @@ use swarm_model::{
 };
 
 check! {
-    /// A value of a running service is not the one that was meant.
+    /// A running service did not get the value that you intended.
     ///
     /// ## Why it matters
-    /// `docker stack deploy` differs from Compose and from a shell. It does not read `.env`, so a variable stays empty. It keeps
-    /// the quotes and trailing spaces of an `env_file`, runs no `$(...)`, and cuts a password hash at each single `$`. An image
-    /// reads a secret only through a variable that ends with `_FILE`; without that ending the path itself is the password. It is
-    /// an error if the output of the program names the variable or its value, or if the value cannot work.
+    /// `docker stack deploy` differs from Compose and from a shell. It does not read `.env`, so a variable stays empty. It
+    /// keeps the quotes and trailing spaces of an `env_file`, runs no `$(...)`, and cuts a password hash at each single
+    /// `$`. An image reads a secret only through a variable that ends with `_FILE`; without that ending the path itself is
+    /// the password. The finding is an error if the program's output mentions the variable or its value, or if the value
+    /// cannot work.
     ///
     /// ## How to fix it
     /// Update the service as the remedy says, and correct the stack file. `preflight --stack` finds these before a deployment.

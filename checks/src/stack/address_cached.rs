@@ -14,8 +14,9 @@ check! {
     /// then answers 502 or 503 until it is restarted, or reaches a task of another service that has the address now.
     ///
     /// ## How to fix it
-    /// Let the proxy ask the embedded DNS server again: `resolver 127.0.0.11` with the upstream in a variable for nginx, a `resolvers`
-    /// section for HAProxy. Or use the name of a service with a VIP, which stays.
+    /// Make the proxy keep querying the embedded DNS server. For nginx, use `resolver 127.0.0.11` and put the upstream in a
+    /// variable. For HAProxy, add a `resolvers` section. Or use the name of a service with a VIP, because the VIP does not
+    /// change.
     ///
     /// ## When it is wrong
     /// Something reloads the proxy after each update.

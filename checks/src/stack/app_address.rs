@@ -12,12 +12,12 @@ check! {
     /// A clustered program is configured with an address at which its peers do not reach it.
     ///
     /// ## Why it matters
-    /// NiFi, ZooKeeper, Kafka and similar programs bind a name and advertise it to their peers. In a stack the name of
-    /// a service resolves to its VIP, which no task holds. Binding it fails, and a connection to it reaches a random task. A
-    /// wildcard or `localhost` leads each peer to itself. Members with the same identity replace one another. A
-    /// `hostname` that is the name of its service resolves to the VIP and to the task, alternately. A program that picks
-    /// its address itself may pick that of the ingress network, and one whose peers take the address of its connection
-    /// must not connect through a VIP.
+    /// NiFi, ZooKeeper, Kafka and similar programs bind a name and advertise it to their peers. In a stack the name of a
+    /// service resolves to its VIP, which no task holds. Binding it fails, and a connection to it reaches a random task. A
+    /// wildcard or `localhost` leads each peer to itself. Members with the same identity replace one another. A `hostname`
+    /// that is the name of its service resolves to the VIP and to the task, alternately. A program that picks its own
+    /// address may pick its ingress address. If peers learn a program's address from its connection, the program must not
+    /// connect through a VIP.
     ///
     /// ## How to fix it
     /// Use one service for each member, or a template such as `{{.Task.Slot}}`. Give each member a unique `hostname` that is not the

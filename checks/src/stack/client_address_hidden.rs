@@ -7,8 +7,8 @@ check! {
     /// nginx allows only some clients, and the routing mesh hides their addresses.
     ///
     /// ## Why it matters
-    /// The routing mesh replaces the address of each client by one of the ingress network (10.0.0.x). A list with `allow` and
-    /// `deny all` compares that address: every client is refused with 403.
+    /// The routing mesh replaces each client's address with an ingress address (10.0.0.x). nginx checks that address
+    /// against its `allow` and `deny all` list, so it refuses every client with 403.
     ///
     /// ## How to fix it
     /// Publish the port in host mode, and run nginx on each node that clients connect to.

@@ -14,7 +14,7 @@ check! {
     /// version has removed.
     ///
     /// ## How to fix it
-    /// Give a script the restart condition `on-failure`. Remove the option from a server.
+    /// For a script, set the restart condition to `on-failure`. For a server, remove the obsolete option.
     ///
     /// ## When it is wrong
     /// The entry point of the image does more than run the command, or the tag `latest` is an old image on your nodes.

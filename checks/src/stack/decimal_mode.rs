@@ -5,14 +5,14 @@ check! {
     /// The mode of a secret or config is a decimal number.
     ///
     /// ## Why it matters
-    /// Without a leading zero YAML takes 400 for a decimal number, which is the mode 0620: the group may write the file. Programs
-    /// that check the permissions of a key, such as MongoDB and ssh, refuse it, and others cannot read it.
+    /// Without a leading zero, YAML reads 400 as a decimal number. That is mode 0620, which lets the group write to the
+    /// file. Programs that check the permissions of a key, such as MongoDB and ssh, refuse it, and others cannot read it.
     ///
     /// ## How to fix it
     /// Write a leading zero: `mode: 0400`.
     ///
     /// ## When it is wrong
-    /// The decimal number is meant.
+    /// The decimal number may be intended.
     ///
     /// Source: Docker docs, compose file, "configs" (long syntax); moby/swarmkit#3190.
     "stack/decimal-mode": Warning, "the mode of a secret or config is a decimal number";

@@ -12,7 +12,7 @@ check! {
     /// Publish the port with `mode: host`, or remove `endpoint_mode: dnsrr`.
     ///
     /// ## When it is wrong
-    /// Never: no engine accepts the combination.
+    /// This finding is never wrong, because no engine accepts the combination.
     ///
     /// Source: swarmkit `manager/controlapi/service.go`, `validateEndpointSpec`.
     "stack/dnsrr-ingress-port": Error, "a dnsrr service publishes a port through the routing mesh";

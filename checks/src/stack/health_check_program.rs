@@ -12,7 +12,7 @@ check! {
     /// the name of the service does not resolve, because only healthy tasks are listed.
     ///
     /// ## How to fix it
-    /// Let the health check call what the image has, as the finding shows.
+    /// Change the health check to use a program that the image has, as the finding shows.
     ///
     /// ## When it is wrong
     /// The program was added to the image under the same name.

@@ -9,10 +9,10 @@ check! {
     /// rejects the tasks.
     ///
     /// ## How to fix it
-    /// Remove the port: the program is reachable on its node at each port on which it listens.
+    /// Remove the published port. The program is already reachable on its node at every port that it listens on.
     ///
     /// ## When it is wrong
-    /// Never: no engine accepts the combination.
+    /// This finding is never wrong, because no engine accepts the combination.
     ///
     /// Source: moby `runconfig`, `ErrConflictHostNetwork`; moby#34215.
     "stack/host-network-port": Error, "a service on the network host publishes a port through the routing mesh";

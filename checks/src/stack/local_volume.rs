@@ -14,8 +14,8 @@ check! {
     /// ## Why it matters
     /// A volume of the local driver is on one node. When the task moves, swarm creates an empty volume of the same name on
     /// the other node: the service starts without its data. The same holds for an `external` volume, also one on NFS:
-    /// `docker volume create` defines it on one node only, and the deployment does not check that it exists. Two services that
-    /// mount one local volume and whose constraints exclude each other are a warning.
+    /// `docker volume create` defines it on one node only, and the deployment does not check that it exists. The finding is
+    /// a warning if two services mount the same local volume but their constraints keep them on different nodes.
     ///
     /// ## How to fix it
     /// Constrain the service to one node, for example by a node label, or use a volume on shared storage.

@@ -4,7 +4,7 @@ use swarm_model::apps::loopback_servers::loopback_server;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
-    /// A service is to be reachable from outside, and its program listens only on the loopback address of its container.
+    /// A service should be reachable from outside, but its program listens only on the container's loopback address.
     ///
     /// ## Why it matters
     /// Development servers such as uvicorn, `flask run`, `manage.py runserver` and vite listen on 127.0.0.1 unless an option says

@@ -11,17 +11,19 @@ check! {
     /// `docker stack deploy` refuses the file.
     ///
     /// ## Why it matters
-    /// The file may not be YAML, or not a valid stack: it has a tab, a service without an image, a version that is a number, a key
-    /// that only `docker compose` knows, such as `profiles` or `mem_limit`, or a boolean in the environment. Or docker reads the
-    /// file, and the managers refuse something in it: a name with a dot, a restart condition `always`, a network of the driver
-    /// `bridge`, two networks with overlapping subnets, a service on the network `ingress`. Then part of the stack is created.
+    /// The file may not be valid YAML or a valid stack. For example, it has a tab, a service without an image, a numeric
+    /// version, a boolean in the environment, or a key that only `docker compose` knows, such as `profiles` or `mem_limit`.
+    /// Docker may also accept the file while the managers refuse something in it, which leaves the stack partly created.
+    /// They refuse a name with a dot, the restart condition `always`, a network with the driver `bridge`, two networks with
+    /// overlapping subnets, and a service on the network `ingress`.
     ///
     /// ## How to fix it
     /// Correct the line named.
     ///
     /// ## When it is wrong
-    /// The docker command that deploys has a different version from the engine. Without an engine, what only new versions refuse
-    /// is a warning, and an error with `--offline`; what only old versions refuse is an info.
+    /// The docker client that deploys the stack may have a different version from the engine. If no engine is available,
+    /// anything that only new versions refuse is a warning, or an error with `--offline`. Anything that only old versions
+    /// refuse has the severity info.
     ///
     /// Source: docker/cli `cli/compose/loader/loader.go`, `cli/compose/schema/`, `cli/compose/convert/`; swarmkit
     /// `manager/controlapi/service.go`; moby `daemon/cluster/convert/service.go`.

@@ -9,15 +9,16 @@ check! {
     /// The file has options that swarm ignores.
     ///
     /// ## Why it matters
-    /// They work with `docker compose` and have no effect in a stack, mostly without a message: `depends_on` orders
-    /// nothing, `privileged` and `devices` give no access to a device, `build` builds nothing, `:Z` labels nothing. `cap_add` and
-    /// `ulimits` have an effect from docker 20.10 on, and entries of `extra_hosts` with `=`, as `docker compose config` writes them, from
-    /// 26 on. Options that change what the program gets are a warning for each service; the others are one info for the file.
+    /// These options work with `docker compose`, but a stack ignores them, usually without a message. `depends_on` does not
+    /// order the services, `privileged` and `devices` give no access to devices, `build` builds nothing, and `:Z` sets no
+    /// label. `cap_add` and `ulimits` work from docker 20.10 on. `extra_hosts` entries with `=`, as `docker compose config`
+    /// writes them, work from 26 on. Options that affect the program get a warning for each service. The rest are combined
+    /// into one info finding for the file.
     ///
     /// ## How to fix it
-    /// Remove them, or use what swarm has instead: an image that was built and pushed for `build`, the network `host` for
-    /// `network_mode`, a program that waits for its dependencies for `depends_on`. For a privileged container and for
-    /// devices it has nothing.
+    /// Remove the options, or use swarm's alternatives. Instead of `build`, build and push the image first. Instead of
+    /// `network_mode`, use the network `host`. Instead of `depends_on`, make the program wait for its dependencies. Swarm
+    /// has no alternative for privileged containers or devices.
     ///
     /// ## When it is wrong
     /// The file serves `docker compose` as well.

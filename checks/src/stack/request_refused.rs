@@ -9,15 +9,16 @@ check! {
     ///
     /// ## Why it matters
     /// Over HTTPS NiFi checks the `Host` header of each request. Up to 2.2 it accepts its own hostname and localhost, so a
-    /// browser that calls a node of the swarm gets `The request contained an invalid host header`. From 2.3 on a name that
-    /// its certificate does not list gets `400 Invalid SNI`, and the certificate that it generates lists the same two. A port
-    /// that is published under another number gets `421 Invalid Port Requested`.
+    /// browser that calls a node of the swarm gets `The request contained an invalid host header`. From 2.3 on, a name that
+    /// is not in NiFi's certificate gets `400 Invalid SNI`. The certificate that NiFi generates also lists only its
+    /// hostname and localhost. A port that is published under another number gets `421 Invalid Port Requested`.
     ///
     /// ## How to fix it
     /// List the hosts and ports that browsers use in `NIFI_WEB_PROXY_HOST`, separated by commas.
     ///
     /// ## When it is wrong
-    /// All browsers run on the node itself, a proxy sets another `Host`, or a mounted keystore has a certificate for their name.
+    /// All browsers may run on the node itself, a proxy may set a different `Host`, or a mounted keystore may have a
+    /// certificate for the name that browsers use.
     ///
     /// Source: `HostHeaderHandler` and `HostPortValidatorHandler` of NiFi.
     "stack/request-refused": Error, "requests through the published port of NiFi are refused";

@@ -3,7 +3,7 @@ use swarm_facts::stack::{StackService, WithLine};
 use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
-    /// A program refuses its key, because others than the owner may read it.
+    /// A program refuses its key, because users other than the owner can read it.
     ///
     /// ## Why it matters
     /// Swarm mounts a secret with mode 0444 and the owner root unless the stack file sets others. MongoDB exits if its `keyFile`

@@ -15,7 +15,7 @@ check! {
     /// Use `order: stop-first`, which is the default.
     ///
     /// ## When it is wrong
-    /// There are more nodes than tasks and the port is the only obstacle, so that the new task runs on another node.
+    /// If there are more nodes than tasks and only the port conflicts, the new task can run on another node.
     ///
     /// Source: swarmkit `manager/orchestrator/update/updater.go`, `manager/scheduler/filter.go` (`HostPortFilter`).
     "stack/start-first-conflict": Warning, "an update starts a second task that needs the same port or data";

@@ -4,12 +4,12 @@ use swarm_model::apps::traefik::wrong_option;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
-    /// Traefik has an option with which it does not start, or finds no service.
+    /// Traefik has an option that keeps it from starting or from finding services.
     ///
     /// ## Why it matters
-    /// Version 3 has a separate provider for swarms, `providers.swarm`, and exits if `providers.docker.swarmMode` or another
-    /// removed option is set. Version 2 exits if it does not know an option. An endpoint on 127.0.0.1 is the container of
-    /// Traefik itself, and port 2377 is that of the managers.
+    /// Version 3 has a separate provider for swarms, `providers.swarm`, and exits if `providers.docker.swarmMode` or
+    /// another removed option is set. Version 2 exits if it does not know an option. An endpoint on 127.0.0.1 points to
+    /// Traefik's own container, and 2377 is the swarm's manager port.
     ///
     /// ## How to fix it
     /// Use the options of the version that the image has, and the socket of the engine.

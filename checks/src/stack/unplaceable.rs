@@ -10,9 +10,9 @@ check! {
     /// No node of this swarm can run the tasks of a service.
     ///
     /// ## Why it matters
-    /// The deployment succeeds and the tasks stay `pending`: a constraint names a node or a label that does not exist, the
-    /// matching nodes are drained or down, more is reserved than any node has, or more tasks are wanted than the nodes may
-    /// run.
+    /// The deployment succeeds, but the tasks stay `pending`. This happens if a constraint names a node or label that does
+    /// not exist, or the matching nodes are drained or down. It also happens if the service reserves more than any node
+    /// has, or asks for more tasks than the nodes are allowed to run.
     ///
     /// ## How to fix it
     /// Correct the constraint, add the label to a node, or require less.

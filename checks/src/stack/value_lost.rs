@@ -10,13 +10,13 @@ use swarm_model::workloads::variables::Mistake;
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
-    /// A value of the stack file does not reach the program as it is meant.
+    /// A value in the stack file does not reach the program as intended.
     ///
     /// ## Why it matters
-    /// In a list under `environment`, an entry such as `node.name:es1` is the name of a variable without a value, because only
-    /// `=` separates the two. Swarm replaces templates such as `{{.Task.Slot}}` in the environment, the hostname and mounts,
-    /// and passes them as text in a command. In a global service `{{.Task.Slot}}` is the ID of the node and no number. The
-    /// program starts with its defaults, or looks for members that do not exist.
+    /// In a list under `environment`, an entry such as `node.name:es1` is the name of a variable without a value, because
+    /// only `=` separates the two. Swarm replaces templates such as `{{.Task.Slot}}` in the environment, the hostname and
+    /// mounts, and passes them as text in a command. In a global service, `{{.Task.Slot}}` is the node ID rather than a
+    /// number. The program starts with its defaults, or looks for members that do not exist.
     ///
     /// In a list and in an `env_file`, quotes become part of the value. In an `env_file`, so do trailing spaces, a comment and
     /// `${NAME}`. Docker treats what follows a single `$` in a password or hash as a variable, and drops it.

@@ -16,9 +16,10 @@ check! {
     /// tag, the password is empty, the port is missing. With `${NAME?}` or `${NAME:?}` docker refuses the file instead, which is an
     /// error.
     ///
-    /// Mail and proxy variables and suffixes are an info. If the file gives other variables a default, so is a variable that makes up
-    /// the whole value of a setting other than a password. A variable stays a warning if a `.env` file beside the stack has it.
-    /// A prefix before a volume that the file defines is not reported.
+    /// Unset mail and proxy variables and suffixes have the severity info. If the file gives other variables a default, the
+    /// severity is also info for a variable that is the whole value of a setting, unless that setting is a password. A
+    /// variable stays a warning if a `.env` file beside the stack has it. A prefix before a volume that the file defines is
+    /// not reported.
     ///
     /// ## How to fix it
     /// Set them in the shell that deploys, for example with `set -a; . ./.env; set +a`, or give each a default,

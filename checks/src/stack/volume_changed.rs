@@ -7,8 +7,8 @@ check! {
     /// The options of a volume differ from those that it was created with.
     ///
     /// ## Why it matters
-    /// A volume keeps the options of its creation, such as the NFS server and path. The deployment succeeds, and tasks on
-    /// nodes that have the volume go on with the old server. On other nodes they use the new one.
+    /// A volume keeps the options that it was created with, such as the NFS server and path. The deployment succeeds, but
+    /// tasks keep using the old server on nodes that already have the volume. On other nodes, they use the new server.
     ///
     /// ## How to fix it
     /// Give the volume a new name. Or remove its services, then the volume on each node that has it, and deploy again.

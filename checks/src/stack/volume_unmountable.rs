@@ -6,7 +6,7 @@ use swarm_facts::stack::{Kind, StackResource, WithLine};
 use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
-    /// The options of a volume are such that no node can mount it.
+    /// No node can mount a volume because of its options.
     ///
     /// ## Why it matters
     /// The engine passes the options of a local volume to the kernel, without the programs `mount.nfs` and `mount.cifs`, which

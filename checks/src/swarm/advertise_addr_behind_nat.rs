@@ -17,10 +17,12 @@ check! {
     /// not forward 7946 and 4789 cuts the node off. A worker that advertises its private address is Ready, and no overlay reaches it.
     ///
     /// ## How to fix it
-    /// Put the nodes into one network or a VPN such as WireGuard, and join with `--advertise-addr` and an address of it.
+    /// Put the nodes in one network or a VPN such as WireGuard, and join with `--advertise-addr` set to an address in that
+    /// network.
     ///
     /// ## When it is wrong
-    /// When the NAT forwards all swarm ports in both directions and no overlay network is encrypted.
+    /// This finding can be wrong when the NAT forwards all swarm ports in both directions and no overlay network is
+    /// encrypted.
     ///
     /// Source: moby#30455, moby#30727, moby#37115; moby `daemon/cluster/listen_addr.go`.
     "swarm/advertise-addr-behind-nat": Warning, "the node advertises an address behind NAT";

@@ -22,7 +22,8 @@ check! {
     /// manager, and join.
     ///
     /// ## When it is wrong
-    /// When the node is in the intended swarm. Nothing has to be done then, and nothing was changed.
+    /// You can ignore this finding when the node is in the intended swarm. Nothing has to be done then, and nothing was
+    /// changed.
     ///
     /// Source: moby `daemon/cluster/errors.go` (`errSwarmExists`).
     "swarm/already-a-member": Warning, "the node is already in a swarm and cannot join another";

@@ -11,7 +11,8 @@ check! {
     /// managers see it as down and unreachable, and it counts against the quorum.
     ///
     /// ## How to fix it
-    /// Run `docker swarm unlock` with the key. Another unlocked manager prints the key: `docker swarm unlock-key`.
+    /// Run `docker swarm unlock` with the key. To get the key, run `docker swarm unlock-key` on another manager that is
+    /// unlocked.
     ///
     /// ## When it is wrong
     /// Never.

@@ -9,15 +9,15 @@ check! {
     ///
     /// ## Why it matters
     /// A node requests a new certificate at a random moment between 50 and 80 % of the lifetime of the present one, by
-    /// default 90 days. After that point the requests are failing. Once the certificate has expired, the node drops out of
-    /// the swarm at the next start of its engine.
+    /// default 90 days. If the certificate is older than that, the requests are failing. Once the certificate has expired,
+    /// the node drops out of the swarm at the next start of its engine.
     ///
     /// ## How to fix it
     /// Find out why the managers issue no certificate: whether the node reaches the leader, whether there is a leader, and
     /// whether an external CA answers. A restart of the engine requests one immediately.
     ///
     /// ## When it is wrong
-    /// For some minutes after the start of an engine that was off for a long time; it renews then.
+    /// An engine that was off for a long time needs a few minutes after it starts to renew its certificate.
     ///
     /// Source: swarmkit `ca/renewer.go`.
     "swarm/certificate-overdue": Warning, "the renewal of the node certificate is overdue";

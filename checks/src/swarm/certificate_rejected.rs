@@ -12,16 +12,17 @@ check! {
     /// A host connects to this manager and rejects its certificate.
     ///
     /// ## Why it matters
-    /// The host has another root CA than this swarm: it is a member of an earlier swarm that was re-created here, or the root
-    /// CA was rotated while the host was off. It keeps retrying, and receives no task. A wrong clock on the host has
-    /// the same effect, because the certificate is not valid by that clock.
+    /// The host has a different root CA from this swarm. Either it belongs to an earlier swarm that was re-created here, or
+    /// the root CA was rotated while the host was off. It keeps retrying, and receives no task. A wrong clock on the host
+    /// has the same effect, because the certificate is not valid by that clock.
     ///
     /// ## How to fix it
-    /// Compare the clock of the host. If it is right, leave the swarm there and join with a current token.
+    /// Check the host's clock. If the clock is right, make the host leave its swarm and join with a current token.
     ///
     /// ## When it is wrong
-    /// When the host belongs to another swarm on purpose and knows a wrong address of a manager. Engines from 23.0 do not log
-    /// the rejection, so the check is skipped there: run the doctor on the host that does not connect.
+    /// This finding can be wrong when the host belongs to another swarm on purpose and knows a wrong address of a manager.
+    /// Engines from 23.0 do not log the rejection, so the check is skipped on them. Run the doctor on the host that cannot
+    /// connect instead.
     ///
     /// Source: grpc-go `server.go`; Go `crypto/tls`, alert 42.
     "swarm/certificate-rejected": Warning, "a host rejects the certificate of this manager";

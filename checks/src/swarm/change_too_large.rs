@@ -6,14 +6,14 @@ check! {
     /// The managers refuse a change because it is larger than a raft message may be.
     ///
     /// ## Why it matters
-    /// Raft takes a change of at most 1.5 MB. A node object grows with every network of the swarm, and a removed node or service
-    /// is one change together with its tasks. Above the limit the command fails, and fails again each time.
+    /// Raft accepts changes of at most 1.5 MB. A node object grows with every network in the swarm, and removing a node or
+    /// service together with its tasks counts as one change. A command that exceeds the limit fails every time.
     ///
     /// ## How to fix it
     /// Remove networks that no service uses, lower the task history limit, and repeat the command.
     ///
     /// ## When it is wrong
-    /// When the command succeeded since. Refusals older than an hour are not reported.
+    /// The command may have succeeded in the meantime. Refusals older than an hour are not reported.
     ///
     /// Source: swarmkit `manager/state/raft/raft.go` (`ErrRequestTooLarge`); moby#36792, swarmkit#2655.
     "swarm/change-too-large": Error, "a change is too large for raft";

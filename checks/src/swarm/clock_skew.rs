@@ -6,15 +6,16 @@ check! {
     /// The clocks of the nodes differ.
     ///
     /// ## Why it matters
-    /// Certificates are issued with a start time one hour in the past. A node whose clock is behind by more rejects them: it
-    /// cannot join, and its renewal fails. Smaller differences make logs of several nodes hard to compare and break
-    /// applications that rely on synchronised clocks.
+    /// Certificates are issued with a start time one hour in the past. A node whose clock is further behind than that
+    /// rejects them, so it cannot join or renew its certificate. Smaller differences make logs of several nodes hard to
+    /// compare and break applications that rely on synchronised clocks.
     ///
     /// ## How to fix it
     /// Enable a time service on every node (`timedatectl set-ntp true`, chrony), and check the node that differs.
     ///
     /// ## When it is wrong
-    /// When a host answers ICMP timestamp requests in a time zone or format of its own, against RFC 792.
+    /// This finding can be wrong when a host answers ICMP timestamp requests in a time zone or format of its own, against
+    /// RFC 792.
     ///
     /// Source: RFC 792 (timestamp messages), swarmkit `ca/certificates.go` (`CertBackdate`).
     "swarm/clock-skew": Warning, "the clocks of the nodes differ";

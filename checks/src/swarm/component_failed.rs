@@ -20,11 +20,11 @@ check! {
     /// tasks, and the managers show it as Down. Commands answer only that this node is not a swarm manager.
     ///
     /// ## How to fix it
-    /// Fix what the error names, then restart the engine. If the error stays, leave the swarm and join again; the only
-    /// manager of a swarm needs its backup.
+    /// Fix the cause of the error, then restart the engine. If the error persists, leave the swarm and join again. If this
+    /// node is the only manager, restore its backup instead.
     ///
     /// ## When it is wrong
-    /// During the pause before a restart of the component: the engine retries after at most 30 s.
+    /// The component may be about to restart. The engine retries after at most 30 s.
     ///
     /// Source: moby `daemon/cluster/noderunner.go`, `daemon/cluster/cluster.go`, `daemon/cluster/swarm.go` (`Init`); moby#36852.
     "swarm/component-failed": Error, "the swarm component of the engine does not run";

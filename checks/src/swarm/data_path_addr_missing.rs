@@ -16,7 +16,7 @@ check! {
     /// Add the address to its interface again. To use another address, leave and join again with `--data-path-addr`.
     ///
     /// ## When it is wrong
-    /// When a 1:1 NAT forwards the address to this host.
+    /// This finding can be wrong when a 1:1 NAT forwards the address to this host.
     ///
     /// Source: moby `daemon/cluster/listen_addr.go` (`resolveDataPathAddr` saves the address and does not check it again).
     "swarm/data-path-addr-missing": Error, "the data path address is on no interface";

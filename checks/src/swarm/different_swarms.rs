@@ -19,7 +19,7 @@ check! {
     /// Leave the swarm on the hosts that belong to the wrong one, and join them to the other.
     ///
     /// ## When it is wrong
-    /// When bundles of two separate swarms were merged on purpose.
+    /// You can ignore this finding when bundles of two separate swarms were merged on purpose.
     ///
     /// Source: swarmkit `ca/certificates.go` (the organisation of a node certificate is the swarm ID); swarmkit#2539.
     "swarm/different-swarms": Error, "the hosts are members of different swarms";

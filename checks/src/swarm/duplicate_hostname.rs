@@ -14,7 +14,8 @@ check! {
     /// Set a unique hostname on one of the hosts, and restart its engine.
     ///
     /// ## When it is wrong
-    /// Never, while both nodes are ready. An entry that is down beside a ready one is stale, which node-down reports.
+    /// This finding is never wrong while both nodes are ready. If one entry is down and the other is ready, the first is
+    /// stale, and node-down reports it.
     ///
     /// Source: swarmkit `manager/controlapi/node.go`, docker/cli `node is ambiguous`.
     "swarm/duplicate-hostname": Warning, "two nodes have the same hostname";

@@ -20,8 +20,8 @@ check! {
     /// alternate.
     ///
     /// ## How to fix it
-    /// On the clone: leave the swarm, give the host a unique identity (hostname, machine-id, engine ID), and join. Leave the
-    /// swarm on a host before it becomes a template.
+    /// On the clone, leave the swarm, give the host a unique identity (hostname, machine-id, engine ID), and join again.
+    /// Take a host out of the swarm before you use it as a template.
     ///
     /// ## When it is wrong
     /// In the seconds after a leader change, a session may be lost once or twice.

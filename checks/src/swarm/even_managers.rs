@@ -7,14 +7,15 @@ check! {
     /// The swarm has an even number of managers.
     ///
     /// ## Why it matters
-    /// Raft needs a majority of the managers. An even number adds a host that can fail and no fault tolerance: two managers
-    /// tolerate no failure, like one, and four tolerate one failure, like three.
+    /// Raft needs a majority of the managers. An even number adds a host that can fail without adding fault tolerance. Two
+    /// managers tolerate no failure, the same as one. Four tolerate one failure, the same as three.
     ///
     /// ## How to fix it
     /// Promote a worker, or demote a manager.
     ///
     /// ## When it is wrong
-    /// During a planned replacement, between the promotion of the new manager and the demotion of the old one.
+    /// You can ignore this finding during a planned replacement, between the promotion of the new manager and the demotion
+    /// of the old one.
     ///
     /// Source: swarmkit `manager/state/raft/raft.go`, Docker docs "Administer and maintain a swarm".
     "swarm/even-managers": Warning, "the number of managers is even";

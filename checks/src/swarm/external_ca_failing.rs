@@ -16,7 +16,7 @@ check! {
     /// is valid. `docker swarm ca --rotate` without `--external-ca` returns to a CA in the managers.
     ///
     /// ## When it is wrong
-    /// When the CA server was restarted in the last hour and answers again.
+    /// This finding can be wrong when the CA server was restarted in the last hour and answers again.
     ///
     /// Source: swarmkit `ca/external.go`, `ca/server.go`, `manager/controlapi/ca_rotation.go`.
     "swarm/external-ca-failing": Error, "the external CA does not sign certificates";

@@ -21,7 +21,8 @@ check! {
     /// If they are, run `docker swarm leave --force` on each of them, then join with a token of this swarm.
     ///
     /// ## When it is wrong
-    /// When another swarm legitimately uses the same network, and one of its nodes is configured with a wrong address.
+    /// This finding can be wrong when another swarm legitimately uses the same network, and one of its nodes is configured
+    /// with a wrong address.
     ///
     /// Source: memberlist `net.go`: no installed key decrypts the message.
     "swarm/foreign-gossip": Warning, "nodes of another swarm send gossip to this one";

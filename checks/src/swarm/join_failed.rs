@@ -37,7 +37,7 @@ check! {
     /// join again. `swarm-doctor preflight --join` checks beforehand whether a join would succeed.
     ///
     /// ## When it is wrong
-    /// When the host is not meant to join any more: failures of the last six hours are reported, unless the host joined
+    /// The host may no longer be meant to join. Failures from the last six hours are reported unless the host has joined
     /// since.
     ///
     /// Source: swarmkit `ca/certificates.go`, moby `daemon/cluster/swarm.go`, `noderunner.go`; moby#45934.

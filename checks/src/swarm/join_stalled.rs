@@ -18,14 +18,13 @@ check! {
     /// Ready.
     ///
     /// ## How to fix it
-    /// Before the certificate: check 2377/tcp of the manager, or the token.
+    /// If the join stopped before the node got its certificate, check the token and 2377/tcp on the manager.
     ///
-    /// Between certificate and gossip: run
-    /// `docker swarm leave` and join again, because the node did not receive the gossip keys. At gossip: check which program
-    /// listens on 7946, or the advertised address.
+    /// If it stopped between the certificate and gossip, the node did not receive the gossip keys. Run `docker swarm leave`
+    /// and join again. If it stopped at gossip, check the advertised address and which program listens on 7946.
     ///
     /// ## When it is wrong
-    /// When the log was copied during a join.
+    /// This finding can be wrong when the log was copied during a join.
     ///
     /// Source: moby `daemon/cluster/noderunner.go`, `libnetwork/agent.go`; swarmkit `node/node.go`.
     "swarm/join-stalled": Error, "the node did not complete its join";

@@ -18,7 +18,7 @@ check! {
     /// between the managers, or a VM that is suspended.
     ///
     /// ## When it is wrong
-    /// During a rolling restart of the managers, such as an upgrade.
+    /// This finding can be wrong during a rolling restart of the managers, such as an upgrade.
     ///
     /// Source: etcd `raft/node.go` ("elected leader", "changed leader"), swarmkit `manager/state/raft/raft.go` ("data store
     /// lock held too long").

@@ -11,11 +11,11 @@ check! {
     /// `--listen-addr 127.0.0.1` the manager itself works, and every join through it fails with "connection refused".
     ///
     /// ## How to fix it
-    /// On the only manager: force a new cluster with `--listen-addr 0.0.0.0:2377`, which keeps the services. With other
-    /// managers: demote it, leave, and join again.
+    /// If this is the only manager, force a new cluster with `--listen-addr 0.0.0.0:2377`, which keeps the services. If
+    /// there are other managers, demote this one, leave the swarm, and join again.
     ///
     /// ## When it is wrong
-    /// When a proxy on this host forwards the advertised port to the other one.
+    /// This finding can be wrong when a proxy on this host forwards the advertised port to the other one.
     ///
     /// Source: moby `daemon/cluster/listen_addr.go`; Docker docs "swarm init, --listen-addr".
     "swarm/listen-addr-mismatch": Error, "a manager does not listen on its advertised address";

@@ -22,7 +22,7 @@ use swarm_model::{
 const MAX_WARNING_AGE: SignedDuration = SignedDuration::from_secs(20);
 
 check! {
-    /// A node advertises an address that other nodes cannot reach, because every host has it for itself.
+    /// A node advertises a host-local address that other nodes cannot reach.
     ///
     /// ## Why it matters
     /// Swarm passes the advertised address to all other nodes. With `--advertise-addr 127.0.0.1`, the address of `docker0`,
@@ -34,8 +34,8 @@ check! {
     /// ## How to fix it
     /// Choose an address of the host that the other nodes can reach.
     ///
-    /// A node leaves and joins again with `--advertise-addr` and an address that the others can reach. The only manager of a
-    /// new swarm leaves and creates the swarm again.
+    /// Make the node leave the swarm, then join again with `--advertise-addr` set to that address. If the node is the only
+    /// manager of a new swarm, leave and create the swarm again.
     ///
     /// ## When it is wrong
     /// A swarm of one host may advertise loopback permanently; the severity is info then.

@@ -31,12 +31,12 @@ check! {
     /// engine in no swarm until it is started and unlocked again; only the old managers help then. After the end of a
     /// network partition, an election may take two minutes.
     ///
-    /// That command restarts the tasks on its manager. If the overlay networks stay down afterwards, restart dockerd.
-    /// A former manager that returns rejoins by itself, as a manager. Remove its entry only if it cannot return: two removed
-    /// managers start the old swarm again.
+    /// That command restarts the tasks on its manager. If the overlay networks stay down afterwards, restart dockerd. A
+    /// former manager that returns rejoins by itself, as a manager. Remove its entry only if it cannot return, because two
+    /// removed managers would start the old swarm again.
     ///
     /// ## When it is wrong
-    /// During an election, which takes seconds, and up to two minutes after a network partition.
+    /// This finding can be wrong during an election, which takes seconds, and up to two minutes after a network partition.
     ///
     /// Source: swarmkit `manager/state/raft/raft.go`; moby#34384.
     "swarm/lost-quorum": Error, "the swarm has no leader";

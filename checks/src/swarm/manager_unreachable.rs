@@ -8,18 +8,18 @@ check! {
     /// The leader does not reach a manager.
     ///
     /// ## Why it matters
-    /// Raft writes nothing without a majority of the managers. The swarm works while enough of them are reachable. The
-    /// finding states how many more failures it tolerates before no service can be changed or rescheduled. A manager that is
-    /// permanently lost and was never removed still counts in the majority.
+    /// Raft writes nothing without a majority of the managers. The swarm works as long as enough managers are reachable.
+    /// The finding states how many more failures it tolerates before no service can be changed or rescheduled. A manager
+    /// that is permanently lost and was never removed still counts in the majority.
     ///
     /// ## How to fix it
-    /// Restore its host, its engine, and port 2377 in both directions.
+    /// Bring the manager's host and engine back up, and make sure that port 2377 is open in both directions.
     ///
     /// If it is permanently lost, demote and remove it while
     /// there is a quorum, and promote another node. Do not use `--force-new-cluster` while there is a leader.
     ///
     /// ## When it is wrong
-    /// For some seconds while its engine restarts.
+    /// This finding can be wrong for a few seconds while the manager's engine restarts.
     ///
     /// Source: swarmkit `manager/state/raft/raft.go`, Docker docs "Administer and maintain a swarm".
     "swarm/manager-unreachable": Error, "the leader does not reach a manager";

@@ -10,7 +10,7 @@ use swarm_model::{
 };
 
 check! {
-    /// This engine was a node of a swarm and is in none now: it lost its state, or it left as the only manager.
+    /// This engine is no longer in its swarm, because it lost its state or left as the only manager.
     ///
     /// ## Why it matters
     /// The data root holds the identity of a node. When the engine starts with another data root, an unmounted disk or an
@@ -23,7 +23,8 @@ check! {
     /// lost, join again and remove the old entry.
     ///
     /// ## When it is wrong
-    /// When the data root was emptied on purpose, to take the host out of the swarm, or when the whole swarm is being taken down.
+    /// You can ignore this finding when the data root was emptied on purpose, to take the host out of the swarm, or when
+    /// the whole swarm is being taken down.
     ///
     /// Source: moby `daemon/cluster/cluster.go` (the engine resumes its swarm if `swarm/docker-state.json` exists).
     "swarm/membership-lost": Error, "the engine has lost its membership in the swarm";

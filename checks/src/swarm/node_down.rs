@@ -12,7 +12,8 @@ check! {
     /// The managers receive no heartbeat from a node.
     ///
     /// ## Why it matters
-    /// Its tasks start on other nodes, as far as there is room. If it is a manager, the swarm has lost fault tolerance.
+    /// The node's tasks start on other nodes if they have room. If the node is a manager, the swarm has lost fault
+    /// tolerance.
     ///
     /// ## How to fix it
     /// Run swarm-doctor on that node: it checks the host, the engine, the path to port 2377 of the managers, and the certificate.
@@ -21,8 +22,8 @@ check! {
     /// Remove an entry that a rejoined node left behind with `docker node rm`.
     ///
     /// ## When it is wrong
-    /// When the node was switched off or left the swarm on purpose. Remove its entry then. While a host joins, its entry has no
-    /// hostname for some seconds.
+    /// You can ignore this finding when the node was switched off or left the swarm on purpose. Remove its entry then.
+    /// While a host joins, its entry has no hostname for some seconds.
     ///
     /// Source: swarmkit `manager/dispatcher/dispatcher.go`: a node is down after three missed heartbeats; `ca/server.go`: the entry
     /// of a node begins with its certificate; moby#34827, moby#39411.

@@ -15,7 +15,7 @@ check! {
     /// Run the command on a manager, or with a context or `-H` that points to one.
     ///
     /// ## When it is wrong
-    /// When a program sends the command repeatedly. That program should use a manager.
+    /// A program may be sending the command repeatedly. Point that program at a manager.
     ///
     /// Source: moby `daemon/cluster/cluster.go` (`errNoManager`).
     "swarm/not-a-manager": Info, "a manager command was sent to a node that is not a manager";

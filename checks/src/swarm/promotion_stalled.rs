@@ -11,11 +11,11 @@ check! {
     /// promotion.
     ///
     /// ## How to fix it
-    /// Before the leader adds a manager, it connects to it: 2377/tcp has to be open there, on the address that the node
-    /// advertises. The node retries every few seconds, and is listed as down meanwhile.
+    /// Open 2377/tcp on the address that the promoted node advertises. The leader connects to that port before it adds a
+    /// manager. The node retries every few seconds, and is listed as down meanwhile.
     ///
     /// ## When it is wrong
-    /// For some seconds after the promotion.
+    /// This finding can be wrong for some seconds after the promotion.
     ///
     /// Source: swarmkit `manager/state/raft/raft.go` (`Join` checks the address), `node/node.go` (`superviseManager`).
     "swarm/promotion-stalled": Warning, "the promotion of a node did not complete";

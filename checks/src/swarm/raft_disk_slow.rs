@@ -18,8 +18,9 @@ check! {
     /// VMs at once for snapshots.
     ///
     /// ## When it is wrong
-    /// After a long stall that does not repeat, such as a VM snapshot. The check reports stalls of the last hour. Engines from 23.0 do
-    /// not log slow writes. There only the kernel reports a stall, after two minutes; without its line the check is skipped.
+    /// This finding can be wrong after a long stall that does not repeat, such as a VM snapshot. The check reports stalls
+    /// of the last hour. Engines from 23.0 do not log slow writes. With these engines, only the kernel reports a stall,
+    /// after two minutes. If the kernel has logged none, the check is skipped.
     ///
     /// Source: etcd `wal/wal.go` (the warning of engines up to 20.10), Linux `kernel/hung_task.c`; moby#36245, moby#35210.
     "swarm/raft-disk-slow": Warning, "the disk is too slow for the raft log";

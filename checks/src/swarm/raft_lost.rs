@@ -13,16 +13,16 @@ check! {
     /// The only manager lost its raft log and created an empty swarm without an error.
     ///
     /// ## Why it matters
-    /// A manager that finds its certificates and no raft log starts an empty swarm with the old ID: it is the leader and shows
-    /// no error, and all nodes, services, networks and secrets are gone. It does not know the other nodes: their sessions
-    /// fail with "node not found".
+    /// A manager that finds its certificates but no raft log starts an empty swarm with the old ID. It becomes the leader
+    /// and shows no error, but all nodes, services, networks and secrets are gone. Because it no longer knows the other
+    /// nodes, their sessions fail with "node not found".
     ///
     /// ## How to fix it
     /// Restore `swarm/raft` from a backup with the engine stopped. Without a backup, let the workers leave and join again, and
     /// deploy the stacks again.
     ///
     /// ## When it is wrong
-    /// When a swarm was created with certificates that were copied there beforehand.
+    /// This finding can be wrong when a swarm was created with certificates that were copied there beforehand.
     ///
     /// Source: swarmkit `manager/state/raft/storage.go` (`loadAndStart`), `manager/manager.go` (`becomeLeader`).
     "swarm/raft-lost": Error, "the only manager lost the raft log of its swarm";

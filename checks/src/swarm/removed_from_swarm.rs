@@ -8,14 +8,15 @@ check! {
     /// The managers removed this node from the swarm, and its engine has not noticed.
     ///
     /// ## Why it matters
-    /// `docker node rm` was run for it, usually while it was off. The engine still shows "active" or "pending", keeps its
-    /// containers for a while, and every manager rejects it. The managers show nothing: the node is not in their list.
+    /// Someone ran `docker node rm` for this node, usually while it was off. Its engine still shows "active" or "pending"
+    /// and keeps its containers for a while, but every manager rejects it. The managers show no problem, because the node
+    /// is no longer in their list.
     ///
     /// ## How to fix it
     /// Leave the swarm on this node and join again in its old role. The node gets a new ID; set its labels again.
     ///
     /// ## When it is wrong
-    /// Never, while the node has the ID that the managers name.
+    /// This finding is never wrong as long as the node has the ID that the managers report.
     ///
     /// Source: swarmkit `ca/auth.go`, `ca/server.go`.
     "swarm/removed-from-swarm": Error, "the managers removed this node from the swarm";

@@ -11,16 +11,15 @@ check! {
     /// The engine refused a request about the swarm or its nodes.
     ///
     /// ## Why it matters
-    /// The engine creates no swarm and joins none while it cannot choose the address that the node advertises, and the
-    /// managers protect their quorum: they demote and remove no manager on which it depends. Nothing was changed by a
-    /// refused request.
+    /// The engine refuses to create or join a swarm if it cannot choose an address to advertise. The managers refuse to
+    /// demote or remove a manager that the quorum depends on. A refused request changes nothing.
     ///
     /// ## How to fix it
     /// Repeat the command as the remedy shows it.
     ///
     /// ## When it is wrong
-    /// When the command was repeated successfully: only failures are logged. A refusal is reported for an hour, and one of
-    /// `docker swarm init` or `join` until the node is in a swarm.
+    /// The command may have succeeded on a later attempt, because only failures are logged. A refusal is reported for an
+    /// hour. A refused `docker swarm init` or `join` is reported until the node is in a swarm.
     ///
     /// Source: moby `daemon/cluster/listen_addr.go`, `daemon/cluster/swarm.go`; swarmkit `manager/controlapi/node.go`.
     "swarm/request-refused": Warning, "the engine refused a request about the swarm";

@@ -11,10 +11,11 @@ check! {
     /// gone blocks the rotation permanently.
     ///
     /// ## How to fix it
-    /// Restore the node: it requests its certificate by itself. Remove a node that is permanently lost from the node list.
+    /// Bring the node back, and it will request its certificate by itself. Remove a node that is permanently lost from the
+    /// node list.
     ///
     /// ## When it is wrong
-    /// Shortly after the start of the rotation: reachable nodes have two minutes.
+    /// The rotation may have only just started. The check gives reachable nodes two minutes.
     ///
     /// Source: swarmkit `ca/reconciler.go`; Docker docs, `docker swarm ca`.
     "swarm/root-rotation-stuck": Warning, "the root CA rotation waits for the node";

@@ -20,12 +20,13 @@ check! {
     /// another root CA, or the managers do not answer.
     ///
     /// ## How to fix it
-    /// Fix what the error names.
+    /// Fix the cause shown in the error.
     ///
     /// If the node belongs to a swarm that no longer exists, run `docker swarm leave --force` and join with a fresh token.
     ///
     /// ## When it is wrong
-    /// For some seconds after the restart of a manager or a leader change: the node retries after at most 8 s.
+    /// A session can be missing for a few seconds after a manager restarts or the leader changes. The node retries after at
+    /// most 8 s.
     ///
     /// Source: swarmkit `agent/session.go`, `agent/agent.go`, `ca/auth.go`; moby#34827.
     "swarm/session-failed": Error, "the node has no session with the managers";

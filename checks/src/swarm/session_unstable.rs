@@ -11,16 +11,17 @@ check! {
     /// A node loses its session with the managers again and again, and gets it back within seconds.
     ///
     /// ## Why it matters
-    /// The managers mark a node as down after three missed heartbeats. They start its tasks on other nodes, and when it comes
-    /// back it ends the containers that it ran: all services of the node restart, and `docker node ls` shows nothing wrong a
-    /// minute later.
+    /// The managers mark a node as down after three missed heartbeats. They start its tasks on other nodes, and the node
+    /// stops its old containers when it comes back. So all services on the node restart, yet `docker node ls` shows nothing
+    /// wrong a minute later.
     ///
     /// ## How to fix it
     /// Compare the times with those of backups, snapshots and migrations of the virtual machine, and with the load of both
     /// hosts. If such pauses are normal, let the managers wait longer: `docker swarm update --dispatcher-heartbeat 15s`.
     ///
     /// ## When it is wrong
-    /// When the engine of the node, or the managers, were restarted several times in the last day.
+    /// This finding can be wrong when the engine of the node, or the managers, were restarted several times in the last
+    /// day.
     ///
     /// Source: swarmkit `agent/session.go`, `manager/dispatcher/dispatcher.go`; moby#36031, moby#38203, moby#40330, moby#43508.
     "swarm/session-unstable": Warning, "a node loses its session with the managers again and again";

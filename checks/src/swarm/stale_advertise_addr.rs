@@ -32,22 +32,22 @@ check! {
     /// its tasks are cut off while `docker node ls` still shows Ready.
     ///
     /// ## How to fix it
-    /// An interface that lost its only address gets it back, and so does a host from whose present address no manager answers: a
-    /// VPN that is not connected, for instance.
+    /// Restore the old address if an interface has lost its only address. Do the same if no manager answers the host at its
+    /// current address, for example because a VPN is disconnected.
     ///
-    /// A worker with a new address leaves and joins again. One of
-    /// several managers is demoted, leaves, and joins with its present address. The only manager gets its old address back
-    /// as a second one, which is the fastest and safest way; `--force-new-cluster --advertise-addr` does not change the
-    /// address that raft has saved. Without that address a new worker has no overlay network and stays Down after a restart, and a
-    /// new manager breaks the quorum. To move the only manager permanently, run `swarm-doctor backup`, stop dockerd, and run
-    /// `swarm-doctor restore --advertise-addr`; `run --fix=destructive --advertise-addr` does all three.
-    /// If another machine has the address now, such as a floating address of keepalived, it has
-    /// to lose it first. Managers that swapped their addresses get them back, because without a quorum none can join again.
-    /// If the whole subnet changed, each node gets its old address as a second one.
+    /// If a worker has a new address, make it leave and join again. If the node is one of several managers, demote it,
+    /// leave, and join with its current address. If it is the only manager, the fastest and safest fix is to add the old
+    /// address back as a second address. `--force-new-cluster --advertise-addr` does not change the address that raft has
+    /// saved. Without that address a new worker has no overlay network and stays Down after a restart, and a new manager
+    /// breaks the quorum. To move the only manager permanently, run `swarm-doctor backup`, stop dockerd, and run
+    /// `swarm-doctor restore --advertise-addr`; `run --fix=destructive --advertise-addr` does all three. If another machine
+    /// now has the address, such as a keepalived floating address, remove it from that machine first. If managers have
+    /// swapped addresses, swap them back, because no manager can rejoin without a quorum. If the whole subnet changed, add
+    /// each node's old address as a second address.
     ///
     /// ## When it is wrong
-    /// Behind 1:1 NAT no interface has the advertised address, and that is intended. The local address that swarm saved as
-    /// well is still on an interface then, and advertise-addr-behind-nat reports it instead.
+    /// Behind 1:1 NAT no interface has the advertised address, and that is intended. In that case the local address, which
+    /// swarm also saved, is still on an interface, and advertise-addr-behind-nat reports the node instead.
     ///
     /// Source: moby#41043, docker/for-linux#523, moby `daemon/cluster/listen_addr.go`.
     "swarm/stale-advertise-addr": Error, "the node advertises an address that it does not have";

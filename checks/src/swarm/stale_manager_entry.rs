@@ -9,15 +9,15 @@ check! {
     /// A host left the swarm while it was a manager, and its old entry is still a member of raft.
     ///
     /// ## Why it matters
-    /// `docker swarm leave --force` does not inform the other managers. The swarm still counts the entry: it needs one more
-    /// manager for a majority, and the others keep dialing it. After the host has rejoined as a worker, it learns of a
-    /// manager at its own address and dials itself.
+    /// `docker swarm leave --force` does not inform the other managers. The swarm still counts the old entry, so a majority
+    /// needs one more manager, and the other managers keep dialing the host. After the host has rejoined as a worker, it
+    /// learns of a manager at its own address and dials itself.
     ///
     /// ## How to fix it
     /// Demote the old entry by its ID on a manager, and remove it. Demote a manager before it leaves for good.
     ///
     /// ## When it is wrong
-    /// When two hosts have the same hostname, and the one that is down will return.
+    /// This finding can be wrong when two hosts have the same hostname, and the one that is down will return.
     ///
     /// Source: Docker docs "Administer and maintain a swarm" ("Forcibly remove a node"); moby `daemon/cluster/swarm.go`
     /// (`Leave`).

@@ -18,11 +18,11 @@ check! {
     ///
     /// ## How to fix it
     /// Back up the state with the engine stopped. The engine re-creates `tasks.db` and `local-kv.db` when they are moved
-    /// aside. For the other files of `swarm/`, a worker or one of several managers gives up its identity and joins again;
-    /// the only manager of a swarm needs its backup.
+    /// aside. If another file in `swarm/` is damaged on a worker or on one of several managers, discard the node's identity
+    /// and join again. If the node is the only manager, restore its backup.
     ///
     /// ## When it is wrong
-    /// When the file is intact and the disk is not: check the kernel log for I/O errors first.
+    /// The file may be intact on a failing disk. Check the kernel log for I/O errors first.
     ///
     /// Source: swarmkit `node/node.go`, `ca/certificates.go`, `manager/state/raft/storage.go`; moby#34827, swarmkit#2959.
     "swarm/state-damaged": Error, "a state file of the engine is unusable";

@@ -13,7 +13,7 @@ check! {
     /// Demote managers until seven or five are left.
     ///
     /// ## When it is wrong
-    /// During a planned replacement of managers.
+    /// You can ignore this finding during a planned replacement of managers.
     ///
     /// Source: Docker docs "Administer and maintain a swarm" (a maximum of seven managers).
     "swarm/too-many-managers": Warning, "the swarm has more than seven managers";

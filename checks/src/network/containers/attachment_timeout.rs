@@ -7,16 +7,19 @@ check! {
     /// A container outside of a service got no address on an overlay network in time.
     ///
     /// ## Why it matters
-    /// For `docker run --network` and Compose on an attachable overlay, the managers create a task that reserves an address on this
-    /// node. If they do not assign it within 20 s, the engine answers "attaching to network failed, make sure your network
-    /// options are correct and check manager logs: context deadline exceeded". The managers assign nothing to a node that is
-    /// drained or paused, without a leader, if the network has no free address, or if the requested address is in use.
+    /// For `docker run --network` and Compose on an attachable overlay, the managers create a task that reserves an address
+    /// on this node. If they do not assign it within 20 s, the engine answers "attaching to network failed, make sure your
+    /// network options are correct and check manager logs: context deadline exceeded". The managers assign no address if
+    /// the node is drained or paused, the swarm has no leader, the network has no free address, or the requested address is
+    /// in use.
     ///
     /// ## How to fix it
-    /// Set the node active. If it is, check the free addresses of the network, and start the container without `--ip`.
+    /// Make the node active. If it is already active, check that the network has free addresses, and start the container
+    /// without `--ip`.
     ///
     /// ## When it is wrong
-    /// If the managers were busy for a moment and the container has started since. The failure is reported for ten minutes.
+    /// This finding can be wrong if the managers were busy for a moment and the container has started since. The failure is
+    /// reported for ten minutes.
     ///
     /// Source: moby `daemon/cluster/networks.go` (`AttachNetwork`); swarmkit `manager/resourceapi/allocator.go`; moby#35888, #41841.
     "network/attachment-timeout": Warning, "a container got no address on an overlay in time";

@@ -12,11 +12,11 @@ check! {
     /// containers in the same way.
     ///
     /// ## How to fix it
-    /// Set the bridge up. A missing bridge is created when the engine starts; containers that were attached to it have to
+    /// Bring the bridge up. A missing bridge is created when the engine starts; containers that were attached to it have to
     /// be re-created.
     ///
     /// ## When it is wrong
-    /// If a program moves the bridge to another network namespace on purpose.
+    /// This finding can be wrong if a program moves the bridge to another network namespace on purpose.
     ///
     /// Source: libnetwork `drivers/bridge/setup_device.go`; moby `daemon/container_operations_unix.go`, `DefaultGwBridge`.
     "network/bridge-down": Error, "a bridge of a Docker network is missing or down";

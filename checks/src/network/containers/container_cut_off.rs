@@ -13,11 +13,11 @@ check! {
     /// node changes it later, the task still counts as running, its name still resolves, and connections to it get no answer.
     ///
     /// ## How to fix it
-    /// Replace the task: a new container gets a new network configuration. Then find what changed it: `docker network disconnect`, a
-    /// privileged container, or a network manager of the node.
+    /// Replace the task, so that a new container gets a fresh network configuration. Then find out what changed the old
+    /// one. Look for `docker network disconnect`, a privileged container, or a network manager on the node.
     ///
     /// ## When it is wrong
-    /// If the program of the container configures its interfaces itself, as a VPN does.
+    /// This finding can be wrong if the program of the container configures its interfaces itself, as a VPN does.
     ///
     /// Source: moby `libnetwork/osl/interface_linux.go`, `libnetwork/sandbox.go`.
     "network/container-cut-off": Error, "a container of a task is cut off from a network";

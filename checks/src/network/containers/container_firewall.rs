@@ -13,15 +13,15 @@ check! {
     /// A firewall rule inside a container drops connections that the swarm needs.
     ///
     /// ## Why it matters
-    /// Each container has a separate firewall, which `iptables -S` on the node does not show. VPN clients and fail2ban write rules
-    /// there. The check follows the connections to the published ports of the task, those of the services that name it, its own
-    /// connections to other services, and its DNS queries if they fail.
+    /// Each container has a separate firewall, which `iptables -S` on the node does not show. VPN clients and fail2ban
+    /// write rules there. The check traces connections to the task's published ports, connections from services that refer
+    /// to the task, and the task's own connections to other services. It also traces the task's DNS queries if they fail.
     ///
     /// ## How to fix it
     /// Delete the rule, and configure the program that wrote it to allow the port or the subnet of the network.
     ///
     /// ## When it is wrong
-    /// A setting names the port, and no program uses that setting.
+    /// The port may appear only in a setting that no program uses.
     ///
     /// Source: Linux `network_namespaces(7)`.
     "network/container-firewall": Error, "a firewall rule inside a container drops connections of the swarm";

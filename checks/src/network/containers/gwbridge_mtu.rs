@@ -17,8 +17,9 @@ check! {
     /// create docker_gwbridge with `--opt com.docker.network.driver.mtu=SIZE`.
     ///
     /// ## When it is wrong
-    /// If path MTU discovery works, or a router or a native nftables rule clamps the MSS. No packet is sent to the outside, so a
-    /// smaller MTU of the default route has the severity info. Any iptables rule with the target TCPMSS counts as a remedy.
+    /// This finding can be wrong if path MTU discovery works, or a router or a native nftables rule clamps the MSS. No
+    /// packet is sent to the outside, so a smaller MTU of the default route has the severity info. Any iptables rule with
+    /// the target TCPMSS counts as a remedy.
     ///
     /// Source: moby#41406, moby#22028, moby#20178.
     "network/gwbridge-mtu": Warning, "the MTU of tasks is too large for their path to the outside";

@@ -18,7 +18,8 @@ check! {
     /// Run the container as a service, or re-create the network with `--attachable` (in a stack file: `attachable: true`).
     ///
     /// ## When it is wrong
-    /// If the command was a mistake and was not repeated. A refusal is reported for ten minutes.
+    /// You can ignore this finding if the command was a mistake and was not repeated. A refusal is reported for ten
+    /// minutes.
     ///
     /// Source: swarmkit `manager/resourceapi/allocator.go` (`AttachNetwork`); Docker docs "Overlay network driver".
     "network/not-attachable": Warning, "a container was refused on an overlay that is not attachable";

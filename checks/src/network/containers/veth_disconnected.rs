@@ -5,19 +5,19 @@ use swarm_model::remedies::unmanage::unmanage;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, shell_quote};
 
 check! {
-    /// The veth interface of a task, or of the ingress load balancer, is down on the node, no forwarding port of docker_gwbridge, or has a
-    /// smaller MTU than its other end.
+    /// The veth interface of a task or of the ingress load balancer is not properly connected on the node.
     ///
     /// ## Why it matters
-    /// Each task on an overlay has a veth pair to docker_gwbridge for all traffic that leaves the swarm. Published ports reach the
-    /// routing mesh through such a pair, too. A network manager that takes the node's end for a new NIC removes it from the bridge.
-    /// The task keeps running and reaches other tasks, but nothing outside.
+    /// Each task on an overlay has a veth pair to docker_gwbridge for all traffic that leaves the swarm. Published ports
+    /// reach the routing mesh through such a pair, too. The check reports the node's end if it is down, is not a forwarding
+    /// port of docker_gwbridge, or has a smaller MTU than the other end. A network manager that mistakes this end for a new
+    /// NIC removes it from the bridge. The task keeps running and reaches other tasks, but nothing outside.
     ///
     /// ## How to fix it
     /// Connect the interface again, and exclude Docker's interfaces from systemd-networkd or NetworkManager.
     ///
     /// ## When it is wrong
-    /// If a task was cut off on purpose.
+    /// You can ignore this finding if a task was cut off on purpose.
     ///
     /// Source: moby#26492, systemd#28626.
     "network/veth-disconnected": Error, "a veth interface is disconnected from docker_gwbridge";

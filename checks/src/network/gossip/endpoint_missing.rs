@@ -23,7 +23,8 @@ check! {
     /// engine if its version has this fault.
     ///
     /// ## When it is wrong
-    /// While a task starts. Only tasks that have been running for a minute, on nodes that are Ready, are expected.
+    /// This finding can be wrong while a task starts. Only tasks that have been running for a minute, on nodes that are
+    /// Ready, are expected.
     ///
     /// Source: moby#53141, moby#53142, moby#50129; moby `daemon/libnetwork/agent.go`, `Services`.
     "network/endpoint-missing": Error, "a running task is missing in the service discovery of a node";

@@ -20,11 +20,12 @@ check! {
     /// or when gossip loses the message that deletes them.
     ///
     /// ## How to fix it
-    /// Replace the tasks of the service with `docker service update --force`. If the record is still there, restart
-    /// the engine of the node that has it: the engine then reads all records from the other nodes.
+    /// Replace the tasks of the service with `docker service update --force`. If the record is still there, restart the
+    /// engine on the node that has it, so that it reloads all records from the other nodes.
     ///
     /// ## When it is wrong
-    /// For some seconds after a task has ended. Tasks and services that changed within the last minute are not judged.
+    /// This finding can be wrong for some seconds after a task has ended. Tasks and services that changed within the last
+    /// minute are not judged.
     ///
     /// Source: moby#35548, moby#28836, moby#47728; moby `daemon/libnetwork/agent.go`, `Services`.
     "network/ghost-endpoint": Error, "service discovery has an endpoint of a task that does not exist";

@@ -17,8 +17,8 @@ check! {
     /// firewall that limits the rate of UDP.
     ///
     /// ## When it is wrong
-    /// A node whose engine restarts has another gossip name after each start and is not counted. Failures that had
-    /// separate causes are reported until the node was active for longer than between any two of them.
+    /// A node gets a new gossip name each time its engine starts, so restarts are not counted. Failures with unrelated
+    /// causes are reported until the node has stayed active for longer than the longest gap between them.
     ///
     /// Source: moby `daemon/libnetwork/networkdb/nodemgmt.go`, `changeNodeState`; moby#33589, moby#35288.
     "network/gossip-flapping": Warning, "gossip declares a node failed again and again";

@@ -24,10 +24,11 @@ check! {
     /// tasks on other nodes, does not learn the peers of its overlays and does not forward published ports.
     ///
     /// ## How to fix it
-    /// The reason shows the cause. `connection refused`: no engine runs there, or a firewall rejects the port. `i/o
-    /// timeout`: a firewall drops the packets, or the host is down. `no route to host`: the network or a firewall rejects
-    /// the packets. If the address is an old address of the other node, let that node advertise its current address. Different
-    /// keys: the node missed a rotation, and a restart of its engine gets the current ones.
+    /// Look at the error in the log. `connection refused` means that no engine runs on the other node, or a firewall
+    /// rejects the port. `i/o timeout` means that a firewall drops the packets, or the host is down. `no route to host`
+    /// means that the network or a firewall rejects the packets. If the address is out of date, make the other node
+    /// advertise its current one. If the keys differ, the node missed a key rotation. Restart its engine to get the current
+    /// keys.
     ///
     /// ## When it is wrong
     /// If only the log is available, the port may have been opened after its last line. On the node itself, the

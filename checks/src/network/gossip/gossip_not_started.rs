@@ -15,7 +15,8 @@ check! {
     /// Restart the engine of this node. With autolock, a manager then needs its unlock key.
     ///
     /// ## When it is wrong
-    /// The engine takes more than a minute from its first session to gossip. An error in the log has its own finding.
+    /// The engine may need more than a minute after its first session to start gossip. If it logged an error, that error
+    /// gets its own finding.
     ///
     /// Source: moby `libnetwork/controller.go`, `clusterAgentInit`.
     "network/gossip-not-started": Error, "the engine of a member has not started gossip";

@@ -7,16 +7,17 @@ check! {
     /// Gossip of a node receives more than it can process, and drops messages.
     ///
     /// ## Why it matters
-    /// Gossip sends a message for each task that starts or stops, on each of its networks, to all nodes. If the queue of a
-    /// node is full, it drops messages: names and VIPs there lack new tasks and have stopped ones. If the tables of all nodes
-    /// exceed the limit of one exchange, a node that joins gets none of them.
+    /// Gossip sends a message for each task that starts or stops, on each of its networks, to all nodes. A node drops
+    /// messages when its queue is full. Names and VIPs on that node then miss new tasks and keep stopped ones. If the
+    /// tables of all nodes exceed the limit of one exchange, a node that joins gets none of them.
     ///
     /// ## How to fix it
     /// Find services whose tasks restart again and again, because each of them leaves records for 30 minutes. Remove networks
     /// that nothing uses, and reduce the CPU load of the node. Engines from 25.0.11 and 29.0 process the queue faster.
     ///
     /// ## When it is wrong
-    /// While many services are deployed at once. Only messages that were dropped within the last five minutes count.
+    /// This finding can be wrong while many services are deployed at once. Only messages that were dropped within the last
+    /// five minutes count.
     ///
     /// Source: memberlist `net.go` (`handleCommand`, `readRemoteState`); moby#41416, moby#35210.
     "network/gossip-overloaded": Warning, "gossip of the node drops messages because there are too many";

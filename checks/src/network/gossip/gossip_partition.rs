@@ -10,20 +10,20 @@ use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
-    /// Gossip of a node does not know another node that is Ready and runs tasks on the same network.
+    /// A node's gossip does not see another node that is Ready and runs tasks on the same network.
     ///
     /// ## Why it matters
-    /// Gossip (7946/tcp and 7946/udp) carries service discovery. If it splits into groups, names and VIPs of each group
-    /// lack the tasks of the other nodes, while `docker node ls` shows all nodes as Ready: the managers are reached over
-    /// 2377/tcp. Gossip can stay split after a network failure, or after all managers restarted at the same time.
+    /// Gossip (7946/tcp and 7946/udp) carries service discovery. If gossip splits into groups, names and VIPs in each group
+    /// miss the tasks of the other nodes. `docker node ls` still shows all nodes as Ready, because they reach the managers
+    /// over 2377/tcp. Gossip can stay split after a network failure, or after all managers restarted at the same time.
     ///
     /// ## How to fix it
-    /// Open 7946/tcp and 7946/udp between the nodes. If they are open, restart the engine of the node that is not known:
-    /// it then joins gossip again.
+    /// Open 7946/tcp and 7946/udp between the nodes. If the ports are already open, restart the engine on the missing node
+    /// to make it rejoin gossip.
     ///
     /// ## When it is wrong
-    /// For about a minute after a node came back. If a node gossips under another address than the managers list, it is
-    /// recognised by the records of its tasks.
+    /// This finding can be wrong for about a minute after a node came back. If a node gossips under another address than
+    /// the managers list, it is recognised by the records of its tasks.
     ///
     /// Source: moby#33589, moby#47728; moby `daemon/libnetwork/networkdb/cluster.go`, `rejoinClusterBootstrap`.
     "network/gossip-partition": Error, "gossip of a node does not know another node that is Ready";

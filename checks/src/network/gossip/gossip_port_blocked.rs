@@ -18,7 +18,7 @@ check! {
     /// Open 7946 for TCP and UDP between all nodes, workers included.
     ///
     /// ## When it is wrong
-    /// If the other engine is starting or is stopped by a signal.
+    /// This finding can be wrong if the other engine is starting or is stopped by a signal.
     ///
     /// The engine logs blocked UDP only if no other node relays the gossip. UDP that is blocked between two nodes alone is
     /// not logged anywhere; `swarm-doctor run --listen 5s` captures packets and detects it.

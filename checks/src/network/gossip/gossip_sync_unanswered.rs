@@ -11,22 +11,23 @@ use swarm_model::{
 };
 
 check! {
-    /// Another node does not answer when gossip of this node sends it its tables.
+    /// Another node does not answer when this node sends it the gossip tables.
     ///
     /// ## Why it matters
     /// Each node exchanges the tables of service discovery with another one every 30 s. It sends them over a connection to
-    /// 7946/tcp of the other node, and the answer comes over a new connection to 7946/tcp of this node. If only the second one
-    /// fails, every probe from this node succeeds, but names and VIPs still lack tasks: this node learns of changes late or
-    /// never.
+    /// 7946/tcp of the other node, and the answer comes over a new connection to 7946/tcp of this node. If only the second
+    /// connection fails, every probe from this node succeeds. But this node learns about changes late or never, so names
+    /// and VIPs miss tasks.
     ///
     /// ## How to fix it
-    /// Open 7946/tcp of this node for the other one. If it is open, compare the MTU of both: small packets pass and the tables do
-    /// not.
+    /// Open 7946/tcp on this node for the other node. If the port is already open, compare the MTUs of the two nodes,
+    /// because small packets may get through while the tables do not.
     ///
     /// ## When it is wrong
-    /// If the other engine is overloaded or hangs. Engines 29.0 to 29.5 log the line in healthy swarms, too, and are not judged.
-    /// Two healthy nodes whose timers are a few milliseconds apart log it as well. So a node is not reported if conntrack has a
-    /// completed connection from it to 7946/tcp. A copied log lacks that fact.
+    /// This finding can be wrong if the other engine is overloaded or hangs. Engines 29.0 to 29.5 log the line in healthy
+    /// swarms, too, and are not judged. Two healthy nodes whose timers are a few milliseconds apart log it as well. So a
+    /// node is not reported if conntrack has a completed connection from it to 7946/tcp. A copied log does not include this
+    /// information.
     ///
     /// Source: moby `daemon/libnetwork/networkdb/cluster.go` (`bulkSyncNode`), `delegate.go` (`handleBulkSync`).
     "network/gossip-sync-unanswered": Warning, "a node does not answer the table exchange of gossip";

@@ -16,7 +16,7 @@ check! {
     /// Restart the engine of every node that still has the network, then create the ingress network on a manager.
     ///
     /// ## When it is wrong
-    /// If the network was deleted by hand after the failure and the list of networks is older.
+    /// The network may have been deleted by hand after the failure, and after the list of networks was read.
     ///
     /// Source: moby `daemon/network.go` (`releaseIngress`), `daemon/cluster/executor/container/executor.go`.
     "network/ingress-half-removed": Error, "the ingress network was removed only in part";

@@ -5,7 +5,7 @@ use swarm_model::vitals::Part;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
-    /// Connections to a published port ended at dockerd instead of the routing mesh, as those over IPv6 do.
+    /// Connections to a published port ended up at dockerd instead of the routing mesh, as IPv6 connections do.
     ///
     /// ## Why it matters
     /// The routing mesh forwards IPv4 only. dockerd reserves each published port with a socket for IPv4 and IPv6, and never accepts
@@ -19,8 +19,9 @@ check! {
     /// Connect to an IPv4 address, or publish the port with `mode: host`.
     ///
     /// ## When it is wrong
-    /// The kernel keeps the connections until dockerd closes the socket, so they may be old, or those of a port scan. IPv4
-    /// connections end there as well while the rules of the routing mesh are missing; they count only if their client has reset them.
+    /// The kernel keeps these connections until dockerd closes the socket, so they may be old or come from a port scan.
+    /// IPv4 connections also end up at dockerd while the routing mesh rules are missing. The check counts those only if the
+    /// client has reset them.
     ///
     /// Source: libnetwork `service_linux.go`, `plumbProxy`; moby#31818, moby#26817, moby#53091.
     "network/ingress-ipv6": Info, "connections to a published port over IPv6 get no answer";

@@ -17,17 +17,18 @@ check! {
     ///
     /// ## Why it matters
     /// Ports published in ingress mode need the ingress network. If the swarm has none, publishing fails with "no ingress
-    /// network is present". If a single worker has none, published ports do not answer on it; that node did not finish
-    /// joining: its gossip did not start, or `docker_gwbridge` could not be created.
+    /// network is present". If only one worker lacks the network, published ports do not answer on that worker. It did not
+    /// finish joining, because its gossip did not start or `docker_gwbridge` could not be created.
     ///
     /// ## How to fix it
-    /// If the swarm has none, create it on a manager. If a worker has none, free or open its gossip port, then restart its engine.
+    /// If the swarm has no ingress network, create it on a manager. If only a worker lacks it, free or open the worker's
+    /// gossip port, then restart its engine.
     ///
     /// As a last resort run `docker swarm leave` and join again.
     ///
     /// ## When it is wrong
-    /// On a worker the network is absent after it was re-created, until the first task with a published port arrives. The
-    /// check reports nothing then, because the log has no failure.
+    /// After the ingress network is re-created, a worker does not have it until the first task with a published port
+    /// arrives. The check does not report this, because the log shows no failure.
     ///
     /// Source: moby `daemon/network.go`, `daemon/cluster/executor/container/executor.go`,
     /// `libnetwork/default_gateway_linux.go`; moby#40184.

@@ -17,7 +17,7 @@ check! {
     /// Restart the engine of this node: it creates the namespace and its rules again.
     ///
     /// ## When it is wrong
-    /// In the first seconds after the engine started.
+    /// This finding can be wrong in the first seconds after the engine started.
     ///
     /// Source: moby `libnetwork/service_linux.go` (`findLBEndpointSandbox`), `daemon/network.go`; moby#36876.
     "network/ingress-sandbox-missing": Error, "the ingress load balancer of a node is missing";

@@ -11,15 +11,16 @@ check! {
     /// The IPVS table of a load balancer on a node has a backend without a task, or lacks a running task.
     ///
     /// ## Why it matters
-    /// The table decides where connections to a VIP or a published port go. A stale backend gets its share of the connections,
-    /// which then hang, fail, or reach another service that has the address now. A task that is missing gets none. It shows as
-    /// a failure of every n-th request, from clients on one node only.
+    /// The table decides where connections to a VIP or a published port go. A stale backend gets its share of the
+    /// connections, which then hang, fail, or reach another service that has the address now. A task that is missing from
+    /// the table gets no connections. The symptom is that every n-th request fails, but only for clients on one node.
     ///
     /// ## How to fix it
     /// Correct the table with `ipvsadm`, or restart the engine of the node. An update of the service does not remove a stale backend.
     ///
     /// ## When it is wrong
-    /// On a host so busy that the engine needs more than half a second to write a change to the table.
+    /// This finding can be wrong on a host so busy that the engine needs more than half a second to write a change to the
+    /// table.
     ///
     /// Source: moby#30134, #26772, #28836, #42833; moby `libnetwork/service_linux.go`, `addLBBackend`, `rmLBBackend`.
     "network/ipvs-backend-stale": Error, "a load balancer has backends that differ from the running tasks";

@@ -7,16 +7,17 @@ check! {
     /// Idle connections to a database through its VIP end after 15 minutes.
     ///
     /// ## Why it matters
-    /// IPVS, which serves the VIP, forgets a TCP connection that is idle for 900 s and reports nothing. The next packet is
-    /// answered by RST, or by nothing: clients with a connection pool see `connection reset by peer`, `broken pipe` or time-outs
-    /// after quiet times. Linux sends the first keepalive only after 7200 s.
+    /// IPVS, which serves the VIP, forgets a TCP connection that is idle for 900 s and reports nothing. The next packet
+    /// gets an RST or no answer. After a quiet period, clients with a connection pool see `connection reset by peer`,
+    /// `broken pipe` or timeouts. Linux sends the first keepalive only after 7200 s.
     ///
     /// ## How to fix it
     /// Set `net.ipv4.tcp_keepalive_time` below 900 in the containers of the service, or let clients connect without IPVS: by
     /// `endpoint_mode: dnsrr`, or by the name `tasks.SERVICE`. A pool can also close connections that are idle for 10 minutes.
     ///
     /// ## When it is wrong
-    /// If the clients or the server send keepalives of their own, or no connection is ever idle.
+    /// You can ignore this finding if the clients or the server send keepalives of their own, or no connection is ever
+    /// idle.
     ///
     /// Source: Linux `net/netfilter/ipvs/ip_vs_proto_tcp.c` (established: 15 minutes); moby#37822, #31208, #37466.
     "network/ipvs-idle-timeout": Info, "idle connections to a database through its VIP end after 15 minutes";

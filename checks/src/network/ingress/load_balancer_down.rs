@@ -11,14 +11,16 @@ check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.
     ///
     /// ## Why it matters
-    /// Each overlay has a namespace on the node that holds its VIPs: `lb_` and the ID of the network, or `ingress_sbox` for published
-    /// ports. With an interface down there, tasks run and names resolve, and connections through this node get no answer.
+    /// Each overlay has a namespace on the node that holds its VIPs. Its name is `lb_` plus the network ID, or
+    /// `ingress_sbox` for published ports. If an interface in this namespace is down, tasks run and names resolve, but
+    /// connections through this node get no answer.
     ///
     /// ## How to fix it
-    /// Set the interface up, and add the default route that the kernel deleted with it. If an address is missing, restart the engine.
+    /// Bring the interface up, and restore the default route that the kernel deleted when the interface went down. If an
+    /// address is missing, restart the engine.
     ///
     /// ## When it is wrong
-    /// In the moment in which the engine removes the network from the node.
+    /// The engine may have been removing the network from the node at that moment.
     ///
     /// Source: moby `libnetwork/network.go` (`createLoadBalancerSandbox`).
     "network/load-balancer-down": Error, "an interface of a load balancer is down";

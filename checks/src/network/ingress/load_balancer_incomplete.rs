@@ -10,16 +10,17 @@ check! {
     /// A load balancer lacks an address, a firewall rule or a setting that the engine made for a service.
     ///
     /// ## Why it matters
-    /// Each overlay has a namespace on the node that holds its VIPs: `lb_` and the ID of the network, or `ingress_sbox` for published
-    /// ports. There a rule marks the packets for a VIP or a port, IPVS picks a task by the mark, and another rule changes the source
-    /// address so that the answer comes back. Without one of them the service does not answer through this node, while its tasks run.
-    /// The engine writes them only once. Scripts that flush the rules of every namespace remove them.
+    /// Each overlay has a namespace on the node that holds its VIPs. Its name is `lb_` plus the network ID, or
+    /// `ingress_sbox` for published ports. In this namespace, a rule marks the packets for a VIP or port, IPVS picks a task
+    /// by that mark, and another rule changes the source address so that the reply comes back. Without one of them the
+    /// service does not answer through this node, while its tasks run. The engine writes them only once. Scripts that flush
+    /// the rules of every namespace remove them.
     ///
     /// ## How to fix it
     /// Add what is missing, or restart the engine of the node.
     ///
     /// ## When it is wrong
-    /// If a rule of another form than the engine's does the same work.
+    /// A rule that looks different from the engine's may do the same job.
     ///
     /// Source: moby `libnetwork/service_linux.go` (`addLBBackend`, `configureFWMark`).
     "network/load-balancer-incomplete": Error, "a load balancer lacks an address or a rule of a service";

@@ -17,16 +17,18 @@ check! {
     /// A task refuses the connections that the routing mesh makes for a published port.
     ///
     /// ## Why it matters
-    /// Every node sends connections for a published port to the tasks of the service in turn. A task that refuses them fails its
-    /// share of the requests, while swarm counts it as running. Its program does not listen there, or the task has lost
-    /// the rule that turns the published port into the target port: a VPN client in the container flushes that rule.
+    /// Every node sends connections for a published port to the tasks of the service in turn. A task that refuses them
+    /// fails its share of the requests, while swarm counts it as running. Either its program does not listen on the port,
+    /// or the task has lost the rule that translates the published port to the target port. A VPN client in the container
+    /// can flush that rule.
     ///
     /// ## How to fix it
-    /// For a task on another node, run swarm-doctor there: it sees the sockets. A lost rule comes back with a new task.
+    /// If the task is on another node, run swarm-doctor on that node, where it can see the sockets. To restore a lost rule,
+    /// replace the task.
     ///
     /// ## When it is wrong
-    /// While a program without a health check starts. A task is not judged in its first minute, or in its first ten if its
-    /// program is known to be slow.
+    /// This finding can be wrong while a program without a health check starts. A task is not judged in its first minute,
+    /// or in its first ten if its program is known to be slow.
     ///
     /// Source: moby `libnetwork/service_linux.go` (`addRedirectRules`).
     "network/mesh-connection-refused": Error, "a task refuses the connections of the routing mesh";

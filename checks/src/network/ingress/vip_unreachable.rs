@@ -25,7 +25,7 @@ check! {
     /// `tasks.NAME` avoid the VIP.
     ///
     /// ## When it is wrong
-    /// In the moment in which a service is created. The check reports nothing if the tasks do not answer either.
+    /// The service may have only just been created. The check reports nothing if the tasks do not answer either.
     ///
     /// Source: moby#25219, moby#28564; libnetwork `service_linux.go`.
     "network/vip-unreachable": Error, "the VIP of a service does not answer, while its tasks do";

@@ -8,18 +8,19 @@ use swarm_model::links::reachability::by_peer;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
-    /// This node does not reach the address to which the overlay packets for another node go.
+    /// This node cannot reach the address at which another node receives overlay packets.
     ///
     /// ## Why it matters
     /// A node that joined with `--data-path-addr` receives the packets of all overlays at that address. If another node has no
     /// path to it, the swarm looks healthy, and tasks and published ports on the two nodes do not reach one another.
     ///
     /// ## How to fix it
-    /// Give both nodes an address in the same data path network and a route to it. A node cannot change its data path address while it is a
-    /// member: it leaves the swarm and joins again with an address that all nodes reach, or without the option.
+    /// Give both nodes an address in the same data path network and a route to it. A node cannot change its data path
+    /// address while it is in the swarm. To change it, leave and rejoin, either with an address that all nodes can reach or
+    /// without the option.
     ///
     /// ## When it is wrong
-    /// When the host drops ICMP echoes at that address and its tasks drop them too.
+    /// This finding can be wrong when the host drops ICMP echoes at that address and its tasks drop them too.
     ///
     /// Source: Docker CLI `swarm join --data-path-addr`; moby `libnetwork/drivers/overlay/peerdb.go`.
     "network/data-path-unreachable": Error, "the data path address of another node is unreachable";

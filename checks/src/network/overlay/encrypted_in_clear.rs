@@ -13,14 +13,14 @@ check! {
     /// ## Why it matters
     /// For a network with `--opt encrypted` the engine adds an iptables rule that marks its VXLAN packets, and an IPsec
     /// policy that encrypts marked packets. If the rule cannot be added, the packets are sent in clear. Tasks connect as
-    /// usual and nothing but one line in the log shows it: anyone who can read the network between the nodes reads the data.
+    /// usual, and the only sign is one line in the log. Anyone who can capture traffic between the nodes can read the data.
     ///
     /// ## How to fix it
     /// Install the missing iptables match and restart the engine. Engines before 25 need `xt_u32`, which RHEL 8 and 9 ship
     /// in `kernel-modules-extra`; newer engines use `xt_bpf`.
     ///
     /// ## When it is wrong
-    /// If the packets between the nodes are encrypted below Docker, for example by WireGuard.
+    /// You can ignore this finding if the packets between the nodes are encrypted below Docker, for example by WireGuard.
     ///
     /// Source: moby `libnetwork/drivers/overlay/encryption.go` (`programMangle`); moby#43382; CVE-2023-28841.
     "network/encrypted-in-clear": Error, "packets of an encrypted overlay leave without encryption";

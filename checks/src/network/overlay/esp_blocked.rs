@@ -22,12 +22,12 @@ check! {
     ///
     /// ## How to fix it
     /// Allow IP protocol 50 between all nodes. If the engine logs that it could not add its keys, load the kernel module
-    /// `esp4`. If both are in order, an engine missed a key rotation: restart it. Engines before 23.0.7 and 24.0.3 do not
-    /// encrypt in a swarm with a separate data-path port, and 29.0 to 29.2.0 cannot exchange encrypted packets with any
-    /// other version.
+    /// `esp4`. If neither is the problem, an engine has missed a key rotation and needs a restart. Engines before 23.0.7
+    /// and 24.0.3 do not encrypt in a swarm with a separate data-path port, and 29.0 to 29.2.0 cannot exchange encrypted
+    /// packets with any other version.
     ///
     /// ## When it is wrong
-    /// If the endpoint on the other node does not answer for a reason of its own.
+    /// This finding can be wrong if the endpoint on the other node does not answer for a reason of its own.
     ///
     /// Source: Docker docs "Overlay network driver, encrypt traffic"; moby `libnetwork/drivers/overlay/encryption.go`;
     /// moby#45635, moby#51798.

@@ -18,23 +18,22 @@ use swarm_model::{
 };
 
 check! {
-    /// The kernel of this node has no forwarding entry for another node or a task on an overlay, or has one with an address
-    /// that belongs to no node.
+    /// An overlay forwarding entry for another node or task is missing, or points to an address that no node has.
     ///
     /// ## Why it matters
-    /// For each endpoint on another node the engine adds a neighbour entry and a forwarding (FDB) entry with the address
-    /// of that node. An entry is wrong or missing after a node changed its address, after a lost update, or after the
-    /// VXLAN device is down. Tasks on the other node are then unreachable from this node alone, while all nodes are
-    /// Ready and names resolve. Engines from 29.0 fail to add an entry that the kernel has learned from packets of the task,
-    /// after its node was cut off for some seconds, and the learned one expires.
+    /// For each endpoint on another node the engine adds a neighbour entry and a forwarding (FDB) entry with the address of
+    /// that node. An entry is wrong or missing after a node changed its address, after a lost update, or after the VXLAN
+    /// device is down. Tasks on the other node are then unreachable from this node alone, while all nodes are Ready and
+    /// names resolve. If a task's node was cut off for a few seconds, the kernel may learn the entry from the task's
+    /// packets. Engines from 29.0 then fail to add their own entry, and the learned one expires.
     ///
     /// ## How to fix it
     /// Restart the engine of this node: it adds the entries again.
     ///
     /// ## When it is wrong
     /// If nodes send overlay packets over a separate network (`--data-path-addr`), the managers do not know those
-    /// addresses; the check does not run on a node that does so, and accepts those that gossip announces. A missing entry is only reported for nodes
-    /// that have an endpoint on the network and joined the swarm more than two minutes ago.
+    /// addresses. The check does not run on such a node, and it accepts addresses that gossip announces. A missing entry is
+    /// only reported for nodes that have an endpoint on the network and joined the swarm more than two minutes ago.
     ///
     /// Source: moby#33721, moby#53663; moby `libnetwork/drivers/overlay/peerdb.go`.
     "network/fdb-stale": Error, "forwarding entries of an overlay are missing or wrong";

@@ -11,16 +11,16 @@ check! {
     /// In the namespace of an overlay network an interface is down, off the bridge or has a small MTU, or a rule drops packets.
     ///
     /// ## Why it matters
-    /// Every packet of a task passes the bridge of its overlay. Without a working connection to it a task reaches no other task,
-    /// or all tasks of the node reach none on other nodes, while they count as running. The engine logs nothing, because it does
-    /// not look at the interfaces again.
+    /// Every packet of a task passes the bridge of its overlay. If the connection to the bridge is broken, a task cannot
+    /// reach other tasks, or none of the node's tasks can reach tasks on other nodes. The tasks still count as running. The
+    /// engine logs nothing, because it does not look at the interfaces again.
     ///
     /// ## How to fix it
     /// Run the command of the remedy, which undoes the change. Then find what changed it: a network manager, or a script that handles all
     /// interfaces of the host.
     ///
     /// ## When it is wrong
-    /// While the engine removes a container, for less than a second.
+    /// The engine may have been removing a container, which takes less than a second.
     ///
     /// Source: moby `libnetwork/drivers/overlay/ov_network.go`, `setupSubnetSandbox`; `joinleave.go`.
     "network/overlay-bridge-broken": Error, "the bridge of an overlay network does not connect its tasks";

@@ -18,7 +18,7 @@ check! {
     /// Newer VMware hypervisors and drivers do not need it.
     ///
     /// ## When it is wrong
-    /// If a firewall or a middlebox inspects VXLAN packets and drops TCP inside them.
+    /// This finding can be wrong if a firewall or a middlebox inspects VXLAN packets and drops TCP inside them.
     ///
     /// Source: moby#41775; coreos/fedora-coreos-tracker#1372; `ethtool(8)`.
     "network/tx-checksum-offload": Error, "wrong TX checksums of the network interface break TCP over the overlays";

@@ -27,14 +27,15 @@ check! {
     /// Open the UDP port in both directions between all nodes: in the firewall of each host and in the cloud's security
     /// groups. Opening the port for TCP has no effect. Some hypervisors (VMware NSX) reserve 4789.
     ///
-    /// Only a new swarm can have another port: all nodes leave, a manager runs `docker swarm init --data-path-port 7789`, and the
-    /// stacks and secrets are deployed again.
+    /// Changing the port requires a new swarm. Make all nodes leave, run `docker swarm init --data-path-port 7789` on a
+    /// manager, and deploy the stacks and secrets again.
     ///
     /// ## When it is wrong
     /// If the other node sends from an address that it does not advertise, this node drops its packets; run the doctor on
-    /// that node as well. An echo covers both directions; which one is blocked is reported only if packets were captured.
-    /// A node that joined gossip within the last ten seconds is reported as unknown. A node that had the address of another node
-    /// may drop the echoes for up to five minutes, until its endpoint sends a packet; a run on that node sends one.
+    /// that node as well. An echo covers both directions; which one is blocked is reported only if packets were captured. A
+    /// node that joined gossip within the last ten seconds is reported as unknown. A node that had another node's address
+    /// may drop the echoes for up to five minutes, until its endpoint sends a packet. Running the doctor on that node sends
+    /// such a packet.
     ///
     /// Source: Docker docs "Use Swarm mode routing mesh" and `docker swarm init --data-path-port`.
     "network/vxlan-blocked": Error, "overlay packets do not pass between nodes";

@@ -9,20 +9,21 @@ use swarm_model::{
 };
 
 check! {
-    /// A VXLAN device that does not belong to the overlay has its VNI, so that the engine cannot create the overlay.
+    /// The engine cannot create an overlay, because another VXLAN device already uses its VNI.
     ///
     /// ## Why it matters
-    /// The kernel accepts a VNI once for each UDP port. If a stale device in the host's network namespace or in the namespace
-    /// of a removed network has it, or if a device of another product (flannel, Calico, Proxmox SDN) has it on the same
-    /// port, the engine logs `error creating vxlan interface: file exists` and every task on the network is rejected on this
-    /// node. Tasks on other nodes run.
+    /// The kernel accepts a VNI once for each UDP port. The VNI may be held by a stale device in the host's network
+    /// namespace or in the namespace of a removed network. Another product (flannel, Calico, Proxmox SDN) may also use it
+    /// on the same port. The engine then logs `error creating vxlan interface: file exists`, and this node rejects every
+    /// task on the network. Tasks on other nodes run.
     ///
     /// ## How to fix it
     /// Delete a stale device, or the stale namespace that contains it; the next task creates the overlay. If the device
     /// belongs to another product, re-create the network, which gives it another VNI, or use another data-path port.
     ///
     /// ## When it is wrong
-    /// If the device was deleted after the last failed task. The log alone then still shows the failure for ten minutes.
+    /// This finding can be wrong if the device was deleted after the last failed task. The log alone then still shows the
+    /// failure for ten minutes.
     ///
     /// Source: moby `libnetwork/drivers/overlay/ov_network.go`, `ov_utils.go`; moby/libnetwork#945; moby#42548.
     "network/vxlan-conflict": Error, "another VXLAN device has the VNI of an overlay";

@@ -13,7 +13,7 @@ check! {
     /// Restart the engine of this node: it creates the devices of all overlay networks again.
     ///
     /// ## When it is wrong
-    /// While the engine sets the network up, which takes less than a second.
+    /// This finding can be wrong while the engine sets the network up, which takes less than a second.
     ///
     /// Source: moby `libnetwork/drivers/overlay/ov_network.go`, `setupSubnetSandbox`.
     "network/vxlan-device-missing": Error, "an overlay network has no VXLAN device on this node";

@@ -10,7 +10,7 @@ use swarm_model::remedies::rejoin::{rejoin, was_manager};
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
-    /// The VXLAN packets of a node leave from another address than the address that the swarm knows for the node.
+    /// A node sends its VXLAN packets from a different address than the one that the swarm knows.
     ///
     /// ## Why it matters
     /// For each endpoint the other nodes store the address that its node advertises, and their kernels drop VXLAN packets
@@ -25,7 +25,8 @@ check! {
     /// such as a public and a private one, one of them has to join again in the network of the other.
     ///
     /// ## When it is wrong
-    /// If the address is translated on the path (NAT). The check runs only if no echo is answered.
+    /// This finding can be wrong if the address is translated on the path (NAT). The check runs only if no echo is
+    /// answered.
     ///
     /// Source: moby#53004; Linux `drivers/net/vxlan/vxlan_core.c`, `vxlan_snoop`.
     "network/vxlan-source-mismatch": Error, "the VXLAN source address differs from the advertised address";

@@ -24,11 +24,12 @@ check! {
     /// may have room for a few networks only.
     ///
     /// ## How to fix it
-    /// Re-create the overlay or the bridge network with another subnet; that of docker0 is `bip` in daemon.json. If no pool is free, create
-    /// docker_gwbridge with a subnet.
+    /// Re-create the overlay or the bridge network with a different subnet. For docker0, set `bip` in daemon.json. If no
+    /// pool is free, create docker_gwbridge with a subnet.
     ///
     /// ## When it is wrong
-    /// When a network is removed and its subnet given to a new one: the next attempt works. Only errors that repeat are reported.
+    /// The error can occur when a new network gets the subnet of one that was just removed. The next attempt then works.
+    /// Only errors that repeat are reported.
     ///
     /// Source: docker/for-linux#599, moby#50011, moby#33626; moby `daemon/libnetwork/ipams/defaultipam`.
     "network/address-pool-conflict": Error, "the subnet of a task's network is in use on the node";

@@ -18,7 +18,7 @@ check! {
     /// only after some time.
     ///
     /// ## When it is wrong
-    /// Directly after tasks were scaled down, until their addresses are released.
+    /// This finding can be wrong directly after tasks were scaled down, until their addresses are released.
     ///
     /// Source: swarmkit `manager/allocator`; moby `daemon/cluster/executor/container/executor.go`.
     "network/addresses-exhausted": Error, "an overlay has no free address";

@@ -16,7 +16,8 @@ check! {
     /// `endpoint_mode: dnsrr`, which needs no VIPs.
     ///
     /// ## When it is wrong
-    /// If the services on the network never grow. The threshold is configurable (`network/addresses-low = "80%"`).
+    /// You can ignore this finding if the services on the network never grow. The threshold is configurable
+    /// (`network/addresses-low = "80%"`).
     ///
     /// Source: swarmkit `manager/allocator/cnmallocator`; Docker docs "Manage swarm service networks".
     "network/addresses-low": Warning, "an overlay has few free addresses";

@@ -16,8 +16,8 @@ check! {
     /// Connections to the address reach one of the two by chance. On an overlay the managers assign addresses; after a
     /// change of the leader or a restored backup they can assign one twice. On a swarm-scoped macvlan or ipvlan network
     /// each node assigns addresses by itself: with the same IP range on all nodes, the first task on every node gets the
-    /// same address. On the ingress network each node has one as well, for its load balancer: requests through the mesh are
-    /// lost for one of two nodes that share an address.
+    /// same address. Each node also has an ingress address for its load balancer. If two nodes share that address, one of
+    /// them loses its requests through the mesh.
     ///
     /// ## How to fix it
     /// On an overlay, replace the tasks of one service, or give it a new VIP. On macvlan or ipvlan, create the
@@ -25,7 +25,8 @@ check! {
     /// new address on the ingress network.
     ///
     /// ## When it is wrong
-    /// If one of the two tasks has ended since the facts were collected. Tasks that have ended are not counted.
+    /// This finding can be wrong if one of the two tasks has ended since the facts were collected. Tasks that have ended
+    /// are not counted.
     ///
     /// Source: moby#33795, moby#33402, moby#41576, moby#49921, moby#36949, moby#41444; swarmkit `manager/allocator`.
     "network/duplicate-address": Error, "two endpoints have the same address on one network";

@@ -17,7 +17,7 @@ check! {
     /// Find the network that is in use, and remove the other one by its id.
     ///
     /// ## When it is wrong
-    /// If services and containers refer to the networks by id only.
+    /// You can ignore this finding if services and containers refer to the networks by id only.
     ///
     /// Source: moby `daemon/cluster/networks.go`, `daemon/network.go` (`FindNetwork`); moby#18864.
     "network/duplicate-name": Warning, "several networks have the same name";

@@ -15,7 +15,7 @@ check! {
     /// Create the network without `--ipv6`, and connect to services by IPv4 addresses or by name.
     ///
     /// ## When it is wrong
-    /// If no program uses IPv6 on the network, or all its tasks are on one node.
+    /// You can ignore this finding if no program uses IPv6 on the network, or all its tasks are on one node.
     ///
     /// Source: docker/for-linux#973, moby#48116, moby#52469; moby `daemon/libnetwork/cnmallocator/networkallocator.go`.
     "network/ipv6-overlay": Warning, "an overlay network has IPv6 addresses that the swarm does not assign";

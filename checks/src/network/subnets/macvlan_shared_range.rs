@@ -9,17 +9,17 @@ check! {
     /// A macvlan or ipvlan network of the swarm assigns addresses on several nodes from the same range.
     ///
     /// ## Why it matters
-    /// Every node assigns the addresses of such a network by itself and does not know the addresses of the other nodes. With
-    /// the same range on each node, two tasks get the same address, and their connections break at random. A network that was
-    /// created without `--config-from` has no subnet of the LAN either: its `--subnet` and `--gateway` do not reach the nodes, and
-    /// each of them takes a default pool.
+    /// Every node assigns the addresses of such a network by itself and does not know the addresses of the other nodes.
+    /// With the same range on each node, two tasks get the same address, and their connections break at random. A network
+    /// created without `--config-from` does not use the LAN's subnet either. Its `--subnet` and `--gateway` never reach the
+    /// nodes, so each node uses a default pool.
     ///
     /// ## How to fix it
     /// Give each node a separate range: create the `--config-only` network on each node with another `--ip-range`.
     ///
     /// ## When it is wrong
-    /// If the ranges of the nodes do not overlap, and only this node could be examined. The check needs a manager for the
-    /// list of tasks; the ranges of other nodes are only visible in a merged run.
+    /// This finding can be wrong if the ranges of the nodes do not overlap, and only this node could be examined. The check
+    /// needs a manager for the list of tasks; the ranges of other nodes are only visible in a merged run.
     ///
     /// Source: Docker docs "Macvlan network driver"; moby#49921, moby#34203; moby `daemon/cluster/networks.go`.
     "network/macvlan-shared-range": Warning, "several nodes assign macvlan addresses from the same range";

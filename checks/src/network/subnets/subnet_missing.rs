@@ -22,7 +22,7 @@ check! {
     /// Remove the network (`docker network rm`) and create it again with a subnet that no other network uses.
     ///
     /// ## When it is wrong
-    /// While the swarm has no leader, or in the first seconds after the network was created.
+    /// This finding can be wrong while the swarm has no leader, or in the first seconds after the network was created.
     ///
     /// Source: swarmkit `manager/allocator/network.go`.
     "network/subnet-missing": Error, "the swarm assigned no subnet to a network";

@@ -14,17 +14,16 @@ check! {
     /// The subnet of a Docker network overlaps a network of this host.
     ///
     /// ## Why it matters
-    /// A container on an overlay treats every address in the overlay's subnet as a direct neighbour. It cannot reach
-    /// hosts, databases or name servers with such addresses, and nothing reports it: the kernel does not object, because
-    /// an overlay is in a network namespace of its own. A bridge with an overlapping subnet hides those addresses from
-    /// the whole host.
+    /// A container on an overlay treats every address in the overlay's subnet as a direct neighbour. It cannot reach hosts,
+    /// databases or name servers that have such addresses. The kernel reports no conflict, because each overlay has its own
+    /// network namespace. A bridge with an overlapping subnet hides those addresses from the whole host.
     ///
     /// ## How to fix it
     /// Re-create the network with a free subnet. This includes the ingress network; its default is 10.0.0.0/24. For a new
     /// swarm use `--default-addr-pool`; `default-address-pools` in daemon.json applies to bridge networks only.
     ///
     /// ## When it is wrong
-    /// If no container on the network ever has to reach those addresses.
+    /// You can ignore this finding if no container on the network ever has to reach those addresses.
     ///
     /// Source: moby#27399, moby#31281; Docker docs "Manage swarm service networks".
     "network/subnet-overlap": Error, "the subnet of a Docker network overlaps another network";

@@ -12,17 +12,17 @@ check! {
     /// Packets from another node arrive at this node, and packets from this node do not arrive there.
     ///
     /// ## Why it matters
-    /// A path that works in one direction looks like a dead node from one end and healthy from the other: gossip is
-    /// relayed by third nodes, and connections hang. The doctor captures the packets of a node that answers nothing,
-    /// before the firewall of this node.
+    /// If a path works in only one direction, one end sees a dead node and the other sees a healthy one. Other nodes relay
+    /// the gossip, and connections hang. If a node does not answer at all, the doctor captures its packets before they
+    /// reach this node's firewall.
     ///
     /// ## How to fix it
-    /// Check the other node first, because it drops the packets of this node: its firewall, its security group. Then
-    /// check the path from here to there: a router or a firewall that sees only one direction of a connection drops it
-    /// (asymmetric routes), and so does the reverse path filter of the other host.
+    /// Check the other node's firewall and security group first, because that node drops this node's packets. Then check
+    /// the path to it. With asymmetric routes, a router or firewall that sees only one direction of a connection drops the
+    /// connection. So does the other host's reverse path filter.
     ///
     /// ## When it is wrong
-    /// If the engine on the other node is stopped by a signal while its kernel sends.
+    /// The other node's engine may have been stopped by a signal, while its kernel still sends packets.
     ///
     /// Source: Linux `Documentation/networking/ip-sysctl.rst` (rp_filter); memberlist `state.go`.
     "network/asymmetric": Error, "packets pass between two nodes in one direction only";

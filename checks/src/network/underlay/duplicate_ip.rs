@@ -10,16 +10,17 @@ check! {
     ///
     /// ## Why it matters
     /// Two hosts answer ARP for one address, and each neighbour uses whichever answered last. The node that owns the
-    /// address loses connections at random, or to some nodes only. This node takes packets for that node as its own and
-    /// never reaches it.
+    /// address loses connections at random, or to some nodes only. This node treats packets for the other node as its own,
+    /// so it never reaches that node.
     ///
     /// ## How to fix it
-    /// Remove the address from the host that does not own it, and from its network configuration. Common causes are a cloned
-    /// virtual machine, a manually added address, a floating address (VRRP, keepalived) that two hosts hold. An address that
-    /// every virtual machine of a hypervisor has (`10.0.2.15`) stays: let the other node join again with another one.
+    /// Remove the address from the host that does not own it, and from its network configuration. Common causes are a
+    /// cloned virtual machine, a manually added address, a floating address (VRRP, keepalived) that two hosts hold. If the
+    /// hypervisor gives every virtual machine the same address (`10.0.2.15`), leave it in place and rejoin the other node
+    /// with a different address.
     ///
     /// ## When it is wrong
-    /// If the other node left within the last seconds and this node took over its address.
+    /// This finding can be wrong if the other node left within the last seconds and this node took over its address.
     ///
     /// Source: RFC 5227; moby `libnetwork/networkdb`.
     "network/duplicate-ip": Error, "a node has the IP address of another node";

@@ -15,7 +15,7 @@ check! {
     /// Give the clone a unique MAC address in the settings of the hypervisor.
     ///
     /// ## When it is wrong
-    /// If a device answers ARP for several nodes (proxy ARP) and is not a router of this node.
+    /// This finding can be wrong if a device answers ARP for several nodes (proxy ARP) and is not a router of this node.
     ///
     /// Source: RFC 826; IEEE 802.1D (learning bridges).
     "network/duplicate-mac": Error, "two nodes have the same MAC address";

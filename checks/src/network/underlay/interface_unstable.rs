@@ -13,12 +13,13 @@ check! {
     /// works, and no port is blocked.
     ///
     /// ## How to fix it
-    /// If the link is lost: check the cable, the transceiver and the port of the switch. If the interface hangs: switch off
-    /// segmentation offload (`tso`, `gso`), which stops the hangs of many Intel interfaces (`e1000e`), and update the kernel.
+    /// If the link drops, check the cable, the transceiver and the switch port. If the interface hangs, turn off
+    /// segmentation offload (`tso`, `gso`) and update the kernel. Turning off offload stops the hangs on many Intel
+    /// interfaces (`e1000e`).
     ///
     /// ## When it is wrong
-    /// When someone works on the cables or on the switch. An interface that lost its link once or twice in an hour is not
-    /// reported.
+    /// This finding can be wrong when someone works on the cables or on the switch. An interface that lost its link once or
+    /// twice in an hour is not reported.
     ///
     /// Source: Linux `net/sched/sch_generic.c` (`dev_watchdog`), `drivers/net/ethernet/intel/e1000e/netdev.c`; siderolabs/talos#8935.
     "network/interface-unstable": Error, "a network interface loses its link or hangs again and again";

@@ -15,7 +15,7 @@ check! {
     /// on the way. Keep managers in one region. Nodes in distant regions should form a separate swarm.
     ///
     /// ## When it is wrong
-    /// If the delay comes from a short burst of traffic. Run the doctor again.
+    /// This finding can be wrong if the delay comes from a short burst of traffic. Run the doctor again.
     ///
     /// Source: memberlist `config.go` (`DefaultLANConfig`: `ProbeTimeout`), which moby `libnetwork/networkdb/cluster.go` uses.
     "network/latency-high": Warning, "packets between nodes take too long";

@@ -21,7 +21,7 @@ check! {
     /// Open 2377/tcp on the managers for all nodes, in the host firewall and in the cloud's security group.
     ///
     /// ## When it is wrong
-    /// If the other node is no longer a manager and this node has not received the change yet.
+    /// This finding can be wrong if the other node is no longer a manager and this node has not received the change yet.
     ///
     /// Source: Docker docs "Swarm tutorial, open protocols and ports"; moby#34996.
     "network/manager-port-blocked": Error, "the port of a manager is blocked";

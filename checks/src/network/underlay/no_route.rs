@@ -9,21 +9,21 @@ use swarm_model::phrase::joined;
 use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
-    /// This node has no route to other nodes: an interface is down, a route is missing, rejects the packets or leads elsewhere.
+    /// This node cannot route to other nodes, because an interface is down or a route is missing, rejecting or wrong.
     ///
     /// ## Why it matters
     /// Packets of the engine do not leave the host, or they leave by an interface without a carrier. To the other nodes
     /// this node looks down.
     ///
     /// ## How to fix it
-    /// Set the interface up, or delete the rejecting or wrong route, and make the change in the network configuration of the
-    /// system, so that the next boot does not undo it. Routes of a VPN that cover the network of the nodes are a usual
-    /// cause of wrong routes.
+    /// Bring the interface up, or delete the rejecting or wrong route. Make the same change in the system's network
+    /// configuration, or the next boot will undo it. Routes of a VPN that cover the network of the nodes are a usual cause
+    /// of wrong routes.
     ///
     /// ## When it is wrong
-    /// If policy routing rules (`ip rule`) send packets through another table. What the kernel did with a probe is
-    /// reported all the same, and so is a rule that rejects packets by their addresses. A route that leads elsewhere may be
-    /// intended, while the other host is down.
+    /// Policy routing rules (`ip rule`) may send the packets through another table. The check still reports what the kernel
+    /// did with a probe, and any rule that rejects packets by address. A route that leads elsewhere may also be intended,
+    /// and the other host may simply be down.
     ///
     /// Source: Linux `ip-route(8)`; `net/ipv4/fib_semantics.c` (`fib_props`: the error of each kind of route).
     "network/no-route": Error, "this node has no route to other nodes";

@@ -12,11 +12,13 @@ check! {
     /// underlay, too.
     ///
     /// ## How to fix it
-    /// Loss on the underlay: check the interface counters (`ip -s link`), duplex and cabling, the load of the hypervisor and
-    /// the bandwidth of the link. Loss on the overlay alone: check rate limits for UDP and the receive buffers of the node.
+    /// If packets are lost on the underlay, check the interface counters (`ip -s link`), duplex and cabling, the
+    /// hypervisor's load and the link's bandwidth. If they are lost only on the overlay, check UDP rate limits and the
+    /// node's receive buffers.
     ///
     /// ## When it is wrong
-    /// If the other host limits the rate of ICMP replies. The threshold is configurable (`network/packet-loss = "20%"`).
+    /// This finding can be wrong if the other host limits the rate of ICMP replies. The threshold is configurable
+    /// (`network/packet-loss = "20%"`).
     ///
     /// Source: Linux `icmp(7)` (icmp_ratelimit does not cover echo replies by default); memberlist `config.go` (timeouts).
     "network/packet-loss": Warning, "packets between nodes are lost";

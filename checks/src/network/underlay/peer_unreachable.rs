@@ -17,9 +17,9 @@ check! {
     /// Another node of the swarm answers on none of its swarm ports.
     ///
     /// ## Why it matters
-    /// Its host is down, its engine is not running, or the network between the two nodes is interrupted. A node that joined
-    /// through another address than the manager advertises, such as a public one or a forwarded port, stays a member, while its
-    /// tasks reach no task of the manager: every node uses the addresses that the others advertise.
+    /// Its host is down, its engine is not running, or the network between the two nodes is interrupted. Nodes always use
+    /// the addresses that the others advertise. So if a node joined through a different address, such as a public one or a
+    /// forwarded port, it stays a member, but its tasks cannot reach tasks on the manager.
     ///
     /// ## How to fix it
     /// If the host refuses connections, start the engine there. If nothing answers, check whether the host runs, and
@@ -27,7 +27,7 @@ check! {
     /// the addresses of all others, and let them advertise these.
     ///
     /// ## When it is wrong
-    /// For a manager that left the swarm and that this node still remembers.
+    /// The other node may be a manager that has left the swarm, but that this node still remembers.
     ///
     /// Source: docker/for-linux#1473; moby `daemon/cluster/noderunner.go`.
     "network/peer-unreachable": Error, "another node does not answer";

@@ -14,7 +14,7 @@ check! {
     /// Delete the entry, and remove it from the network configuration that created it; then the kernel uses ARP again.
     ///
     /// ## When it is wrong
-    /// If the entry is correct and the other host is down.
+    /// This finding can be wrong if the entry is correct and the other host is down.
     ///
     /// Source: Linux `ip-neighbour(8)`, `net/core/neighbour.c` (`NUD_PERMANENT`).
     "network/permanent-neighbour-entry": Error, "a permanent neighbour entry has a MAC address at which no host answers";

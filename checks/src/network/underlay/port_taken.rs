@@ -10,9 +10,9 @@ check! {
     /// Another program listens on a port that swarm needs.
     ///
     /// ## Why it matters
-    /// The engine cannot listen on the port: without 2377 a manager takes no part in raft, without 7946 neither gossip
-    /// nor the ingress network starts, without 4789 no overlay carries packets. On a host that is not in a swarm, `docker
-    /// swarm init` and `docker swarm join` fail.
+    /// The engine cannot listen on the port. Without 2377, a manager cannot take part in raft. Without 7946, neither gossip
+    /// nor the ingress network starts. Without 4789, no overlay carries packets. On a host that is not in a swarm,
+    /// `docker swarm init` and `docker swarm join` fail.
     ///
     /// ## How to fix it
     /// Stop the other program or change its port, then restart the engine.

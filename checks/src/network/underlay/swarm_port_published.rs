@@ -19,7 +19,7 @@ check! {
     /// over an overlay network without a published port.
     ///
     /// ## When it is wrong
-    /// A worker that shows neither a rule nor a socket for a published port assumes TCP.
+    /// If a worker has neither a rule nor a socket for a published port, the check assumes that the port is TCP.
     ///
     /// Source: moby#27237; moby `daemon/libnetwork/service_linux.go`, `programIngress`.
     "network/swarm-port-published": Error, "a service publishes a port that the swarm uses";

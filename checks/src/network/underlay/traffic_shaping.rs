@@ -15,7 +15,7 @@ check! {
     /// bandwidth limits, or the hosting provider.
     ///
     /// ## When it is wrong
-    /// If the limit is intended and wide enough, and the network behind it is what loses the packets.
+    /// The limit may be intended and high enough, and the packets may be lost further along the network.
     ///
     /// Source: `tc(8)`, `tc-netem(8)`, `tc-tbf(8)`.
     "network/traffic-shaping": Error, "the host limits or delays the traffic to the other nodes";
