@@ -1,35 +1,38 @@
-//! What a check is.
+//! The [`Check`] trait, and the macro that declares a built-in check.
 
 use crate::{CheckContext, Finding, Findings, Role, Severity, Subject};
 use std::borrow::Cow;
+use swarm_facts::log::Log;
 use swarm_facts::swarm::Node;
 use swarm_facts::{FactGroup, Gap, Host};
 
 /// Text that is static in a built-in check and owned in a user's.
 pub type Str = Cow<'static, str>;
 
-/// Whatever can look at a snapshot and say what is wrong with it.
+/// A built-in check or a user's rule, which looks for one problem in a snapshot.
 pub trait Check: Send + Sync {
-    /// What is known of the check before it runs.
     fn meta(&self) -> &Meta;
-    /// How it knows of an outage. A rule of a user does not say.
+
+    /// How the check knows of an outage. `None` for a user's rule.
     fn grounds(&self) -> Option<Grounds> {
         None
     }
 
-    /// Looks, and reports.
+    /// Runs the check and adds its findings to `out`.
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>);
-    /// The same with the findings of the checks that ran before.
+
+    /// Like [`Self::judge`], with access to the findings of the checks that ran earlier.
     fn judge_after(&self, ctx: &CheckContext<'_>, _found: &[Finding], out: &mut Findings<'_>) {
         self.judge(ctx, out);
     }
-    /// Whether it looks at each machine for itself, from where that machine stands; else it looks at the swarm.
+
+    /// Whether the check runs once for each host, rather than once for the swarm.
     fn each_host(&self) -> bool {
         false
     }
 }
 
-/// What is known of a check before it runs.
+/// The description of a check.
 #[derive(Clone, Debug)]
 pub struct Meta {
     /// `swarm/stale-advertise-addr`, which is also `checks/src/swarm/stale_advertise_addr.rs`. A large category has a folder for
@@ -38,19 +41,19 @@ pub struct Meta {
     /// The problem as a statement that reads after "because".
     pub title: Str,
     /// What holds when the check passes, as a statement: `overlay packets pass between nodes`. Shown by `-v`; empty
-    /// where a check has none.
+    /// if a check has none.
     pub healthy: Str,
     /// The severity of its findings, unless one sets its own.
     pub severity: Severity,
     /// The doc comment, shown by `explain`.
     pub explain: Str,
-    /// The artifacts it reads.
+    /// The facts that the check reads.
     pub needs: Cow<'static, [FactGroup]>,
     /// What its findings say about conditions.
     pub role: Role,
-    /// In a rule of a user: checks whose finding on the same subject makes this one a consequence.
+    /// For a user's rule: the checks whose finding on the same subject makes this one a consequence.
     pub caused_by: Cow<'static, [Str]>,
-    /// It runs after all other checks, with their findings.
+    /// Whether the check runs after all others, with their findings.
     pub remaining: bool,
 }
 
@@ -67,9 +70,7 @@ pub enum Grounds {
 
 /// A check that comes with the doctor.
 pub struct BuiltIn {
-    /// What is known of it before it runs.
     pub meta: Meta,
-    /// What it runs on, and what runs.
     pub run: Run,
     /// How it knows of an outage. Only a check that raises no error may leave this out.
     pub grounds: Option<Grounds>,
@@ -77,7 +78,7 @@ pub struct BuiltIn {
     pub file: &'static str,
 }
 
-/// What a built-in check is run on, and so how often.
+/// The function of a built-in check, and how often it is called.
 pub enum Run {
     /// Once for the whole swarm.
     Cluster(fn(&CheckContext<'_>, &mut Findings<'_>) -> CheckResult),
@@ -109,7 +110,7 @@ impl Check for BuiltIn {
         match self.run {
             Run::Remaining(run) => {
                 for host in &ctx.snapshot.hosts {
-                    note(
+                    record_gap(
                         Subject::Node(host.name.clone()),
                         run(host, ctx, found, out),
                         out,
@@ -122,44 +123,44 @@ impl Check for BuiltIn {
 
     fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         match self.run {
-            Run::Cluster(run) => note(Subject::Cluster, run(ctx, out), out),
+            Run::Cluster(run) => record_gap(Subject::Cluster, run(ctx, out), out),
             Run::Host(run) => {
                 for host in &ctx.snapshot.hosts {
-                    note(Subject::Node(host.name.clone()), run(host, ctx, out), out);
+                    record_gap(Subject::Node(host.name.clone()), run(host, ctx, out), out);
                 }
             }
             Run::Node(run) => match ctx.snapshot.nodes.get() {
                 Ok(nodes) => {
                     for node in &nodes.value {
-                        note(Subject::Node(node.name.clone()), run(node, ctx, out), out);
+                        record_gap(Subject::Node(node.name.clone()), run(node, ctx, out), out);
                     }
                 }
                 Err(gap) => out.inconclusive(Subject::Cluster, gap),
             },
             Run::Remaining(_) => self.judge_after(ctx, &[], out),
         }
-        // What was not found may be in the lines that are missing.
-        if self.meta.needs.contains(&FactGroup::EngineLog)
-            && out.found.is_empty()
-            && out.unknown.is_empty()
-        {
+
+        // A check that found nothing in an incomplete log has not passed, because the problem may be in the missing lines.
+        let would_pass = out.found.is_empty() && out.unknown.is_empty();
+        if would_pass && self.meta.needs.contains(&FactGroup::EngineLog) {
             for host in &ctx.snapshot.hosts {
-                let whole = host.log.get().map_or(Ok(()), |log| {
-                    swarm_facts::log::Log::recent_gap(log, host.taken)
-                });
-                note(Subject::Node(host.name.clone()), whole, out);
+                if let Ok(log) = host.log.get()
+                    && let Err(gap) = Log::recent_gap(log, host.taken)
+                {
+                    out.inconclusive(Subject::Node(host.name.clone()), gap);
+                }
             }
         }
     }
 }
 
-fn note(subject: Subject, judged: CheckResult, out: &mut Findings<'_>) {
-    if let Err(gap) = judged {
+fn record_gap(subject: Subject, result: CheckResult, out: &mut Findings<'_>) {
+    if let Err(gap) = result {
         out.inconclusive(subject, gap);
     }
 }
 
-/// Declares the check of a file: its doc comment is the explanation, its id the path.
+/// Declares the check of a file. The doc comment becomes its explanation, and the id must match the file's path.
 #[macro_export]
 macro_rules! check {
     (@grounds) => { None };

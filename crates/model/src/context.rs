@@ -1,4 +1,4 @@
-//! The snapshot, with what checks join on.
+//! The input of a check: the snapshot, the user's settings and common look-ups.
 
 use crate::Thresholds;
 use crate::index::Index;
@@ -14,45 +14,41 @@ use swarm_facts::service::Service;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Gap, Host, NodeId, NodeName, SignedDuration, Snapshot, Timestamp};
 
-/// What a question adds to the subjects of a run. A bundle that was written without the question lacks it.
+/// The URL or connection that the user asks about. A bundle that was written without that question has no facts about it.
 #[derive(Clone, Debug, Default)]
 pub struct Interest {
     /// A URL, of which a bundle may have only the digest.
     pub url: Option<Url>,
-    /// A connection, which no setting of the client needs to name.
+    /// A connection, which need not appear in the client's settings.
     pub connection: Option<Connection>,
 }
 
-/// What a check sees.
+/// Everything that a check can read.
 pub struct CheckContext<'a> {
-    /// All the facts.
     pub snapshot: &'a Snapshot,
     /// The thresholds at which checks report.
     pub thresholds: Thresholds,
-    /// What texts mean.
+    /// The catalogue of known error messages.
     pub errors: KnownErrors,
-    /// Machines by the address that they advertise, where several were looked at.
+    /// Node names by advertised address, if several nodes were examined.
     pub names: Option<&'a BTreeMap<IpAddr, NodeName>>,
-    /// The identities of all nodes, where several were examined and the snapshot has only one of them.
+    /// The identities of all nodes, if several were examined but the snapshot has only one of them.
     pub roster: Option<&'a Roster>,
-    /// The names of all examined nodes, in the same case.
+    /// The names of all examined nodes, if the snapshot has only one of them.
     pub examined: &'a [NodeName],
-    /// Those of them whose firewall was read.
+    /// The examined nodes whose firewall was read.
     pub with_firewall: &'a [NodeName],
-    /// What the user asks about.
     pub interest: Interest,
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
 }
 
 impl<'a> CheckContext<'a> {
-    /// A view of a snapshot.
     pub fn new(snapshot: &'a Snapshot) -> Self {
-        let (thresholds, errors) = (Thresholds::default(), KnownErrors::BUILT_IN);
         Self {
             snapshot,
-            thresholds,
-            errors,
+            thresholds: Thresholds::default(),
+            errors: KnownErrors::BUILT_IN,
             names: None,
             roster: None,
             examined: &[],
@@ -84,7 +80,7 @@ impl<'a> CheckContext<'a> {
                 .any(|host| host.name == *node && host.firewall.get().is_ok())
     }
 
-    /// Who the nodes are.
+    /// The identities of the nodes.
     pub fn roster(&self) -> Cow<'a, Roster> {
         self.roster.map_or_else(
             || Cow::Owned(Roster::of_snapshot(self.snapshot)),
@@ -92,48 +88,41 @@ impl<'a> CheckContext<'a> {
         )
     }
 
-    /// The entry of a host in the node list; `None` where the list has no such entry.
+    /// Finds the entry of a host in the node list.
     pub fn node_of(&self, host: &Host) -> Result<Option<&'a Node>, Gap> {
         let info = host.info.get()?;
         self.node(&info.swarm.node_id)
     }
 
-    /// The manager on which to do what only a manager can: one that was looked at, where there is one.
+    /// An examined manager, on which a remedy can run the commands that need one.
     pub fn manager(&self) -> Option<NodeName> {
-        let controls = |host: &&Host| {
-            host.info
-                .get()
-                .is_ok_and(|info| info.swarm.control_available)
-        };
         self.snapshot
             .hosts
             .iter()
-            .find(controls)
+            .find(|host| {
+                host.info
+                    .get()
+                    .is_ok_and(|info| info.swarm.control_available)
+            })
             .map(|host| host.name.clone())
     }
 
-    /// The services where a manager has listed them, for what only refines an answer. A check need not list them among its needs.
+    /// The services, if a manager has listed them. A check may use these to refine a finding without declaring them in `needs`.
     pub fn known_services(&self) -> &'a [Service] {
         self.snapshot.services.peek().map_or(&[], Vec::as_slice)
     }
 
-    /// The entry with this id.
     pub fn node(&self, id: &NodeId) -> Result<Option<&'a Node>, Gap> {
-        Ok(self
-            .snapshot
-            .nodes
-            .get()?
-            .value
-            .iter()
-            .find(|node| node.id == *id))
+        let nodes = self.snapshot.nodes.get()?;
+        Ok(nodes.iter().find(|node| node.id == *id))
     }
 
-    /// The name of a node that was probed, from wherever it is known, else its address.
+    /// The name of a probed node, or its address if the name is unknown.
     pub fn name_of_peer(&self, peer: &Peer) -> NodeName {
         peer.name.clone().unwrap_or_else(|| self.name_of(peer.addr))
     }
 
-    /// The name of whoever has this address, from the node list, else the address itself.
+    /// The name of the node with this address, or the address itself if the name is unknown.
     pub fn name_of(&self, addr: IpAddr) -> NodeName {
         self.known_name(addr)
             .unwrap_or_else(|| NodeName(addr.to_string()))
@@ -141,16 +130,12 @@ impl<'a> CheckContext<'a> {
 
     /// The name of the node with this address.
     pub fn known_name(&self, addr: IpAddr) -> Option<NodeName> {
-        let nodes = self.snapshot.nodes.items();
-        let holds = |node: &&Node| {
-            node.addr == Some(addr)
-                || node
-                    .manager
-                    .as_ref()
-                    .and_then(|m| m.addr)
-                    .is_some_and(|manager| manager.ip() == addr)
-        };
-        let listed = nodes.iter().find(holds).map(|node| node.name.clone());
-        listed.or_else(|| self.names?.get(&addr).cloned())
+        for node in self.snapshot.nodes.items() {
+            let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
+            if node.addr == Some(addr) || raft_addr.is_some_and(|raft| raft.ip() == addr) {
+                return Some(node.name.clone());
+            }
+        }
+        self.names?.get(&addr).cloned()
     }
 }

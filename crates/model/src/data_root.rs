@@ -1,17 +1,15 @@
 //! Where an engine keeps its files.
 
-use swarm_facts::{Fact, Host, Source};
+use swarm_facts::{Fact, Host};
 
 /// The data root, from the path of the state file.
 pub fn root(host: &Host) -> String {
-    let source = |fact: &Fact<_>| -> Source {
-        match fact {
-            Fact::Seen(seen) => seen.source.clone(),
-            Fact::Unseen(gap) => gap.source.clone(),
-        }
+    let source = match &host.swarm_state {
+        Fact::Seen(seen) => &seen.source,
+        Fact::Unseen(gap) => &gap.source,
     };
-    let origin = source(&host.swarm_state).origin;
-    origin
+    source
+        .origin
         .strip_suffix("/swarm/docker-state.json")
         .unwrap_or("/var/lib/docker")
         .to_owned()

@@ -1,4 +1,4 @@
-//! When an engine stopped and started, and what systemd made of it.
+//! Reads from the log when an engine stopped and started, and whether systemd failed to start it.
 
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::engine::EngineProcess;
@@ -11,9 +11,8 @@ const BOOT_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 /// One start of an engine.
 #[derive(Clone, Copy, Debug)]
 pub struct EngineStart {
-    /// When the engine before it was asked to stop; `None` after a crash or a power failure.
+    /// When the previous engine was asked to stop. `None` after a crash or a power failure.
     pub stopped: Option<Timestamp>,
-    /// When it started.
     pub started: Timestamp,
     /// Whether it was in a swarm already. The swarm component of such an engine starts before its API.
     pub as_member: bool,
@@ -28,7 +27,7 @@ pub(crate) struct Restarts {
     pub(crate) last_session: Option<Timestamp>,
 }
 
-/// Whether the line tells of a stop or a start. Such lines stay when a log is cut down to its errors.
+/// Whether the line reports a stop or a start. Such lines are kept when a log is cut down to its errors.
 pub fn is_history(line: &Line) -> bool {
     line.program == Program::Systemd
         || line.is_engine_start()
@@ -43,7 +42,10 @@ fn is_of_swarm_component(line: &Line) -> bool {
 
 /// The starts in a log, the oldest first.
 pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
-    let (mut starts, mut stopped, mut is_ready) = (Vec::new(), None, true);
+    let mut starts = Vec::new();
+    let mut stopped = None;
+    let mut is_ready = true;
+
     for line in &log.lines {
         if line.is_stop_signal() {
             stopped = stopped.or(line.at);
@@ -68,38 +70,50 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
 /// The time of the boot, if dockerd has not run since and systemd has not failed to start it.
 pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
     let booted = engine.booted?;
-    let is_attempt = |line: &Line| match line.program {
-        Program::Engine if line.age(booted) < -BOOT_TIME_TOLERANCE.as_secs() => true,
+    if engine.running().is_some() {
+        return None;
+    }
+
+    let was_tried = log
+        .lines
+        .iter()
+        .any(|line| shows_start_attempt(line, booted));
+    (!was_tried).then_some(booted)
+}
+
+fn shows_start_attempt(line: &Line, booted: Timestamp) -> bool {
+    const FAILURES: [Kind; 3] = [
+        Kind::UnitRefused,
+        Kind::DependencyFailed,
+        Kind::EngineUnitFailed,
+    ];
+
+    let seconds_after_boot = -line.age(booted);
+    if seconds_after_boot <= 0 {
+        return false;
+    }
+
+    match line.program {
+        Program::Engine if seconds_after_boot > BOOT_TIME_TOLERANCE.as_secs() => true,
         // An engine that fails at once writes its error without a level.
         Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
-        Program::Systemd => [
-            Kind::UnitRefused,
-            Kind::DependencyFailed,
-            Kind::EngineUnitFailed,
-        ]
-        .iter()
-        .any(|kind| shows(*kind, &line.message)),
+        Program::Systemd => FAILURES.iter().any(|kind| shows(*kind, &line.message)),
         Program::Containerd | Program::Kernel => false,
-    };
-    let is_after_boot = |line: &&Line| line.age(booted) < 0;
-    let was_tried =
-        engine.running().is_some() || log.lines.iter().filter(is_after_boot).any(is_attempt);
-    (!was_tried).then_some(booted)
+    }
 }
 
 /// The line with which systemd gave up starting the engine.
 pub fn start_limit(log: &Log) -> Option<&Line> {
-    of_systemd_since_ready(log, Kind::StartLimit)
+    find_systemd_line_since_ready(log, Kind::StartLimit)
 }
 
 /// Whether the next start may run into the start limit. systemd retries a failed unit by itself, and reaches it within seconds.
 pub fn has_unit_failed(log: &Log) -> bool {
-    start_limit(log)
-        .or_else(|| of_systemd_since_ready(log, Kind::EngineUnitFailed))
-        .is_some()
+    start_limit(log).is_some()
+        || find_systemd_line_since_ready(log, Kind::EngineUnitFailed).is_some()
 }
 
-fn of_systemd_since_ready(log: &Log, kind: Kind) -> Option<&Line> {
+fn find_systemd_line_since_ready(log: &Log, kind: Kind) -> Option<&Line> {
     let mut since_ready = log
         .lines
         .iter()

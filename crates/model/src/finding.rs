@@ -16,10 +16,10 @@ pub use evidence::Evidence;
 pub use output::Findings;
 pub use subject::{Flow, Subject};
 
-/// Confidence of a finding.
+/// How well the evidence of a finding rules out other explanations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Confidence {
-    /// There are signs of it; other causes fit as well.
+    /// The evidence suggests the problem, but other causes fit as well.
     Low,
     /// One known cause explains the evidence.
     Medium,
@@ -28,7 +28,6 @@ pub enum Confidence {
 }
 
 impl Confidence {
-    /// The word for it, in lower case.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Low => "low",
@@ -41,11 +40,11 @@ impl Confidence {
 /// How far a check has followed a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Depth {
-    /// It knows what fails, and not why.
+    /// The check knows what fails, but not why.
     Symptom,
-    /// It knows what the error means, and not which setting leads to it.
+    /// The check knows what the error means, but not which setting causes it.
     Meaning,
-    /// It knows what has to change.
+    /// The check knows what has to change.
     Setting,
 }
 
@@ -75,13 +74,13 @@ pub struct Finding {
     pub gist: Option<String>,
     /// The service whose last update the remedy describes.
     pub named_update: Option<String>,
-    /// If this is less than the setting, the diagnosis asks further questions.
+    /// Below [`Depth::Setting`], the diagnosis looks further for the cause.
     pub depth: Depth,
     /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
 
-    // What the model uses to link it to its cause and its consequences.
-    /// The conditions that it shows to be broken, or explains.
+    // What links the finding to its cause and its consequences.
+    /// The conditions that the finding shows to be broken, or explains.
     pub role: Role,
     /// Further conditions that its evidence points to.
     pub rests_on: Vec<Condition>,
@@ -91,25 +90,25 @@ pub struct Finding {
     pub logged_service: Option<swarm_facts::ServiceId>,
     /// Limits a finding about a proxy to its routes to these workloads.
     pub leads_to: Vec<Subject>,
-    /// The connections that it is about, each as the client and its `HOST:PORT`.
+    /// The affected connections, each as the client's name and the server's `HOST:PORT`.
     pub connections: Vec<(String, String)>,
-    /// The digests of the URLs whose requests it is about.
+    /// The digests of the affected URLs.
     pub urls: Vec<String>,
-    /// The nodes on which it shows. A problem of one of them may be the cause.
+    /// The nodes on which the problem shows. A fault of one of them may be the cause.
     pub on_nodes: Vec<NodeName>,
     /// Limits a finding about a node to its paths to these peers. Empty means all peers.
     pub peers: Vec<NodeName>,
-    /// Limits it to these ports and protocols. Empty means all traffic.
+    /// Limits the finding to these ports and protocols. Empty means all traffic.
     pub flows: Vec<Flow>,
-    /// What it says does not work, without having tried it. It yields if all of that was seen to work.
+    /// The outages that the check infers without having tested them. The finding is overruled if all of them are seen to work.
     pub outages: Vec<Outage>,
-    /// The vital that it reports without knowing a reason. It gives way to any finding that explains that vital.
+    /// A broken vital that the finding reports without a reason. Any finding that explains this vital takes precedence.
     pub restates: Option<Part>,
-    /// The vitals that it leaves undecided. They count as decided if the user ignores it.
+    /// The vitals that this finding puts in doubt, unless the user ignores the finding.
     pub doubts: Vec<Part>,
-    /// Tells it from other findings of its check about the same subject, such as by the ID of an entry in the node list.
+    /// Distinguishes findings of one check about the same subject, for example by the ID of an entry in the node list.
     pub object: Option<String>,
-    /// The objects besides the subject that suffer from it.
+    /// Other affected objects, besides the subject.
     also_affected: Vec<Subject>,
 
     // What the diagnosis adds after the check has run.
@@ -133,9 +132,12 @@ impl Finding {
 
     /// Whether both are about the same problem, whatever their evidence is.
     pub fn is_same_problem(&self, other: &Self) -> bool {
-        (&self.check, &self.subject, self.role) == (&other.check, &other.subject, other.role)
+        self.check == other.check
+            && self.subject == other.subject
+            && self.role == other.role
             && self.object == other.object
-            && (self.known_error, &self.rests_on) == (other.known_error, &other.rests_on)
+            && self.known_error == other.known_error
+            && self.rests_on == other.rests_on
     }
 
     /// Whether the subject includes a node that [`Self::on_nodes`] named.
@@ -145,7 +147,7 @@ impl Finding {
             .any(|node| subject.overlaps(&Subject::Node(node.clone())))
     }
 
-    /// Says on which nodes it shows, where its subject is not a node.
+    /// Names the nodes on which the problem shows, for a subject that is not a node.
     pub fn on_nodes(&mut self, nodes: impl IntoIterator<Item = NodeName>) -> &mut Self {
         self.on_nodes.extend(nodes);
         self
@@ -163,7 +165,6 @@ impl Finding {
         }
     }
 
-    /// Returns the evidence.
     pub fn evidence(&self) -> &[Evidence] {
         &self.evidence
     }
@@ -199,7 +200,7 @@ impl Finding {
         self
     }
 
-    /// Says that its evidence points to a further condition, which its check lists under `may rest on`.
+    /// Adds a condition that the evidence points to. The check must list it under `may rest on`.
     pub fn rests_on(&mut self, condition: Condition) -> &mut Self {
         debug_assert!(
             self.role.may_rest_on.contains(&condition),
@@ -216,7 +217,7 @@ impl Finding {
         self
     }
 
-    /// Says that its evidence points to the conditions of these rows, as far as its check lists them.
+    /// Adds the conditions of these catalogue rows, skipping any that the check does not list under `may rest on`.
     pub fn rests_on_those_of(&mut self, rows: impl Iterator<Item = &'static Row>) -> &mut Self {
         for row in rows {
             if let Some(condition) = row.condition.as_deref().and_then(Condition::named)
@@ -264,7 +265,7 @@ impl Finding {
         self
     }
 
-    /// Names something that it says does not work, where that is inferred from a table, a file or a log.
+    /// Adds an outage that the check infers from a table, a file or a log.
     pub fn infers(&mut self, outage: Outage) -> &mut Self {
         self.outages.push(outage);
         self
@@ -295,7 +296,6 @@ impl Finding {
         self
     }
 
-    /// Adds evidence.
     pub fn with(&mut self, evidence: Evidence) -> &mut Self {
         self.evidence.push(evidence);
         self
@@ -319,7 +319,6 @@ impl Finding {
         self
     }
 
-    /// Sets the remedy.
     pub fn remedy(&mut self, remedy: Remedy) -> &mut Self {
         self.remedy = Some(remedy);
         self

@@ -1,4 +1,4 @@
-//! One change of firewall rules that accepts packets, as a command of the program that manages the rules.
+//! Changes to firewall rules, as commands of firewalld, ufw, iptables or nft.
 
 use crate::remedy::shell_quote;
 
@@ -18,7 +18,6 @@ pub enum FirewallChange {
     FirewalldRichRule {
         /// `None` is the default zone.
         zone: Option<String>,
-        /// The rule.
         rule: String,
         /// Permanent configuration (`--permanent`) instead of runtime.
         permanent: bool,
@@ -27,7 +26,6 @@ pub enum FirewallChange {
     FirewalldAccept {
         /// `None` is the default zone.
         zone: Option<String>,
-        /// The rule.
         rule: String,
         /// Permanent configuration (`--permanent`) instead of runtime.
         permanent: bool,
@@ -41,18 +39,13 @@ pub enum FirewallChange {
     },
     /// Add an interface to a zone of firewalld.
     FirewalldInterface {
-        /// The zone.
         zone: &'static str,
-        /// The interface.
         interface: &'static str,
         /// Permanent configuration (`--permanent`) instead of runtime.
         permanent: bool,
     },
     /// Allow forwarding from an interface in ufw (`ufw route allow in on`).
-    UfwRoute {
-        /// The interface.
-        interface: &'static str,
-    },
+    UfwRoute { interface: &'static str },
     /// Allow forwarding to a port in ufw.
     UfwRoutePort {
         /// The port, such as `80/tcp`.
@@ -80,9 +73,7 @@ pub enum FirewallChange {
     IptablesDelete {
         /// Such as `iptables` or `ip6tables-nft`.
         program: &'static str,
-        /// The table.
         table: String,
-        /// The chain.
         chain: String,
         /// The rule as arguments of the command.
         rule: Vec<String>,
@@ -93,9 +84,7 @@ pub enum FirewallChange {
     IptablesInsert {
         /// Such as `iptables` or `ip6tables-nft`.
         program: &'static str,
-        /// The table.
         table: String,
-        /// The chain.
         chain: String,
         /// The rule as arguments of the command.
         rule: Vec<String>,
@@ -104,7 +93,6 @@ pub enum FirewallChange {
     NftDelete {
         /// Family, table and chain.
         chain: [String; 3],
-        /// The handle of the rule.
         handle: u64,
     },
     /// Insert a rule of nft.
@@ -124,7 +112,7 @@ impl FirewallChange {
         self.arguments(Direction::Apply)
     }
 
-    /// The program that reverts it, with its arguments; `None` for nft, where a handle must be looked up first.
+    /// The command that reverts the change. Returns `None` for nft, which would need the rule's handle.
     pub fn inverse(&self) -> Option<Vec<String>> {
         match self {
             Self::NftDelete { .. } | Self::NftInsert { .. } => None,
@@ -134,49 +122,42 @@ impl FirewallChange {
 
     /// The command with its arguments quoted for a shell.
     pub fn command(&self) -> String {
-        // An option is not quoted, only its value.
-        let shown = |text: &String| match (text.strip_prefix('-'), text.split_once('=')) {
-            (Some(_), Some((flag, value))) => format!("{flag}={}", shell_quote(value)),
-            (Some(flag), None) if flag.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => {
-                text.clone()
-            }
-            _ => shell_quote(text),
-        };
-        self.argv().iter().map(shown).collect::<Vec<_>>().join(" ")
+        let words: Vec<String> = self.argv().iter().map(|arg| quote_argument(arg)).collect();
+        words.join(" ")
     }
 
     fn arguments(&self, direction: Direction) -> Vec<String> {
         let revert = direction == Direction::Revert;
-        let mut argv: Vec<String> = Vec::new();
-        let mut put = |words: &[&str]| argv.extend(words.iter().map(|word| (*word).to_owned()));
-        match self {
+        let argv = match self {
             Self::FirewalldPort {
                 zone,
                 port,
                 permanent,
             } => {
                 let verb = if revert { "remove" } else { "add" };
-                put(&["firewall-cmd"]);
-                argv.extend(zone.iter().map(|zone| format!("--zone={zone}")));
-                argv.push(format!("--{verb}-port={port}"));
-                argv.extend(permanent.then(|| "--permanent".to_owned()));
+                Argv::firewall_cmd(zone.as_deref())
+                    .arg(format!("--{verb}-port={port}"))
+                    .args_if(*permanent, &["--permanent"])
             }
             Self::FirewalldRichRule {
                 zone,
                 rule,
                 permanent,
+            } => {
+                let verb = if revert { "add" } else { "remove" };
+                Argv::firewall_cmd(zone.as_deref())
+                    .args_if(*permanent, &["--permanent"])
+                    .arg(format!("--{verb}-rich-rule={rule}"))
             }
-            | Self::FirewalldAccept {
+            Self::FirewalldAccept {
                 zone,
                 rule,
                 permanent,
             } => {
-                let adds = matches!(self, Self::FirewalldAccept { .. });
-                let verb = if adds == revert { "remove" } else { "add" };
-                put(&["firewall-cmd"]);
-                argv.extend(zone.iter().map(|zone| format!("--zone={zone}")));
-                argv.extend(permanent.then(|| "--permanent".to_owned()));
-                argv.push(format!("--{verb}-rich-rule={rule}"));
+                let verb = if revert { "remove" } else { "add" };
+                Argv::firewall_cmd(zone.as_deref())
+                    .args_if(*permanent, &["--permanent"])
+                    .arg(format!("--{verb}-rich-rule={rule}"))
             }
             Self::FirewalldInterface {
                 zone,
@@ -184,51 +165,37 @@ impl FirewallChange {
                 permanent,
             } => {
                 let verb = if revert { "remove" } else { "change" };
-                put(&["firewall-cmd"]);
-                argv.extend(permanent.then(|| "--permanent".to_owned()));
-                argv.extend([
-                    format!("--zone={zone}"),
-                    format!("--{verb}-interface={interface}"),
-                ]);
+                Argv::new("firewall-cmd")
+                    .args_if(*permanent, &["--permanent"])
+                    .arg(format!("--zone={zone}"))
+                    .arg(format!("--{verb}-interface={interface}"))
             }
-            Self::UfwRoute { interface } => {
-                put(&["ufw", "route"]);
-                put(if revert { &["delete"] } else { &[] });
-                put(&["allow", "in", "on", interface]);
-            }
-            Self::UfwRoutePort { port } => {
-                put(&["ufw", "route"]);
-                put(if revert { &["delete"] } else { &[] });
-                put(&["allow", port]);
-            }
-            Self::UfwAllow { port, out, first } => {
-                put(&["ufw"]);
-                match (revert, first) {
-                    (true, _) => put(&["delete"]),
-                    (false, true) => put(&["insert", "1"]),
-                    (false, false) => {}
-                }
-                put(&["allow"]);
-                if *out {
-                    put(&["out"]);
-                }
-                put(&[port]);
-            }
-            Self::UfwAllowFrom { packets, first } => {
-                match (revert, first) {
-                    (true, _) => put(&["ufw", "delete", "allow"]),
-                    (false, true) => put(&["ufw", "prepend", "allow"]),
-                    (false, false) => put(&["ufw", "allow"]),
-                }
-                argv.extend(packets.iter().cloned());
-            }
-            Self::UfwDelete { verb, port, out } => {
-                put(&["ufw", if revert { "prepend" } else { "delete" }, verb]);
-                if *out {
-                    put(&["out"]);
-                }
-                put(&[port]);
-            }
+
+            Self::UfwRoute { interface } => Argv::new("ufw")
+                .arg("route")
+                .args_if(revert, &["delete"])
+                .args(&["allow", "in", "on", interface]),
+            Self::UfwRoutePort { port } => Argv::new("ufw")
+                .arg("route")
+                .args_if(revert, &["delete"])
+                .args(&["allow", port]),
+            Self::UfwAllow { port, out, first } => Argv::new("ufw")
+                .args_if(revert, &["delete"])
+                .args_if(*first && !revert, &["insert", "1"])
+                .arg("allow")
+                .args_if(*out, &["out"])
+                .arg(port),
+            Self::UfwAllowFrom { packets, first } => Argv::new("ufw")
+                .args_if(revert, &["delete"])
+                .args_if(*first && !revert, &["prepend"])
+                .arg("allow")
+                .args(packets),
+            Self::UfwDelete { verb, port, out } => Argv::new("ufw")
+                .arg(if revert { "prepend" } else { "delete" })
+                .arg(verb)
+                .args_if(*out, &["out"])
+                .arg(port),
+
             Self::IptablesDelete {
                 program,
                 table,
@@ -236,58 +203,89 @@ impl FirewallChange {
                 rule,
                 number,
             } => {
-                put(&[program]);
-                if table != "filter" {
-                    put(&["-t", table]);
-                }
+                let iptables = Argv::iptables(program, table);
                 if revert {
-                    put(&["-I", chain, &number.to_string()])
+                    iptables.args(&["-I", chain]).arg(number).args(rule)
                 } else {
-                    put(&["-D", chain])
+                    iptables.args(&["-D", chain]).args(rule)
                 }
-                argv.extend(rule.iter().cloned());
             }
             Self::IptablesInsert {
                 program,
                 table,
                 chain,
                 rule,
-            } => {
-                put(&[program]);
-                if table != "filter" {
-                    put(&["-t", table]);
-                }
-                put(&[if revert { "-D" } else { "-I" }, chain]);
-                argv.extend(rule.iter().cloned());
-            }
-            Self::NftDelete {
-                chain: [family, table, chain],
-                handle,
-            } => {
-                put(&[
-                    "nft",
-                    "delete",
-                    "rule",
-                    family,
-                    table,
-                    chain,
-                    "handle",
-                    &handle.to_string(),
-                ]);
-            }
+            } => Argv::iptables(program, table)
+                .arg(if revert { "-D" } else { "-I" })
+                .arg(chain)
+                .args(rule),
+
+            Self::NftDelete { chain, handle } => Argv::new("nft")
+                .args(&["delete", "rule"])
+                .args(chain)
+                .arg("handle")
+                .arg(handle),
             Self::NftInsert {
-                chain: [family, table, chain],
+                chain,
                 before,
                 rule,
             } => {
-                put(&["nft", "insert", "rule", family, table, chain]);
-                if let Some(before) = before {
-                    put(&["handle", &before.to_string()]);
+                let mut nft = Argv::new("nft").args(&["insert", "rule"]).args(chain);
+                if let Some(handle) = before {
+                    nft = nft.arg("handle").arg(handle);
                 }
-                argv.extend(rule.iter().cloned());
+                nft.args(rule)
             }
+        };
+        argv.0
+    }
+}
+
+/// Quotes an argument for a shell. In `--option=value`, only the value is quoted.
+fn quote_argument(arg: &str) -> String {
+    if !arg.starts_with('-') {
+        return shell_quote(arg);
+    }
+
+    match arg.split_once('=') {
+        Some((flag, value)) => format!("{flag}={}", shell_quote(value)),
+        None if arg.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') => arg.to_owned(),
+        None => shell_quote(arg),
+    }
+}
+
+/// Builds a command line.
+struct Argv(Vec<String>);
+
+impl Argv {
+    fn new(program: &str) -> Self {
+        Self(vec![program.to_owned()])
+    }
+
+    fn firewall_cmd(zone: Option<&str>) -> Self {
+        let argv = Self::new("firewall-cmd");
+        match zone {
+            Some(zone) => argv.arg(format!("--zone={zone}")),
+            None => argv,
         }
-        argv
+    }
+
+    fn iptables(program: &str, table: &str) -> Self {
+        Self::new(program).args_if(table != "filter", &["-t", table])
+    }
+
+    fn arg(mut self, arg: impl ToString) -> Self {
+        self.0.push(arg.to_string());
+        self
+    }
+
+    fn args(mut self, args: &[impl ToString]) -> Self {
+        self.0.extend(args.iter().map(ToString::to_string));
+        self
+    }
+
+    fn args_if(self, condition: bool, args: &[&str]) -> Self {
+        if condition { self.args(args) } else { self }
     }
 }
 

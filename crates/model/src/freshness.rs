@@ -1,4 +1,4 @@
-//! For how long a log line speaks about the present.
+//! How long a log line counts as evidence of a current problem.
 //!
 //! That depends on how soon the line would come again if the fault lasted, so a check picks the window by the kind of its line.
 

@@ -1,8 +1,8 @@
-//! Look-ups in the lists of a manager, built once, so that judging takes time in proportion to the swarm.
+//! Cached look-ups in a manager's lists, which keep the time of a run linear in the size of the swarm.
 
 use crate::CheckContext;
 use crate::engine_history::Restarts;
-use crate::listed::listed;
+use crate::listed::items_or_empty;
 use crate::tasks::state::ServiceState;
 use crate::tasks::task_slots::IndexedSlot;
 use crate::vitals::Measured;
@@ -33,46 +33,42 @@ pub struct Index {
 
 type Table<K> = OnceLock<HashMap<K, Vec<usize>>>;
 
-/// The items of the list that have the key, in their order.
+/// Returns the items of `list` that have `key`, in list order. Builds the table on first use.
 fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
     table: &'t Table<K>,
     list: &'a [T],
     keys: fn(&'a T) -> I,
     key: &K,
 ) -> impl Iterator<Item = &'a T> + Clone + use<'t, 'a, T, K, I> {
-    let table = table.get_or_init(|| {
-        let mut table: HashMap<K, Vec<usize>> = HashMap::new();
-        for (at, key) in list
-            .iter()
-            .enumerate()
-            .flat_map(|(at, item)| keys(item).into_iter().map(move |key| (at, key)))
-        {
-            let places = table.entry(key).or_default();
-            if places.last() != Some(&at) {
-                places.push(at);
-            }
-        }
-        table
-    });
-    table
-        .get(key)
-        .map_or(&[][..], Vec::as_slice)
-        .iter()
-        .filter_map(|at| list.get(*at))
+    let table = table.get_or_init(|| positions_by_key(list, keys));
+    let positions = table.get(key).map(Vec::as_slice).unwrap_or_default();
+    positions.iter().filter_map(|position| list.get(*position))
 }
 
-/// The list is sorted by id.
-fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
-    tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
+fn positions_by_key<'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
+    list: &'a [T],
+    keys: fn(&'a T) -> I,
+) -> HashMap<K, Vec<usize>> {
+    let mut table: HashMap<K, Vec<usize>> = HashMap::new();
+    for (position, item) in list.iter().enumerate() {
+        for key in keys(item) {
+            let positions = table.entry(key).or_default();
+            // An item may have the same key twice.
+            if positions.last() != Some(&position) {
+                positions.push(position);
+            }
+        }
+    }
+    table
 }
 
 impl<'a> CheckContext<'a> {
-    /// The tasks of a service, also those that ended.
+    /// The tasks of a service, including those that have ended.
     pub fn tasks_of<'v>(
         &'v self,
         service: &Service,
     ) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
-        let tasks = listed(&self.snapshot.tasks);
+        let tasks = items_or_empty(&self.snapshot.tasks);
         look_up(
             &self.index.tasks_by_service,
             tasks,
@@ -81,12 +77,12 @@ impl<'a> CheckContext<'a> {
         )
     }
 
-    /// The state of a service of the snapshot. It is worked out once.
+    /// The state of a service, which is cached if the service is in the snapshot.
     pub fn state_of(&self, service: &'a Service) -> Cow<'_, ServiceState> {
         let states = self.index.service_states.get_or_init(|| {
-            listed(&self.snapshot.services)
+            items_or_empty(&self.snapshot.services)
                 .iter()
-                .map(|listed| (listed.id.clone(), OnceLock::new()))
+                .map(|service| (service.id.clone(), OnceLock::new()))
                 .collect()
         });
         match states.get(&service.id) {
@@ -95,24 +91,25 @@ impl<'a> CheckContext<'a> {
         }
     }
 
-    /// The task with this id.
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
-        task_in(listed(&self.snapshot.tasks), id)
+        // The list is sorted by id.
+        let tasks = items_or_empty(&self.snapshot.tasks);
+        let position = tasks.binary_search_by(|task| task.id.cmp(id)).ok()?;
+        tasks.get(position)
     }
 
     /// Each service, with the servers that its settings name.
     pub(crate) fn named_servers(&self) -> impl Iterator<Item = (&'a Service, &Vec<Dependency>)> {
-        let services = listed(&self.snapshot.services);
-        services.iter().zip(
-            self.index
-                .named_servers
-                .get_or_init(|| services.iter().map(Service::named_servers).collect()),
-        )
+        let services = items_or_empty(&self.snapshot.services);
+        let servers = self
+            .index
+            .named_servers
+            .get_or_init(|| services.iter().map(Service::named_servers).collect());
+        services.iter().zip(servers)
     }
 
-    /// The service with this id.
     pub fn service(&self, id: &ServiceId) -> Option<&'a Service> {
-        let services = listed(&self.snapshot.services);
+        let services = items_or_empty(&self.snapshot.services);
         look_up(
             &self.index.services_by_id,
             services,
@@ -122,10 +119,16 @@ impl<'a> CheckContext<'a> {
         .next()
     }
 
-    /// The service with this name, or else the only one that has it in its stack file.
+    /// The service with exactly this name.
+    pub(crate) fn service_named(&self, name: &str) -> Option<&'a Service> {
+        self.services_called(name)
+            .find(|service| service.name == name)
+    }
+
+    /// Finds a service by its full name, or by its name without the stack's prefix if that is unambiguous.
     pub fn service_meant(&self, typed: &str) -> Option<&'a Service> {
-        let services = listed(&self.snapshot.services);
-        let short = services.iter().filter(|service| {
+        let services = items_or_empty(&self.snapshot.services);
+        let by_short_name = services.iter().filter(|service| {
             service
                 .stack()
                 .is_some_and(|stack| service.name == format!("{stack}_{typed}"))
@@ -133,7 +136,7 @@ impl<'a> CheckContext<'a> {
         services
             .iter()
             .find(|service| service.name == typed)
-            .or_else(|| only(short))
+            .or_else(|| only(by_short_name))
     }
 
     /// The services with this name or alias on any network, in any letter case.
@@ -144,7 +147,7 @@ impl<'a> CheckContext<'a> {
         let names = |service: &'a Service| service.names().map(str::to_ascii_lowercase);
         look_up(
             &self.index.services_by_name,
-            listed(&self.snapshot.services),
+            items_or_empty(&self.snapshot.services),
             names,
             &name.to_ascii_lowercase(),
         )

@@ -1,12 +1,25 @@
-//! What has to work in a swarm, and the terms in which checks report on it.
+//! The vocabulary of swarm-doctor's checks, and the analysis that several checks share.
 //!
-//! [`vitals`] says what works, and [`conditions`] what is a root cause. The modules named after parts of a swarm work out from the facts what several
-//! checks need to know. No check is here.
+//! A [`Check`] reads the facts of a swarm through a [`CheckContext`], and adds a [`Finding`] to [`Findings`] for each problem.
+//! A finding has a [`Subject`], some [`Evidence`], and usually a [`Remedy`] that consists of [`Step`]s. The checks themselves are in
+//! the `swarm-checks` crate. To write one, begin with [`check!`] and [`Findings::report`].
+//!
+//! Two modules turn findings into a diagnosis:
+//!
+//! - [`vitals`] measures what works, from the facts alone.
+//! - [`conditions`] knows how faults spread, and so separates root causes from their consequences.
+//!
+//! Most other modules interpret the facts about one part of a swarm:
+//!
+//! - [`engine`] and [`members`]: dockerd, and the identity and membership of nodes.
+//! - [`links`] and [`networks`]: the paths between nodes, and the overlay networks on top of them.
+//! - [`tasks`], [`workloads`] and [`apps`]: services, their tasks and the programs inside.
+//! - [`paths`](mod@paths) and [`requests`]: connections between services, and HTTP requests through a proxy.
+//!
+//! [`remedies`] has the tables of remedies, and builds those that several checks offer.
 
 #[macro_use]
 pub mod remedies;
-pub mod requests;
-pub mod settling;
 
 mod check;
 mod context;
@@ -35,9 +48,11 @@ pub mod placement;
 pub mod port_option;
 pub mod program_output;
 pub mod remedy;
+pub mod requests;
 pub mod service_change;
 pub mod service_edit;
 pub mod service_value;
+pub mod settling;
 pub mod tasks;
 pub mod vitals;
 pub mod workloads;

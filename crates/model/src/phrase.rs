@@ -1,4 +1,4 @@
-//! Values as they stand in a sentence.
+//! Formats lists, counts, times and sizes for use in messages.
 
 use std::fmt::Display;
 use swarm_facts::Timestamp;
@@ -23,10 +23,8 @@ pub fn because(cause: &str) -> String {
 
 /// `1 line`, `2 lines`.
 pub fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
-    format!(
-        "{number} {noun}{}",
-        if number == N::from(1) { "" } else { "s" }
-    )
+    let plural = if number == N::from(1) { "" } else { "s" };
+    format!("{number} {noun}{plural}")
 }
 
 /// `once`, `twice`, `3 times`.
@@ -56,14 +54,17 @@ pub fn innermost(error: &str) -> &str {
 
 /// A size with its unit.
 pub fn bytes(bytes: u64) -> String {
+    const ONE_MIB: u64 = 1 << 20;
+    const TEN_GIB: u64 = 10 << 30;
+
     match bytes {
-        ..0x10_0000 => format!("{} KiB", bytes >> 10),
-        0x10_0000..0x2_8000_0000 => mebibytes(bytes),
+        ..ONE_MIB => format!("{} KiB", bytes >> 10),
+        ONE_MIB..TEN_GIB => mebibytes(bytes),
         _ => format!("{} GiB", bytes >> 30),
     }
 }
 
-/// A size in whole MiB, where several sizes are compared.
+/// A size in whole MiB, for messages that compare several sizes.
 pub fn mebibytes(bytes: u64) -> String {
     format!("{} MiB", bytes >> 20)
 }
@@ -85,4 +86,9 @@ pub fn and_more(left: usize) -> String {
     } else {
         format!(" and {left} more")
     }
+}
+
+/// `1.2 ms`.
+pub(crate) fn format_millis(micros: u64) -> String {
+    format!("{}.{} ms", micros / 1000, micros % 1000 / 100)
 }

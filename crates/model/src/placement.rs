@@ -1,42 +1,43 @@
-//! Where a task may run: the constraints, platforms and resources of a service against the nodes, as swarm's
-//! scheduler takes them.
+//! Decides on which nodes a service may run, by the same rules as swarm's scheduler.
 
 use crate::ServiceChange;
 use std::net::IpAddr;
 use swarm_facts::Availability;
+use swarm_facts::host::Address;
 use swarm_facts::service::{Platform, Service};
 use swarm_facts::swarm::{Node, NodeState};
 
 /// One condition on a node, such as `node.labels.zone!=a`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Constraint<'a> {
-    /// What is compared, such as `node.hostname`.
+    /// The attribute of the node, such as `node.hostname`.
     pub key: &'a str,
-    /// Whether it has to be equal.
+    /// True for `==`, and false for `!=`.
     pub equal: bool,
-    /// What it is compared with.
     pub value: &'a str,
 }
 
 impl<'a> Constraint<'a> {
-    /// Reads one; `None` where it is none, which swarm refuses too.
+    /// Parses `key==value` or `key!=value`. Returns `None` if malformed, in which case swarm rejects it too.
     pub fn parse(text: &'a str) -> Option<Self> {
-        let (key, equal, value) = match (text.split_once("=="), text.split_once("!=")) {
-            (Some((key, value)), Some((other, _))) if key.len() < other.len() => (key, true, value),
-            (_, Some((key, value))) => (key, false, value),
-            (Some((key, value)), None) => (key, true, value),
-            (None, None) => return None,
-        };
-        let (key, value) = (key.trim(), value.trim());
+        // The first operator counts, and the value may contain another one.
+        let operator = ["==", "!="]
+            .iter()
+            .filter_map(|operator| text.find(operator))
+            .min()?;
+        let key = text[..operator].trim();
+        let equal = text[operator..].starts_with("==");
+        let value = text[operator + 2..].trim();
+
         (!key.is_empty() && !value.is_empty()).then_some(Self { key, equal, value })
     }
 
-    /// The name of the label of the node that it asks for, where it asks for one.
+    /// The `NAME` in a key of the form `node.labels.NAME`.
     pub fn node_label(&self) -> Option<&'a str> {
-        after(self.key, "node.labels.")
+        strip_prefix_ignore_case(self.key, "node.labels.")
     }
 
-    /// Whether swarm knows what is compared. A condition on anything else holds nowhere.
+    /// Whether swarm knows the key. A constraint with an unknown key holds on no node.
     pub fn is_known(&self) -> bool {
         let plain = [
             "node.id",
@@ -48,38 +49,37 @@ impl<'a> Constraint<'a> {
         ];
         plain.iter().any(|key| self.key.eq_ignore_ascii_case(key))
             || self.node_label().is_some()
-            || after(self.key, "engine.labels.").is_some()
+            || strip_prefix_ignore_case(self.key, "engine.labels.").is_some()
     }
 
-    /// What a node has to compare with; empty where it has no such label.
+    /// The node's value for the key. A missing label is an empty string. Returns `None` for `node.ip` and for unknown keys.
     pub fn found_on<'n>(&self, node: &'n Node) -> Option<&'n str> {
-        let is = |key: &str| self.key.eq_ignore_ascii_case(key);
-        if is("node.id") {
-            return Some(node.id.as_str());
-        } else if is("node.hostname") {
-            return Some(node.name.as_str());
-        } else if is("node.role") {
-            return Some(if node.wants_manager {
-                "manager"
-            } else {
-                "worker"
-            });
-        } else if is("node.platform.os") {
-            return Some(&node.platform.os);
-        } else if is("node.platform.arch") {
-            return Some(&node.platform.architecture);
+        if let Some(name) = self.node_label() {
+            return Some(node.labels.get(name).map_or("", String::as_str));
         }
-        let label = |labels: &'n std::collections::BTreeMap<String, String>, name: &str| {
-            Some(labels.get(name).map_or("", String::as_str))
+        if let Some(name) = strip_prefix_ignore_case(self.key, "engine.labels.") {
+            return Some(node.engine_labels.get(name).map_or("", String::as_str));
+        }
+
+        let role = if node.wants_manager {
+            "manager"
+        } else {
+            "worker"
         };
-        match (self.node_label(), after(self.key, "engine.labels.")) {
-            (Some(name), _) => label(&node.labels, name),
-            (_, Some(name)) => label(&node.engine_labels, name),
-            _ => None,
-        }
+        let attributes = [
+            ("node.id", node.id.as_str()),
+            ("node.hostname", node.name.as_str()),
+            ("node.role", role),
+            ("node.platform.os", &node.platform.os),
+            ("node.platform.arch", &node.platform.architecture),
+        ];
+        attributes
+            .into_iter()
+            .find(|(key, _)| self.key.eq_ignore_ascii_case(key))
+            .map(|(_, value)| value)
     }
 
-    /// Whether it holds on a node. Values know no case, as in swarm.
+    /// Whether the constraint holds on a node. Like swarm, this ignores case.
     pub fn holds(&self, node: &Node) -> bool {
         let same = if self.key.eq_ignore_ascii_case("node.ip") {
             node.addr.is_some_and(|addr| covers(self.value, addr))
@@ -93,8 +93,7 @@ impl<'a> Constraint<'a> {
     }
 }
 
-/// What follows a prefix that knows no case.
-fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
+fn strip_prefix_ignore_case<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
     let (head, rest) = text.split_at_checked(prefix.len())?;
     (head.eq_ignore_ascii_case(prefix) && !rest.is_empty()).then_some(rest)
 }
@@ -103,7 +102,7 @@ fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
 fn covers(text: &str, addr: IpAddr) -> bool {
     let (network, prefix) = text.split_once('/').unwrap_or((text, "128"));
     match (network.parse(), prefix.parse()) {
-        (Ok(network), Ok(prefix)) => swarm_facts::host::Address {
+        (Ok(network), Ok(prefix)) => Address {
             addr: network,
             prefix,
         }
@@ -112,29 +111,25 @@ fn covers(text: &str, addr: IpAddr) -> bool {
     }
 }
 
-/// Whether all of these hold on a node.
 pub fn satisfies(constraints: &[String], node: &Node) -> bool {
     constraints
         .iter()
         .all(|text| Constraint::parse(text).is_none_or(|constraint| constraint.holds(node)))
 }
 
-/// The changes that give a service this constraint, and remove those that keep it from all of the nodes.
+/// The changes that add the `wanted` constraint, and remove any that rule out all of `nodes`.
 pub fn constrain(service: &Service, wanted: String, nodes: &[&Node]) -> Vec<ServiceChange> {
-    let excludes = |text: &&String| {
-        !nodes
+    let mut changes = Vec::new();
+    for constraint in &service.placement.constraints {
+        let allows_any = nodes
             .iter()
-            .any(|node| satisfies(std::slice::from_ref(text), node))
-    };
-    if nodes.is_empty() {
-        return vec![ServiceChange::Constraint(wanted)];
+            .any(|node| satisfies(std::slice::from_ref(constraint), node));
+        if !nodes.is_empty() && !allows_any {
+            changes.push(ServiceChange::ConstraintGone(constraint.clone()));
+        }
     }
-    let obstacles = service.placement.constraints.iter().filter(excludes);
-    obstacles
-        .cloned()
-        .map(ServiceChange::ConstraintGone)
-        .chain([ServiceChange::Constraint(wanted)])
-        .collect()
+    changes.push(ServiceChange::Constraint(wanted));
+    changes
 }
 
 /// Whether the node takes new tasks.
@@ -153,22 +148,24 @@ pub fn closed_because(node: &Node) -> Option<String> {
     }
 }
 
-/// Whether an image built for one of these platforms runs on the node; it does where none is known.
+/// Whether an image built for one of these platforms runs on the node. An empty list fits every node.
 pub fn fits_platform(platforms: &[Platform], node: &Node) -> bool {
-    let fits = |wanted: &Platform| {
-        let same =
-            |wanted: &str, found: &str| wanted.is_empty() || found.is_empty() || wanted == found;
-        same(&wanted.os, &node.platform.os)
-            && same(
-                processor(&wanted.architecture),
-                processor(&node.platform.architecture),
-            )
-    };
-    platforms.is_empty() || platforms.iter().any(fits)
+    platforms.is_empty()
+        || platforms.iter().any(|wanted| {
+            is_equal_or_unknown(&wanted.os, &node.platform.os)
+                && is_equal_or_unknown(
+                    normalize_architecture(&wanted.architecture),
+                    normalize_architecture(&node.platform.architecture),
+                )
+        })
 }
 
-/// The name that images use for a processor.
-fn processor(name: &str) -> &str {
+fn is_equal_or_unknown(wanted: &str, found: &str) -> bool {
+    wanted.is_empty() || found.is_empty() || wanted == found
+}
+
+/// Translates an architecture to the name that images use.
+fn normalize_architecture(name: &str) -> &str {
     match name {
         "x86_64" => "amd64",
         "aarch64" => "arm64",

@@ -9,20 +9,21 @@ use std::fmt::Display;
 use swarm_facts::host::Protocol;
 use swarm_facts::service::PublishedPort;
 
-/// The commands that remove one published port, and add the port `new` in its place. `all` are the ports of the service.
+/// The commands that remove the port `old` from a service, and publish `new` in its place.
 ///
-/// The other ports with the same target go, too. They need a second update, because docker skips a port that the service had before.
+/// `--publish-rm` also removes other ports with the same target. Restoring them takes a second update, because docker skips
+/// `--publish-add` for a port that the service had before the update.
 pub fn replace(
     service: &str,
     old: &PublishedPort,
     new: Option<String>,
-    all: &[PublishedPort],
+    service_ports: &[PublishedPort],
 ) -> Vec<String> {
     let add = new
         .map(|new| format!(" --publish-add {new}"))
         .unwrap_or_default();
     let mut options = vec![format!("--publish-rm {}{add}", removed(old))];
-    options.extend(add_all(removed_with(old, all)));
+    options.extend(add_all(removed_with(old, service_ports)));
     options
         .iter()
         .map(|options| update_command(options, service))
@@ -32,10 +33,11 @@ pub fn replace(
 /// The other ports that `--publish-rm` removes along with this one.
 pub(crate) fn removed_with(
     port: &PublishedPort,
-    all: &[PublishedPort],
+    service_ports: &[PublishedPort],
 ) -> impl Iterator<Item = PublishedPort> {
     let key = |port: &PublishedPort| (port.target, port.ingress, port.protocol);
-    all.iter()
+    service_ports
+        .iter()
         .filter(move |other| other.published != port.published && key(other) == key(port))
         .cloned()
 }
@@ -50,12 +52,10 @@ pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<Stri
 
 /// The ports that a service publishes. A worker knows only those of the routing mesh.
 pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
-    if let Some(listed) = ctx
-        .services_called(service)
-        .find(|listed| listed.name == service)
-    {
+    if let Some(listed) = ctx.service_named(service) {
         return listed.ports.clone();
     }
+
     let ports = ctx
         .snapshot
         .hosts
@@ -71,7 +71,7 @@ pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
 
 /// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
 pub fn removed(port: &PublishedPort) -> String {
-    match (mode(port), protocol(port)) {
+    match (mode_field(port), protocol_field(port)) {
         ("", "") => port.target.to_string(),
         (mode, protocol) => format!("{mode}target={}{protocol}", port.target),
     }
@@ -79,7 +79,7 @@ pub fn removed(port: &PublishedPort) -> String {
 
 /// The value of `--publish-add`, in the short syntax for TCP through the routing mesh.
 pub fn added(port: &PublishedPort) -> String {
-    match (mode(port), protocol(port)) {
+    match (mode_field(port), protocol_field(port)) {
         ("", "") => format!("{}:{}", port.published, port.target),
         _ => added_at(port, port.published),
     }
@@ -89,17 +89,17 @@ pub fn added(port: &PublishedPort) -> String {
 pub fn added_at(port: &PublishedPort, published: impl Display) -> String {
     format!(
         "{}published={published},target={}{}",
-        mode(port),
+        mode_field(port),
         port.target,
-        protocol(port)
+        protocol_field(port)
     )
 }
 
-fn mode(port: &PublishedPort) -> &'static str {
+fn mode_field(port: &PublishedPort) -> &'static str {
     if port.ingress { "" } else { "mode=host," }
 }
 
-fn protocol(port: &PublishedPort) -> &'static str {
+fn protocol_field(port: &PublishedPort) -> &'static str {
     match port.protocol {
         Some(Protocol::Udp) => ",protocol=udp",
         Some(_) => "",
@@ -107,7 +107,7 @@ fn protocol(port: &PublishedPort) -> &'static str {
     }
 }
 
-/// A port in place of one that is taken: the next that is not in use, from 8080 for 80.
+/// Suggests a replacement for a port that is taken: the next free one, or for a privileged port such as 80, one from 8080 on.
 pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
     let first = if taken < 1024 {
         taken + 8000
@@ -124,7 +124,7 @@ pub fn published(services: &[swarm_facts::service::Service]) -> impl Iterator<It
     services
         .iter()
         .flat_map(|service| &service.ports)
-        .map(|it| it.published)
+        .map(|port| port.published)
 }
 
 #[cfg(test)]

@@ -1,17 +1,17 @@
-//! Which lines and words of an application's output the checks can use. Bundles store no others.
+//! Reduces an application's output to the lines and words that checks can use, so that bundles store nothing else.
 
-use crate::tasks::exit_output::{LAST, is_error, is_of_object, known_to_explain};
+use crate::tasks::exit_output::{LAST_LINES, is_error, is_part_of_object, known_to_explain};
 use std::ops::Range;
 use swarm_catalogue::{ErrorSource, KnownErrors, Row};
 use swarm_facts::connection::{Line, add_failures};
 use swarm_facts::service::Service;
 
-/// What stands for words that are left out.
+/// Replaces words that are left out.
 const MARK: &str = "****";
-/// Each word costs a search of its line, so those behind this many are left out unseen.
+/// Testing a word costs a search of its whole line, so a line is cut off after this many words.
 const MAX_WORDS: usize = 200;
-/// The places of the catalogue that read the output of applications.
-const PLACES: [ErrorSource; 8] = [
+/// The parts of the catalogue that match the output of applications.
+const OUTPUT_SOURCES: [ErrorSource; 8] = [
     ErrorSource::ProgramExit,
     ErrorSource::Program,
     ErrorSource::Health,
@@ -22,19 +22,26 @@ const PLACES: [ErrorSource; 8] = [
     ErrorSource::Symptom,
 ];
 
-/// Of the output of a container that exited: its last lines, its last error, known errors, and lines that name a variable.
+/// Selects from the output of an exited container its last lines, its last error, known errors, and lines that name a variable.
 pub fn usable_last_lines(lines: &[String], service: Option<&Service>) -> Vec<String> {
     let last_error = lines.iter().rposition(|line| is_error(line));
-    let names_variable = |line: &str| {
-        let mut words = line.split(|char: char| !char.is_ascii_alphanumeric() && char != '_');
-        service.is_some_and(|service| words.any(|word| service.env.contains_key(word)))
-    };
-    let (mut usable, mut sentences) = (Vec::new(), 0);
-    for (at, line) in lines.iter().enumerate().rev() {
-        // The cause is looked for in the last lines that are no part of a printed object.
-        let is_last = usable.len() < LAST || sentences < LAST && !is_of_object(line.trim());
-        sentences += usize::from(!is_of_object(line.trim()));
-        if is_last || last_error == Some(at) || is_known(line) || names_variable(line) {
+
+    let mut usable = Vec::new();
+    let mut later_sentences = 0;
+    for (index, line) in lines.iter().enumerate().rev() {
+        // Checks look for the cause in the last lines that are not part of a printed object, so keep enough of those too.
+        let is_sentence = !is_part_of_object(line.trim());
+        let is_near_end =
+            usable.len() < LAST_LINES || (is_sentence && later_sentences < LAST_LINES);
+        if is_sentence {
+            later_sentences += 1;
+        }
+
+        if is_near_end
+            || last_error == Some(index)
+            || is_known_error(line)
+            || service.is_some_and(|service| names_variable(line, service))
+        {
             usable.push(line.clone());
         }
     }
@@ -42,79 +49,89 @@ pub fn usable_last_lines(lines: &[String], service: Option<&Service>) -> Vec<Str
     usable
 }
 
-/// Of the errors that a running program does not repeat: the known ones, and the last ones if it has come to a halt.
+fn names_variable(line: &str, service: &Service) -> bool {
+    line.split(|char: char| !char.is_ascii_alphanumeric() && char != '_')
+        .any(|word| service.env.contains_key(word))
+}
+
+/// Selects from a running program's one-off errors the known ones, and also the last ones if the program has come to a halt.
 pub fn usable_errors(errors: &[String], has_halted: bool) -> Vec<String> {
     if has_halted {
         return usable_last_lines(errors, None);
     }
     errors
         .iter()
-        .filter(|line| is_known(line))
+        .filter(|line| is_known_error(line))
         .cloned()
         .collect()
 }
 
-fn is_known(line: &str) -> bool {
-    Line {
+fn is_known_error(line: &str) -> bool {
+    let untimed = Line {
         at: None,
         text: line,
-    }
-    .is_failure()
+    };
+    untimed.is_failure()
         || KnownErrors::BUILT_IN
             .find(ErrorSource::Program, line.trim())
             .is_some()
         || known_to_explain(line.trim(), KnownErrors::BUILT_IN).is_some()
 }
 
-/// A line with a mark in place of each word without which the checks read the same in it. Words that are public stay.
+/// Masks every word of a line that makes no difference to the checks, unless the word `is_public`.
 pub fn matched_words(line: &str, is_public: &dyn Fn(&str) -> bool) -> String {
-    let words = words(line);
+    let words = word_ranges(line);
     let line = words
         .get(MAX_WORDS)
         .map_or(line, |word| &line[..word.start]);
-    let rows: Vec<&'static Row> = PLACES
+    let rows: Vec<&'static Row> = OUTPUT_SOURCES
         .into_iter()
-        .flat_map(|place| place.rows_near(line))
+        .flat_map(|source| source.rows_near(line))
         .collect();
-    let whole = Reading::new(line, &rows);
-    let (mut kept, mut copied) = (String::new(), 0);
-    for word in words.into_iter().take(MAX_WORDS) {
-        let (between, rest) = (&line[copied..word.start], &line[word.end..]);
-        let is_enough = |start: &str| {
-            !is_public(&line[word.clone()])
-                && Reading::new(&format!("{start}{rest}"), &rows) == whole
-        };
-        // One mark for several words also hides the punctuation between them.
-        if !(kept.ends_with(MARK) && is_enough(&kept)) {
-            kept += between;
-            kept += if is_enough(&format!("{kept}{MARK}")) {
-                MARK
-            } else {
-                &line[word.clone()]
-            };
+    let original = Reading::new(line, &rows);
+    let reads_the_same = |text: String| Reading::new(&text, &rows) == original;
+
+    let mut masked = String::new();
+    let mut position = 0;
+    for range in words.into_iter().take(MAX_WORDS) {
+        let separator = &line[position..range.start];
+        let word = &line[range.clone()];
+        let rest = &line[range.end..];
+        let may_mask = !is_public(word);
+        position = range.end;
+
+        // If possible, let the previous mark cover this word too, which also hides the punctuation in between.
+        if may_mask && masked.ends_with(MARK) && reads_the_same(format!("{masked}{rest}")) {
+            continue;
         }
-        copied = word.end;
+
+        masked += separator;
+        if may_mask && reads_the_same(format!("{masked}{MARK}{rest}")) {
+            masked += MARK;
+        } else {
+            masked += word;
+        }
     }
-    kept + &line[copied..]
+    masked + &line[position..]
 }
 
-/// The places of the words. A name or an address is one word.
-fn words(line: &str) -> Vec<Range<usize>> {
+/// The byte ranges of the words. A name or an address, with its dots and dashes, is one word.
+fn word_ranges(line: &str) -> Vec<Range<usize>> {
     let mut words: Vec<Range<usize>> = Vec::new();
-    for (at, char) in line
+    for (start, char) in line
         .char_indices()
         .filter(|(_, char)| char.is_alphanumeric())
     {
-        let end = at + char.len_utf8();
+        let end = start + char.len_utf8();
         match words.last_mut() {
-            Some(word) if ["", ".", "-", "_"].contains(&&line[word.end..at]) => word.end = end,
-            _ => words.push(at..end),
+            Some(word) if matches!(&line[word.end..start], "" | "." | "-" | "_") => word.end = end,
+            _ => words.push(start..end),
         }
     }
     words
 }
 
-/// What the checks read in a line.
+/// Everything that the checks can learn from a line.
 #[derive(PartialEq)]
 struct Reading {
     /// For each row: the values that it finds if it matches, and whether the line ends its error.
@@ -122,7 +139,7 @@ struct Reading {
     failure: Option<swarm_facts::connection::Error>,
     /// The host and port at which a connection failed.
     failed_at: Vec<String>,
-    is_of_object: bool,
+    is_part_of_object: bool,
 }
 
 impl Reading {
@@ -137,7 +154,7 @@ impl Reading {
                 .collect(),
             failure: line.failure(),
             failed_at: failed_at.iter().map(ToString::to_string).collect(),
-            is_of_object: is_of_object(text),
+            is_part_of_object: is_part_of_object(text),
         }
     }
 }

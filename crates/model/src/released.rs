@@ -1,4 +1,4 @@
-//! What only programs that were written against earlier releases use.
+//! Old method names, kept for programs that were written against earlier releases.
 
 use crate::{CheckContext, Findings, Meta};
 use swarm_facts::Snapshot;

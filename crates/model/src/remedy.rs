@@ -9,23 +9,22 @@ use swarm_facts::NodeName;
 /// A proposed change, with its steps.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Remedy {
-    /// An imperative.
+    /// An imperative, such as "Open 4789/udp on node2".
     pub title: Str,
-    /// What [`Self::risk()`] returns, in each remedy of a diagnosis. Code that changes the steps has to ask the method.
+    /// A cached copy of [`Self::risk()`], which is up to date in a finished diagnosis. Code that changes the steps must call the method.
     pub risk: Risk,
     /// What it breaks or exposes, in a sentence or two.
     pub impact: Str,
     /// What following the steps would lose on this swarm.
     pub losses: Vec<StatedLoss>,
-    /// In order.
     pub steps: Vec<Step>,
     /// The values of an alternative that moves the swarm. `--fix` applies it on request.
     pub relocation: Option<Relocation>,
-    /// Another way that reports leave out, because it begins with a question. `--fix` offers it at a terminal.
+    /// An alternative that begins with a question. Reports leave it out, and `--fix` offers it at a terminal.
     pub asked_way: Option<Box<Step>>,
 }
 
-/// A loss that stands above the commands of a remedy.
+/// Something that a remedy would lose. Reports print it above the commands.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct StatedLoss {
     /// The service, container or node that it happens to.
@@ -50,7 +49,7 @@ impl std::fmt::Display for StatedLoss {
 }
 
 impl Remedy {
-    /// One with the risk of its steps.
+    /// Creates a remedy, and derives its risk from the steps.
     pub fn new(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
         Self {
             title: title.into(),
@@ -64,7 +63,7 @@ impl Remedy {
         .then(steps)
     }
 
-    /// The gravest effect of its steps. An alternative is another way, with a risk of its own.
+    /// The most serious effect of the steps. Alternatives do not count, because they have their own risk.
     pub fn effect(&self) -> Effect {
         self.steps
             .iter()
@@ -109,20 +108,17 @@ impl Remedy {
 
     /// Adds a sentence to its impact, unless it has that sentence.
     pub fn warn(&mut self, sentence: &str) {
-        if !self.impact.contains(sentence) {
-            let stop = if self.impact.is_empty() || self.impact.ends_with('.') {
-                ""
-            } else {
-                "."
-            };
-            self.impact = format!("{}{stop} {sentence}", self.impact)
-                .trim_start()
-                .to_owned()
-                .into();
+        if self.impact.contains(sentence) {
+            return;
         }
+
+        let needs_full_stop = !self.impact.is_empty() && !self.impact.ends_with('.');
+        let stop = if needs_full_stop { "." } else { "" };
+        let impact = format!("{}{stop} {sentence}", self.impact);
+        self.impact = impact.trim_start().to_owned().into();
     }
 
-    /// The same remedy where `--fix` must not apply it unattended.
+    /// Makes all steps manual if the remedy `is_doubtful`, so that `--fix` does not apply it unattended.
     pub fn not_automatic(self, is_doubtful: bool) -> Self {
         if is_doubtful {
             Self {
@@ -134,8 +130,8 @@ impl Remedy {
         }
     }
 
-    /// The same remedy where only the output of a program asks for it. A person has to agree to it, and if it would widen access, it is
-    /// advice without commands.
+    /// Marks a remedy that is based only on a program's own output. A person has to agree to it, and if it would widen access, it
+    /// becomes advice without commands.
     pub fn on_claim(self) -> Self {
         let mut remedy = self.not_automatic(true);
         if remedy

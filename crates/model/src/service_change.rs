@@ -94,9 +94,9 @@ pub enum ServiceChange {
 }
 
 impl ServiceChange {
-    /// The change that leads a published TCP port to another target. `all` are the ports of the service.
-    pub fn retarget(port: &PublishedPort, to: u16, all: &[PublishedPort]) -> Self {
-        let beside = port_option::removed_with(port, all)
+    /// The change that points a published TCP port at another target.
+    pub fn retarget(port: &PublishedPort, to: u16, service_ports: &[PublishedPort]) -> Self {
+        let beside = port_option::removed_with(port, service_ports)
             .map(|other| other.published)
             .collect();
         Self::Port {
@@ -136,7 +136,8 @@ impl ServiceChange {
 
     /// The options of a second update, which put back what [`Self::flag`] removes.
     ///
-    /// A port of the mesh waits for it: with the last old task, engines 29.0 to 29.7 would remove the firewall rules of the new ones.
+    /// A routing mesh port is also added only then. Otherwise engines 29.0 to 29.7 would remove the new tasks' firewall rules when
+    /// the last old task ends.
     pub(crate) fn later_flag(&self) -> Option<String> {
         let Self::Port {
             published,
@@ -148,17 +149,22 @@ impl ServiceChange {
         else {
             return None;
         };
-        let port = |published, target| PublishedPort {
+
+        let with_old_target = |published| PublishedPort {
             protocol: Some(Protocol::Tcp),
             published,
-            target,
+            target: *from,
             ingress: *ingress,
         };
-        let own = ingress.then(|| port(*published, *to));
-        port_option::add_all(
-            own.into_iter()
-                .chain(beside.iter().map(|other| port(*other, *from))),
-        )
+        let mut ports = Vec::new();
+        if *ingress {
+            ports.push(PublishedPort {
+                target: *to,
+                ..with_old_target(*published)
+            });
+        }
+        ports.extend(beside.iter().copied().map(with_old_target));
+        port_option::add_all(ports.into_iter())
     }
 
     /// The options of `docker service update`.
@@ -230,15 +236,16 @@ impl Step {
         text: impl Into<String>,
         changes: impl Into<Vec<ServiceChange>>,
     ) -> Self {
-        let (text, changes) = (text.into(), changes.into());
-        if changes.is_empty()
-            || changes
-                .iter()
-                .filter_map(ServiceChange::text)
-                .any(|text| text.contains("***"))
-        {
+        let text = text.into();
+        let changes = changes.into();
+        let is_redacted = changes
+            .iter()
+            .filter_map(ServiceChange::text)
+            .any(|value| value.contains("***"));
+        if changes.is_empty() || is_redacted {
             return Self::manual(Target::AnyManager, Effect::RestartsTasks, text, None);
         }
+
         Self::UpdateService {
             node: Target::AnyManager,
             service: service.to_owned(),
@@ -253,17 +260,13 @@ impl Step {
         text: impl Into<String>,
         options: impl Into<Option<String>>,
     ) -> Self {
-        Self::manual(
-            Target::AnyManager,
-            Effect::RestartsTasks,
-            text,
-            options
-                .into()
-                .map(|options| update_command(options, service)),
-        )
+        let command = options
+            .into()
+            .map(|options| update_command(options, service));
+        Self::manual(Target::AnyManager, Effect::RestartsTasks, text, command)
     }
 
-    /// Moves a change of a service to the examined manager, and names the stack whose next deployment takes it back.
+    /// Moves a service update to the examined manager, and adds a reminder that the next deploy would undo it.
     pub(crate) fn fit_update(&mut self, ctx: &CheckContext<'_>) {
         let Self::UpdateService {
             node,
@@ -274,17 +277,18 @@ impl Step {
         else {
             return;
         };
-        let lasts = *changes != [ServiceChange::Force];
-        let Some(listed) = ctx.services_called(service).find(|it| it.name == *service) else {
-            return text.push_str(if lasts {
-                ", and update the stack file too"
-            } else {
-                ""
-            });
+
+        let changes_spec = *changes != [ServiceChange::Force];
+        let Some(listed) = ctx.service_named(service) else {
+            if changes_spec {
+                text.push_str(", and update the stack file too");
+            }
+            return;
         };
+
         *node = Target::manager(ctx.manager());
         if let Some(stack) = listed.stack()
-            && lasts
+            && changes_spec
         {
             *text = format!(
                 "{text}. Change the stack file of {stack} too, or the next deploy will undo it"

@@ -6,7 +6,8 @@ use crate::service_value::QUOTED_WORD;
 use swarm_catalogue::quote::field;
 use swarm_facts::service::{ConfigFile, Service};
 
-/// The option of `docker service update` that replaces parts of the command. `None` unless each occurs once.
+/// The option of `docker service update` that applies `(old, new)` replacements to the command.
+/// Returns `None` unless each old text occurs exactly once.
 ///
 /// A command with a secret is not printed: the option then takes it from the service.
 pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<String> {
@@ -20,45 +21,55 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
         .withheld
         .places(&shell_line(words))
         .is_empty();
-    let mut words = words.clone();
-    for (old, new) in edits {
-        let is_single = words
-            .iter()
-            .map(|word| word.matches(old.as_str()).count())
-            .sum::<usize>()
-            == 1;
-        let word = words
-            .iter_mut()
-            .find(|word| is_single && word.contains(old.as_str()))?;
-        *word = word.replace(old.as_str(), new);
-    }
-    let line = shell_line(&words);
+    let line = shell_line(&replace_each_once(words, edits)?);
     if is_public && !line.contains("***") {
         return Some(format!("{option} {}", shell_quote(&line)));
     }
-    let is_plain = |text: &str| !text.contains(['*', '|', '&', '\\', '\'', '[', '\n']);
-    let script = edits
-        .iter()
-        .map(|(old, new)| format!("s|{}|{new}|", old.replace('.', "[.]")));
-    let script = shell_quote(&script.collect::<Vec<_>>().join(";"));
+
+    let script = shell_quote(&sed_script(edits)?);
     let read =
         format!("{{{{range .Spec.TaskTemplate.ContainerSpec.{field}}}}}{QUOTED_WORD}{{{{end}}}}");
     let value = format!(
         "$(docker service inspect -f '{read}' {} | sed {script})",
         shell_quote(&service.name)
     );
-    edits
-        .iter()
-        .all(|(old, new)| is_plain(old) && is_plain(new))
-        .then(|| format!("{option} \"{value}\""))
+    Some(format!("{option} \"{value}\""))
 }
 
-/// The commands that pass a config through `sed` into a new one, and give that to the service: a config cannot change.
+fn replace_each_once(words: &[String], edits: &[(String, String)]) -> Option<Vec<String>> {
+    let mut words = words.to_vec();
+    for (old, new) in edits {
+        let occurrences = words.iter().flat_map(|word| word.matches(old)).count();
+        if occurrences != 1 {
+            return None;
+        }
+        for word in &mut words {
+            *word = word.replace(old, new);
+        }
+    }
+    Some(words)
+}
+
+/// Returns `None` if a text has a character that would need escaping.
+fn sed_script(edits: &[(String, String)]) -> Option<String> {
+    const SPECIAL: [char; 7] = ['*', '|', '&', '\\', '\'', '[', '\n'];
+
+    let mut commands = Vec::new();
+    for (old, new) in edits {
+        if old.contains(SPECIAL) || new.contains(SPECIAL) {
+            return None;
+        }
+        commands.push(format!("s|{}|{new}|", old.replace('.', "[.]")));
+    }
+    Some(commands.join(";"))
+}
+
+/// A config cannot be changed. These commands pass it through `sed` into a copy, and give the copy to the service.
 pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String; 2] {
     edit_config_as(&next_name(&config.name), service, config, script, &[])
 }
 
-/// The same, with a name for the copy and further flags for the update of the service.
+/// Like [`edit_config`], with a name for the copy and further flags for the service update.
 pub(crate) fn edit_config_as(
     name: &str,
     service: &str,
@@ -70,7 +81,8 @@ pub(crate) fn edit_config_as(
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
     let swap = format!("--config-rm {old} --config-add {}", mounted(name, config));
     let options = [&[swap], flags].concat().join(" ");
-    // The old config may be a template, which no service shows. An empty driver is none.
+
+    // A service does not show whether its config is a template, so the command looks up the old driver. An empty one means none.
     let driver = if script.contains("{{.") {
         "golang".to_owned()
     } else {
@@ -98,12 +110,12 @@ pub(crate) fn create_config(read: &str, script: &str, name: &str) -> String {
 
 /// `site.2` after `site`, and `site.3` after that.
 pub(crate) fn next_name(name: &str) -> String {
-    match name
-        .rsplit_once('.')
-        .and_then(|(stem, version)| Some((stem, version.parse::<u16>().ok()?)))
+    if let Some((stem, version)) = name.rsplit_once('.')
+        && let Ok(version) = version.parse::<u16>()
     {
-        Some((stem, version)) => format!("{stem}.{}", u32::from(version) + 1),
-        None => format!("{name}.2"),
+        format!("{stem}.{}", u32::from(version) + 1)
+    } else {
+        format!("{name}.2")
     }
 }
 
@@ -118,14 +130,14 @@ pub fn mounted(name: &str, file: &ConfigFile) -> String {
 
 /// The fields that keep the owner and the mode of a config, each after a comma.
 pub fn rights(file: &ConfigFile) -> String {
-    let ids = [("uid", &file.uid), ("gid", &file.gid)]
-        .into_iter()
-        .filter(|(_, id)| !["", "0"].contains(&id.as_str()));
-    let ids: String = ids.map(|(key, id)| format!(",{key}={id}")).collect();
-    let mode = if file.mode == 0o444 {
-        String::new()
-    } else {
-        format!(",mode=0{:o}", file.mode)
-    };
-    ids + &mode
+    let mut fields = String::new();
+    for (key, id) in [("uid", &file.uid), ("gid", &file.gid)] {
+        if !id.is_empty() && id != "0" {
+            fields += &format!(",{key}={id}");
+        }
+    }
+    if file.mode != 0o444 {
+        fields += &format!(",mode=0{:o}", file.mode);
+    }
+    fields
 }

@@ -8,10 +8,10 @@ use std::ops::Range;
 use swarm_facts::service::Service;
 
 const SPEC: &str = ".Spec.TaskTemplate.ContainerSpec";
-/// The template for one word in single quotes, which are \x27 there.
+/// A Go template that prints one word in single quotes. It spells the quote `\x27`.
 pub(crate) const QUOTED_WORD: &str =
     r#"{{printf "\x27%s\x27 " (join (split . "\x27") "\x27\"\x27\"\x27")}}"#;
-/// The longest value that is compared, in bytes: the time can be quadratic.
+/// Longer values are not compared, because a diff can take quadratic time.
 const MAX_BYTES: usize = 16 << 10;
 
 /// A value in the specification of a service.
@@ -25,7 +25,7 @@ pub enum ServiceValue<'a> {
 }
 
 impl ServiceValue<'_> {
-    /// The option that sets it, to a line for a shell where it is a list. `None` if it would have to show a secret.
+    /// The option that sets this value. For a list, `new` is a shell command line. Returns `None` if a secret would have to be shown.
     pub fn option(self, service: &Service, new: &str) -> Option<String> {
         let (flag, mut new) = match self {
             Self::Arguments => ("--args", new.to_owned()),
@@ -34,11 +34,12 @@ impl ServiceValue<'_> {
             Self::Label(name) => ("--label-add", format!("{name}={new}")),
             Self::HealthCheck => ("--health-cmd", new.to_owned()),
         };
-        // A known secret is no longer in the facts, so places in this value cannot be counted.
+        // A redacted secret is missing from the facts, so positions in this value cannot be counted.
         if new.contains("***") {
             return None;
         }
-        let (template, old) = self.present(service);
+
+        let old = self.current_text(service);
         let withheld: Vec<&str> = service
             .hidden
             .withheld
@@ -49,23 +50,25 @@ impl ServiceValue<'_> {
         if !withheld.iter().any(|word| new.contains(word)) {
             return Some(format!("{flag} {}", shell_quote(&new)));
         }
-        if self.is_list(service) {
-            new = quoted_words(&shlex::split(&new)?);
-        }
-        let script = sed_script(&old, &new, &withheld)?;
+
         if old.contains("***") {
             return None;
         }
-        let [template, name, script] =
-            [&template, &service.name, &script].map(|word| shell_quote(word));
+        if self.is_list(service) {
+            new = quoted_words(&shlex::split(&new)?);
+        }
+        let script = shell_quote(&sed_script(&old, &new, &withheld)?);
+        let template = shell_quote(&self.inspect_template(service));
+        let name = shell_quote(&service.name);
         Some(format!(
             "{flag} \"$(docker service inspect -f {template} {name} | sed {script})\""
         ))
     }
 
-    /// The change that sets it, and that prints as [`Self::option`].
+    /// The change that sets this value, and that is printed as [`Self::option`].
     pub fn change(self, service: &Service, new: &str) -> Option<ServiceChange> {
-        let (option, new) = (self.option(service, new)?, new.to_owned());
+        let option = self.option(service, new)?;
+        let new = new.to_owned();
         let change = match self {
             Self::Arguments => ServiceChange::Arguments(new),
             Self::Entrypoint => ServiceChange::Entrypoint(new),
@@ -76,6 +79,7 @@ impl ServiceValue<'_> {
             Self::Label(name) => ServiceChange::Label(name.to_owned(), new),
             Self::HealthCheck => ServiceChange::HealthCommand(new),
         };
+
         Some(if option == change.flag() {
             change
         } else {
@@ -97,62 +101,72 @@ impl ServiceValue<'_> {
         }
     }
 
-    /// The template with which `docker service inspect` prints the value, and what it prints now.
-    fn present(self, service: &Service) -> (String, String) {
-        let list = |field: String, words: &[String]| {
-            (
-                format!("{{{{range {field}}}}}{QUOTED_WORD}{{{{end}}}}"),
-                quoted_words(words),
-            )
-        };
-        let entry = |name: &str, value: Option<&String>| {
-            format!("{name}={}", value.map_or("", String::as_str))
-        };
-        let test = service.health_test.get(1..).unwrap_or_default();
+    /// The Go template with which `docker service inspect` prints this value.
+    fn inspect_template(self, service: &Service) -> String {
         match self {
-            Self::Arguments => list(format!("{SPEC}.Args"), &service.args),
-            Self::Entrypoint => list(format!("{SPEC}.Command"), &service.command),
+            Self::Arguments => list_template(&format!("{SPEC}.Args")),
+            Self::Entrypoint => list_template(&format!("{SPEC}.Command")),
             Self::Variable(name) => {
                 let is_named = format!(r#"eq (index (split . "=") 0) {name:?}"#);
-                let template = format!(
+                format!(
                     "{{{{range {SPEC}.Env}}}}{{{{if {is_named}}}}}{{{{.}}}}{{{{end}}}}{{{{end}}}}"
-                );
-                (template, entry(name, service.env.get(name)))
+                )
             }
-            Self::Label(name) => (
-                format!("{{{{{name:?}}}}}={{{{index .Spec.Labels {name:?}}}}}"),
-                entry(name, service.labels.get(name)),
-            ),
+            Self::Label(name) => format!("{{{{{name:?}}}}}={{{{index .Spec.Labels {name:?}}}}}"),
             Self::HealthCheck if self.is_list(service) => {
-                list(format!("slice {SPEC}.Healthcheck.Test 1"), test)
+                list_template(&format!("slice {SPEC}.Healthcheck.Test 1"))
             }
-            Self::HealthCheck => (
-                format!("{{{{index {SPEC}.Healthcheck.Test 1}}}}"),
-                test.concat(),
-            ),
+            Self::HealthCheck => format!("{{{{index {SPEC}.Healthcheck.Test 1}}}}"),
+        }
+    }
+
+    /// The text that [`Self::inspect_template`] prints for the service as it is now.
+    fn current_text(self, service: &Service) -> String {
+        let health_command = service.health_test.get(1..).unwrap_or_default();
+        match self {
+            Self::Arguments => quoted_words(&service.args),
+            Self::Entrypoint => quoted_words(&service.command),
+            Self::Variable(name) => format_entry(name, service.env.get(name)),
+            Self::Label(name) => format_entry(name, service.labels.get(name)),
+            Self::HealthCheck if self.is_list(service) => quoted_words(health_command),
+            Self::HealthCheck => health_command.concat(),
         }
     }
 }
 
-/// The option that lets docker split the first word of a command with a secret in it; `None` if the command can be printed.
+fn list_template(field: &str) -> String {
+    format!("{{{{range {field}}}}}{QUOTED_WORD}{{{{end}}}}")
+}
+
+fn format_entry(name: &str, value: Option<&String>) -> String {
+    format!("{name}={}", value.map_or("", String::as_str))
+}
+
+/// The option that makes docker split the first word of a command at its spaces, without printing the secret in that command.
+/// Returns `None` if the command has no secret.
 pub fn split_unprinted(service: &Service) -> Option<String> {
     let (flag, field, words) = if service.command.is_empty() {
         ("--args", "Args", &service.args)
     } else {
         ("--entrypoint", "Command", &service.command)
     };
+    let has_secret = service
+        .hidden
+        .withheld
+        .mask(&words.join(" "))
+        .contains("***");
+    if !has_secret {
+        return None;
+    }
+
+    // Print the first word without quotes, and all others with them.
     let word = ["{{if $at}}", QUOTED_WORD, "{{else}}{{.}} {{end}}"].concat();
     let template = format!("{{{{range $at, $_ := {SPEC}.{field}}}}}{word}{{{{end}}}}");
     let option = format!(
         "{flag} \"$(docker service inspect -f '{template}' {})\"",
         shell_quote(&service.name)
     );
-    service
-        .hidden
-        .withheld
-        .mask(&words.join(" "))
-        .contains("***")
-        .then_some(option)
+    Some(option)
 }
 
 /// Words as [`QUOTED_WORD`] prints them.
@@ -163,11 +177,12 @@ fn quoted_words(words: &[String]) -> String {
         .collect()
 }
 
-/// The script that makes `new` of `old`; `None` if it would have one of the withheld words.
+/// The sed script that turns `old` into `new`. Returns `None` if it would contain one of the withheld words.
 fn sed_script(old: &str, new: &str, withheld: &[&str]) -> Option<String> {
     if old.len() > MAX_BYTES || old.lines().count() != new.lines().count() {
         return None;
     }
+
     let mut commands = Vec::new();
     for (number, (old_line, new_line)) in (1..).zip(old.lines().zip(new.lines())) {
         let address = if old.contains('\n') {
@@ -175,46 +190,55 @@ fn sed_script(old: &str, new: &str, withheld: &[&str]) -> Option<String> {
         } else {
             String::new()
         };
-        // From the end, so that no change moves the places of the others.
-        let mut line = old_line.to_owned();
-        for (place, replacement) in differences(old_line, new_line).into_iter().rev() {
-            let replaced = &old_line[place.clone()];
-            if withheld
-                .iter()
-                .any(|word| replacement.contains(word) || replaced.contains(word))
-            {
-                return None;
-            }
-            let earlier = line
-                .match_indices(replaced)
-                .position(|(at, _)| at == place.start)?;
-            let occurrence = if earlier == 0 {
-                String::new()
-            } else {
-                (earlier + 1).to_string()
-            };
-            let (pattern, text) = (escaped(replaced, r"\/.*[^$"), escaped(&replacement, r"\/&"));
-            commands.push(match replaced {
-                "" if place.start == 0 => format!("{address}s/^/{text}/"),
-                "" => format!("{address}s/$/{text}/"),
-                _ => format!("{address}s/{pattern}/{text}/{occurrence}"),
-            });
-            line.replace_range(place, &replacement);
+        for command in line_substitutions(old_line, new_line, withheld)? {
+            commands.push(format!("{address}{command}"));
         }
     }
     Some(commands.join(";"))
 }
 
-/// The places at which a line changes, each with its new text. Only a place at an end of the line is empty.
+fn line_substitutions(old: &str, new: &str, withheld: &[&str]) -> Option<Vec<String>> {
+    let mut commands = Vec::new();
+    let mut line = old.to_owned();
+    // Work backwards, so that no change moves the positions of the remaining ones.
+    for (range, replacement) in differences(old, new).into_iter().rev() {
+        let replaced = &old[range.clone()];
+        if withheld
+            .iter()
+            .any(|word| replacement.contains(word) || replaced.contains(word))
+        {
+            return None;
+        }
+
+        let earlier_matches = line
+            .match_indices(replaced)
+            .position(|(start, _)| start == range.start)?;
+        let pattern = escape_chars(replaced, r"\/.*[^$");
+        let text = escape_chars(&replacement, r"\/&");
+        commands.push(match replaced {
+            "" if range.start == 0 => format!("s/^/{text}/"),
+            "" => format!("s/$/{text}/"),
+            _ if earlier_matches == 0 => format!("s/{pattern}/{text}/"),
+            _ => format!("s/{pattern}/{text}/{}", earlier_matches + 1),
+        });
+        line.replace_range(range, &replacement);
+    }
+    Some(commands)
+}
+
+/// The byte ranges of `old` that change, each with its new text. A range is empty only at the start or the end of the line.
 fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
-    let (old, new) = (tokens(old), tokens(new));
+    let old = tokenize(old);
+    let new = tokenize(new);
     let offset = |token: usize| old[..token].iter().map(|token| token.len()).sum::<usize>();
-    let (mut differences, mut start) = (Vec::new(), 0);
+
+    let mut differences = Vec::new();
+    let mut start = 0;
     for operation in capture_diff_slices(Algorithm::Myers, &old, &new) {
         let (tag, gone, added) = operation.as_tag_tuple();
         let end = start + gone.len();
         if tag != DiffTag::Equal {
-            // An insertion holds on to the token before it.
+            // sed needs something to match, so an insertion also replaces the token before it.
             let first = if gone.is_empty() && end < old.len() {
                 start.saturating_sub(1)
             } else {
@@ -230,8 +254,8 @@ fn differences(old: &str, new: &str) -> Vec<(Range<usize>, String)> {
     differences
 }
 
-/// Names, addresses, and each character between them.
-fn tokens(mut line: &str) -> Vec<&str> {
+/// Splits a line into names and addresses, and the single characters between them.
+fn tokenize(mut line: &str) -> Vec<&str> {
     let mut tokens = Vec::new();
     while let Some(first) = line.chars().next() {
         let length = line
@@ -244,16 +268,15 @@ fn tokens(mut line: &str) -> Vec<&str> {
     tokens
 }
 
-fn escaped(text: &str, special: &str) -> String {
-    text.chars()
-        .flat_map(|char| {
-            special
-                .contains(char)
-                .then_some('\\')
-                .into_iter()
-                .chain([char])
-        })
-        .collect()
+fn escape_chars(text: &str, special: &str) -> String {
+    let mut escaped = String::new();
+    for char in text.chars() {
+        if special.contains(char) {
+            escaped.push('\\');
+        }
+        escaped.push(char);
+    }
+    escaped
 }
 
 #[cfg(test)]

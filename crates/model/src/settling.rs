@@ -1,19 +1,21 @@
-//! The time after a reboot or a restart of an engine, in which the swarm mends itself and no verdict holds yet.
+//! After a reboot or an engine restart, the swarm needs some time to recover. This module postpones findings during that time.
 
 use crate::engine_history::engine_starts;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::links::reachability::{Reach, by_peer};
 use crate::members::managers::old_entries;
 use crate::{CheckContext, Condition, Finding, Subject};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use swarm_facts::link::Outcome;
-use swarm_facts::log::{Level, Program};
+use swarm_facts::log::{Level, Log, Program};
 use swarm_facts::service::RestartCondition;
 use swarm_facts::swarm::{LocalState, NodeState};
 use swarm_facts::{Fact, Gap, GapReason, Host, NodeName, SignedDuration, Source, Timestamp};
 
 /// How long a node may stay out of gossip. Workers try to rejoin a restarted manager once a minute.
 const REJOIN_LIMIT: SignedDuration = SignedDuration::from_secs(90);
-/// How long sessions, tasks and the tables of gossip may take from there.
+/// How long sessions, tasks and the tables of gossip may take once the node is back in gossip.
 const SETTLE_LIMIT: SignedDuration = SignedDuration::from_secs(30);
 /// How long the managers may go on listing the tasks that the node has lost.
 const REPORT_LIMIT: SignedDuration = SignedDuration::from_secs(8);
@@ -24,8 +26,8 @@ const ELECTION_LIMIT: SignedDuration = SignedDuration::from_secs(30);
 /// How long a restart is remembered, for tasks that start slowly.
 const MAX_AGE: SignedDuration = SignedDuration::from_mins(5);
 
-/// What a restart breaks for a while, without anything being wrong.
-const MENDS_ITSELF: &[Condition] = {
+/// The conditions that a restart breaks for a while, without anything being wrong.
+const RECOVERS_BY_ITSELF: &[Condition] = {
     use Condition::*;
     &[
         Quorum,
@@ -51,7 +53,7 @@ const MENDS_ITSELF: &[Condition] = {
     ]
 };
 
-/// What an engine sets up in the kernel while it starts.
+/// The conditions that an engine establishes in the kernel while it starts.
 const SET_UP_BY_ENGINE: &[Condition] = {
     use Condition::*;
     &[
@@ -73,9 +75,8 @@ const SET_UP_BY_ENGINE: &[Condition] = {
 /// The return of a node to the swarm.
 #[derive(Clone, Debug)]
 pub struct Return {
-    /// The node.
     pub node: NodeName,
-    /// When it came back into gossip, or else when its engine started; `None` while gossip still has to find it.
+    /// When the node came back into gossip, or else when its engine started. `None` while gossip has yet to find it.
     pub at: Option<Timestamp>,
     source: Source,
 }
@@ -83,7 +84,7 @@ pub struct Return {
 /// The nodes that have just come back.
 #[derive(Debug)]
 pub struct Settling {
-    /// As each examined node saw them.
+    /// The returns that each examined node has seen.
     pub returns: Vec<Return>,
     election: Option<Gap>,
     setting_up: Vec<Return>,
@@ -91,70 +92,61 @@ pub struct Settling {
 }
 
 impl Settling {
-    /// Reads the logs of the examined nodes. They only postpone a verdict, so no check lists them among its needs for this.
+    /// Reads the logs of the examined nodes. It uses `peek`, so a check need not declare these facts.
     pub fn new(ctx: &CheckContext<'_>) -> Self {
         let now = ctx.snapshot.taken;
-        let mut returns: Vec<Return> = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .flat_map(|host| seen_from(host, ctx))
-            .collect();
-        returns.retain(|back| back.at.is_none_or(|at| now.duration_since(at) < MAX_AGE));
-        let election = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .find_map(|host| election(host, ctx));
-        let setting_up = ctx.snapshot.hosts.iter().filter_map(setting_up).collect();
+        let hosts = &ctx.snapshot.hosts;
         Self {
-            returns,
-            election,
-            setting_up,
+            returns: hosts
+                .iter()
+                .flat_map(|host| returns_seen_from(host, ctx))
+                .filter(|returned| returned.is_within(MAX_AGE, now))
+                .collect(),
+            election: hosts.iter().find_map(|host| find_election(host, ctx)),
+            setting_up: hosts.iter().filter_map(find_unfinished_start).collect(),
             now,
         }
     }
 
     /// Whether nothing has happened that could postpone a cause.
     pub fn is_over(&self) -> bool {
-        self.election.is_none()
-            && self.setting_up.is_empty()
-            && self.within(SETTLE_LIMIT).next().is_none()
+        self.election.is_none() && self.within(SETTLE_LIMIT).next().is_none()
     }
 
     /// The reason why it is too early to call the services healthy.
     pub fn unfinished(&self, ctx: &CheckContext<'_>) -> Option<Gap> {
-        let snapshot = ctx.snapshot;
-        let (has_services, limit) = match snapshot.services.peek() {
-            Some(services) => (!services.is_empty(), REPORT_LIMIT),
-            // A worker does not know which tasks are still to come.
-            None => (
-                snapshot
-                    .hosts
-                    .iter()
-                    .any(|host| has_tasks(host) || awaits_assignments(host)),
-                SETTLE_LIMIT,
-            ),
+        let hosts = &ctx.snapshot.hosts;
+        let services = ctx.snapshot.services.peek();
+        let has_services = match services {
+            Some(services) => !services.is_empty(),
+            None => hosts
+                .iter()
+                .any(|host| has_tasks(host) || awaits_assignments(host)),
         };
         if !has_services {
             return None;
         }
-        // Only the probes show whether a node still waits for a peer.
-        let is_unprobed =
-            |host: &Host| matches!(&host.probes, Fact::Unseen(gap) if gap.why.is_inconclusive());
-        let limit = if snapshot.hosts.iter().any(is_unprobed) {
-            REJOIN_LIMIT.max(limit)
+
+        let lacks_probes = hosts
+            .iter()
+            .any(|host| matches!(&host.probes, Fact::Unseen(gap) if gap.why.is_inconclusive()));
+        let limit = if lacks_probes {
+            // Only the probes would show whether a node still waits for a peer.
+            REJOIN_LIMIT
+        } else if services.is_none() {
+            // A worker does not know which tasks are still to come.
+            SETTLE_LIMIT
         } else {
-            limit
+            REPORT_LIMIT
         };
-        self.within(limit)
-            .chain(&self.setting_up)
-            .next()
-            .map(Return::gap)
-            .or_else(|| awaited_node(ctx))
+
+        match self.within(limit).next() {
+            Some(returned) => Some(returned.gap()),
+            None => awaited_node(ctx),
+        }
     }
 
-    /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
+    /// The reason to wait instead of reporting this root cause, if a recent restart can explain it.
     pub fn postpones(&self, cause: &Finding, ctx: &CheckContext<'_>) -> Option<Gap> {
         let shows = cause.role.shows;
         if shows == [Condition::Quorum]
@@ -162,47 +154,48 @@ impl Settling {
         {
             return Some(election.clone());
         }
-        if let Some(back) = self
+
+        let starting = self
             .setting_up
             .iter()
-            .find(|back| cause.subject == Subject::Node(back.node.clone()))
-            && cause.role.broken().next().is_some()
-            && cause
-                .role
-                .broken()
-                .all(|condition| SET_UP_BY_ENGINE.contains(&condition))
+            .find(|returned| cause.subject == Subject::Node(returned.node.clone()));
+        let broken: Vec<_> = cause.role.broken().collect();
+        if let Some(returned) = starting
+            && consists_of(&broken, SET_UP_BY_ENGINE)
         {
-            return Some(back.gap());
+            return Some(returned.gap());
         }
-        // The log of an engine that is still setting up may not show yet that it is a member.
-        let back = self.within(SETTLE_LIMIT).chain(&self.setting_up).next()?;
+
+        let returned = self.within(SETTLE_LIMIT).next()?;
         if shows == [Condition::Replicas] && is_never_restarted(&cause.subject, ctx) {
             return None;
         }
-        let is_symptom = cause.role.explains.is_empty()
-            && !shows.is_empty()
-            && shows
-                .iter()
-                .all(|condition| MENDS_ITSELF.contains(condition));
+
+        let is_symptom = cause.role.explains.is_empty() && consists_of(shows, RECOVERS_BY_ITSELF);
         let all_answer = ctx.snapshot.hosts.iter().all(all_peers_answer);
-        (is_symptom && all_answer).then(|| back.gap())
+        (is_symptom && all_answer).then(|| returned.gap())
     }
 
     /// Whether a node has only just come back, so that its ports and tables may be incomplete.
     pub fn awaits(&self, node: &NodeName) -> bool {
         self.within(SETTLE_LIMIT)
-            .chain(&self.setting_up)
-            .any(|back| back.node == *node)
+            .any(|returned| returned.node == *node)
     }
 
     fn within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
+        // The log of an engine that is still setting up may not show yet that it is a member, so such an engine always counts.
         self.returns
             .iter()
-            .filter(move |back| back.at.is_none_or(|at| self.now.duration_since(at) < limit))
+            .filter(move |returned| returned.is_within(limit, self.now))
+            .chain(&self.setting_up)
     }
 }
 
 impl Return {
+    fn is_within(&self, limit: SignedDuration, now: Timestamp) -> bool {
+        self.at.is_none_or(|at| now.duration_since(at) < limit)
+    }
+
     fn gap(&self) -> Gap {
         let waits_for = if self.at.is_some() {
             "the swarm is still settling"
@@ -220,6 +213,13 @@ impl Return {
     }
 }
 
+fn consists_of(conditions: &[Condition], allowed: &[Condition]) -> bool {
+    !conditions.is_empty()
+        && conditions
+            .iter()
+            .all(|condition| allowed.contains(condition))
+}
+
 fn is_never_restarted(subject: &Subject, ctx: &CheckContext<'_>) -> bool {
     let Subject::Service(name) = subject else {
         return false;
@@ -228,8 +228,8 @@ fn is_never_restarted(subject: &Subject, ctx: &CheckContext<'_>) -> bool {
         .is_some_and(|service| service.restart == RestartCondition::None)
 }
 
-/// False for an engine that has just started and logs only errors, as the snap does.
-fn shows_present_start(log: &swarm_facts::log::Log, host: &Host) -> bool {
+/// Whether the log can be trusted to show a recent start. An engine that logs only errors, as the snap does, leaves no trace of it.
+fn shows_present_start(log: &Log, host: &Host) -> bool {
     let started = host
         .engine
         .peek()
@@ -237,6 +237,7 @@ fn shows_present_start(log: &swarm_facts::log::Log, host: &Host) -> bool {
     let Some(started) = started.filter(|at| host.taken.duration_since(*at) < REJOIN_LIMIT) else {
         return true;
     };
+
     log.lines.iter().any(|line| {
         line.level == Level::Info && line.program == Program::Engine && line.at >= Some(started)
     })
@@ -255,7 +256,7 @@ fn unlogged_return(host: &Host) -> Option<Return> {
         .find(|network| network.ingress)?;
     let answering = by_peer(host.probes.peek()?)
         .into_iter()
-        .filter(|reach| answers(reach, host))
+        .filter(|reach| answers_as_member(reach, host))
         .count();
 
     // The peers of a network include this node.
@@ -268,8 +269,8 @@ fn unlogged_return(host: &Host) -> Option<Return> {
 }
 
 /// The last return of this node itself, and of each of its peers.
-fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
-    // A manager opens its API only once it has a session.
+fn returns_seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
+    // A manager opens its API only once it has a session, so the process alone counts too.
     let runs = host.ping.peek().is_some()
         || host
             .engine
@@ -278,6 +279,7 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     if !runs {
         return Vec::new();
     }
+
     let log = match &host.log {
         Fact::Seen(log) if shows_present_start(log, host) => log,
         _ => return Vec::from_iter(unlogged_return(host)),
@@ -289,53 +291,79 @@ fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     {
         return Vec::new();
     }
-    let back = |node: NodeName, at| Return {
-        node,
-        at,
-        source: log.source.clone(),
-    };
-    let may_rejoin = |since: Timestamp| ctx.snapshot.taken.duration_since(since) < REJOIN_LIMIT;
+
     let gossip = gossip_since_start(log);
     let mut peers = by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
-    peers.retain(|reach| answers(reach, host));
+    peers.retain(|reach| answers_as_member(reach, host));
 
     let mut returns = Vec::new();
-    if let Some(start) = engine_starts(log).pop().filter(|start| start.as_member) {
-        let joins: Vec<Option<Timestamp>> = peers
-            .iter()
-            .map(|reach| gossip.get(&reach.peer.addr)?.joined)
-            .collect();
-        let rejoined = joins
-            .iter()
-            .flatten()
-            .filter(|at| at.duration_since(start.started) < REJOIN_LIMIT)
-            .max();
-        let is_waiting = joins.contains(&None) && may_rejoin(start.started);
-        returns.push(back(
+    let mut add_return = |node, at| {
+        returns.push(Return {
+            node,
+            at,
+            source: log.source.clone(),
+        })
+    };
+    if let Some(start) = engine_starts(log).pop()
+        && start.as_member
+    {
+        add_return(
             host.name.clone(),
-            (!is_waiting).then(|| *rejoined.unwrap_or(&start.started)),
-        ));
+            rejoined_at(start.started, &peers, &gossip, ctx),
+        );
     }
     for reach in &peers {
-        let Some(history) = gossip.get(&reach.peer.addr) else {
-            continue;
-        };
-        let was_away = if reach.gossip() == Some(&Outcome::Open) {
-            // A hung engine also drops out of gossip with its ports open, but it refuses no connection and gets no new session.
-            history
-                .left
-                .and_then(|left| history.last_failed_dial.max(new_session(reach, left, ctx)))
-        } else {
-            // After a quick reboot, a manager may be back before gossip has given it up.
-            history.gone_since()
-        };
-        if was_away.is_some_and(may_rejoin) {
-            returns.push(back(ctx.name_of_peer(reach.peer), None));
-        } else if history.had_other_name && history.left.is_none() {
-            returns.push(back(ctx.name_of_peer(reach.peer), history.joined));
+        if let Some(history) = gossip.get(&reach.peer.addr) {
+            if last_absence(reach, history, ctx).is_some_and(|since| may_still_rejoin(since, ctx)) {
+                add_return(ctx.name_of_peer(reach.peer), None);
+            } else if history.had_other_name && history.left.is_none() {
+                add_return(ctx.name_of_peer(reach.peer), history.joined);
+            }
         }
     }
     returns
+}
+
+fn may_still_rejoin(since: Timestamp, ctx: &CheckContext<'_>) -> bool {
+    ctx.snapshot.taken.duration_since(since) < REJOIN_LIMIT
+}
+
+/// When a restarted engine had found its peers in gossip again. Returns `None` if it is still waiting for one.
+fn rejoined_at(
+    started: Timestamp,
+    peers: &[Reach<'_>],
+    gossip: &BTreeMap<IpAddr, GossipHistory<'_>>,
+    ctx: &CheckContext<'_>,
+) -> Option<Timestamp> {
+    let joins: Vec<Timestamp> = peers
+        .iter()
+        .filter_map(|reach| gossip.get(&reach.peer.addr)?.joined)
+        .collect();
+    if joins.len() < peers.len() && may_still_rejoin(started, ctx) {
+        return None;
+    }
+
+    let last_join = joins
+        .into_iter()
+        .filter(|joined| joined.duration_since(started) < REJOIN_LIMIT)
+        .max();
+    Some(last_join.unwrap_or(started))
+}
+
+/// When a peer that answers now was seen to be down, if it is not back in gossip yet.
+fn last_absence(
+    reach: &Reach<'_>,
+    history: &GossipHistory<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<Timestamp> {
+    // After a quick reboot, a manager may be back before gossip has given it up, so silence counts too.
+    if reach.gossip() != Some(&Outcome::Open) {
+        return history.gone_since();
+    }
+
+    // A hung engine also drops out of gossip with its ports open. So require a failed connection or a new session.
+    let session = new_session(reach, history.left?, ctx);
+    history.last_failed_dial.max(session)
 }
 
 /// When the managers listed a peer as Ready again, if that was after it left gossip.
@@ -352,8 +380,8 @@ fn new_session(reach: &Reach<'_>, left: Timestamp, ctx: &CheckContext<'_>) -> Op
     (updated > left && ctx.snapshot.taken.duration_since(updated) < REPORT_LIMIT).then_some(updated)
 }
 
-/// An engine that has finished its start only now. The kernel may have been read before that, and the API after it.
-fn setting_up(host: &Host) -> Option<Return> {
+/// Detects an engine that has only just finished its start. The kernel's state may have been read before that, and the API after it.
+fn find_unfinished_start(host: &Host) -> Option<Return> {
     let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else {
         return None;
     };
@@ -366,6 +394,7 @@ fn setting_up(host: &Host) -> Option<Return> {
         .iter()
         .rfind(|line| line.is_engine_ready())
         .and_then(|line| line.at);
+
     let is_fresh = match ready.filter(|ready| *ready >= started) {
         Some(ready) => host.taken.duration_since(ready) < SET_UP_LIMIT,
         None => host.taken.duration_since(started) < REJOIN_LIMIT,
@@ -393,38 +422,45 @@ fn awaited_node(ctx: &CheckContext<'_>) -> Option<Gap> {
 }
 
 /// The election that follows when a manager has just gone, and a majority still answers.
-fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
+fn find_election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
     let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &ctx.snapshot.nodes) else {
         return None;
     };
-    let mut others = by_peer(host.probes.peek()?);
-    others.retain(|reach| reach.peer.manager_port.is_some());
-    let gossip = gossip_since_start(log);
-    let is_recent = |at| ctx.snapshot.taken.duration_since(at) < ELECTION_LIMIT;
-    // The log may have been read in the second before gossip noticed. The end of the session shows first.
-    let failures = log.within(ctx.snapshot.taken, ELECTION_LIMIT.as_secs());
-    let mut failures = failures.filter(|line| line.message == "agent: session failed");
-    let session_just_ended = failures
-        .next()
-        .is_some_and(|first| first.age(ctx.snapshot.taken) < REPORT_LIMIT.as_secs());
-    let has_just_gone = |reach: &&Reach<'_>| match gossip
-        .get(&reach.peer.addr)
-        .and_then(GossipHistory::gone_since)
-    {
-        Some(at) => is_recent(at),
-        None => session_just_ended && !reach.engine_answers(),
-    };
-    // The kernel accepts connections for a hung engine too, so only a handshake counts.
-    let can_vote = |reach: &&Reach<'_>| {
-        answers(reach, host) && reach.has_shaken_hands() && !has_just_gone(reach)
-    };
-    let answering = 1 + others.iter().filter(can_vote).count();
-    if answering * 2 <= 1 + others.len() + old_entries(host).len()
-        || host.certificate.peek()?.as_ref()?.unit != "swarm-manager"
-    {
+    if host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
         return None;
     }
-    let manager = ctx.name_of_peer(others.iter().find(has_just_gone)?.peer);
+
+    let now = ctx.snapshot.taken;
+    let gossip = gossip_since_start(log);
+    // The log may have been read in the second before gossip noticed. The end of the session shows first.
+    let session_just_ended = log
+        .within(now, ELECTION_LIMIT.as_secs())
+        .find(|line| line.message == "agent: session failed")
+        .is_some_and(|first| first.age(now) < REPORT_LIMIT.as_secs());
+
+    let mut others = by_peer(host.probes.peek()?);
+    others.retain(|reach| reach.peer.manager_port.is_some());
+    let (just_gone, remaining): (Vec<_>, Vec<_>) = others.iter().partition(|reach| {
+        match gossip
+            .get(&reach.peer.addr)
+            .and_then(GossipHistory::gone_since)
+        {
+            Some(gone) => now.duration_since(gone) < ELECTION_LIMIT,
+            None => session_just_ended && !reach.engine_answers(),
+        }
+    });
+
+    // The kernel accepts connections for a hung engine too, so only a handshake shows that a manager can vote.
+    let other_voters = remaining
+        .iter()
+        .filter(|reach| answers_as_member(reach, host) && reach.has_shaken_hands());
+    let voters = 1 + other_voters.count();
+    let members = 1 + others.len() + old_entries(host).len();
+    if voters * 2 <= members {
+        return None;
+    }
+
+    let manager = ctx.name_of_peer(just_gone.first()?.peer);
     Some(log.starting(format!(
         "manager {manager} has just gone, and the others are electing a leader"
     )))
@@ -433,23 +469,21 @@ fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
 fn all_peers_answer(host: &Host) -> bool {
     by_peer(host.probes.items())
         .iter()
-        .all(|reach| answers(reach, host))
+        .all(|reach| answers_as_member(reach, host))
 }
 
-/// Whether the engine of a peer answers for this swarm. A manager opens its own port first, and that of gossip once it has a session.
-fn answers(reach: &Reach<'_>, host: &Host) -> bool {
+/// Whether the engine of a peer answers for this swarm.
+fn answers_as_member(reach: &Reach<'_>, host: &Host) -> bool {
     if reach.is_in_other_swarm(host.swarm_id()) {
         return false;
     }
 
-    matches!(
-        (reach.manager(), reach.gossip()),
-        (None, Some(Outcome::Open))
-            | (
-                Some(Outcome::Open),
-                Some(Outcome::Open | Outcome::Refused { .. })
-            )
-    )
+    match (reach.manager(), reach.gossip()) {
+        (None | Some(Outcome::Open), Some(Outcome::Open)) => true,
+        // A manager opens its own port first, and the gossip port only once it has a session.
+        (Some(Outcome::Open), Some(Outcome::Refused { .. })) => true,
+        _ => false,
+    }
 }
 
 /// Whether a member has not even got its ingress network from the managers.

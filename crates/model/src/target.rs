@@ -3,10 +3,10 @@
 use std::fmt;
 use swarm_facts::NodeName;
 
-/// Where a step is carried out. Prose about a place is never a [`NodeName`]: a host may really be called "a manager".
+/// Where a step is carried out. Descriptions are kept apart from [`NodeName`]s, because a host may really be called "a manager".
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Target {
-    /// This host.
+    /// The host with this name.
     Node(NodeName),
     /// Any manager of the swarm.
     AnyManager,
@@ -27,7 +27,7 @@ pub enum Target {
 }
 
 impl Target {
-    /// This host where it is known, or any manager.
+    /// The given manager, or any manager if none is known.
     pub fn manager(known: Option<NodeName>) -> Self {
         known.map_or(Self::AnyManager, Self::Node)
     }

@@ -3,16 +3,16 @@
 /// Thresholds that the user can set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Thresholds {
-    /// `host/disk-full` warns once less than this many hundredths of the file system are free.
+    /// `host/disk-full` warns once less than this percentage of the file system is free.
     pub disk_free_percent: Option<u8>,
-    /// `network/packet-loss` reports a path that loses at least this part of the echoes, in percent.
+    /// `network/packet-loss` reports a path that loses at least this percentage of the echoes.
     pub packet_loss_percent: Option<u8>,
-    /// `network/addresses-low` reports a network of which at least this part of the addresses is needed, in percent.
+    /// `network/addresses-low` reports a network that needs at least this percentage of its addresses.
     pub addresses_used_percent: Option<u8>,
 }
 
 impl Thresholds {
-    /// The difference between two clocks, in milliseconds, from which it is a problem.
+    /// Two clocks that differ by this many milliseconds are a problem.
     pub const CLOCK_SKEW_MS: i64 = 5_000;
 
     /// Whether a path loses so many echoes that it is a problem. A busy host loses some, too.
@@ -32,6 +32,7 @@ impl Thresholds {
                 return Err(format!("{check:?} has no threshold; {known}, such as 10%"));
             }
         };
+
         let percent = value
             .trim()
             .strip_suffix('%')

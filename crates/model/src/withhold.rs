@@ -1,4 +1,4 @@
-//! Takes out of findings what a bundle withholds. Every format of report is made from the result.
+//! Masks in findings the same secrets that a bundle withholds. Every report format is made from the result.
 
 use crate::service_value::ServiceValue;
 use crate::steps::Instruction;
@@ -8,30 +8,32 @@ use swarm_facts::service::Service;
 use swarm_facts::{GapReason, Snapshot};
 
 impl Finding {
-    /// Takes the withheld words out of its texts. The values that `--fix` writes stay whole.
+    /// Masks the withheld words in all texts. The values that `--fix` writes stay intact.
     pub fn withhold(&mut self, withheld: &Withheld, snapshot: &Snapshot) {
-        let evidence = self.evidence.iter_mut().map(|piece| match piece {
-            Evidence::Line { text, .. }
-            | Evidence::Value { shown: text, .. }
-            | Evidence::Absent { what: text, .. } => text,
-        });
-        let lists = [&mut self.hops, &mut self.leads, &mut self.working]
-            .into_iter()
-            .flatten();
-        for text in evidence
-            .chain([&mut self.summary])
-            .chain(&mut self.suspicion)
-            .chain(lists)
-        {
-            *text = withheld.mask(text);
+        let mask = |text: &mut String| *text = withheld.mask(text);
+
+        mask(&mut self.summary);
+        if let Some(suspicion) = &mut self.suspicion {
+            mask(suspicion);
         }
+        for piece in &mut self.evidence {
+            match piece {
+                Evidence::Line { text, .. } => mask(text),
+                Evidence::Value { shown, .. } => mask(shown),
+                Evidence::Absent { what, .. } => mask(what),
+            }
+        }
+        for list in [&mut self.hops, &mut self.leads, &mut self.working] {
+            list.iter_mut().for_each(mask);
+        }
+
         let Some(remedy) = &mut self.remedy else {
             return;
         };
         remedy.title = withheld.mask(&remedy.title).into();
         remedy.impact = withheld.mask(&remedy.impact).into();
         for loss in &mut remedy.losses {
-            loss.summary = withheld.mask(&loss.summary);
+            mask(&mut loss.summary);
         }
         for step in &mut remedy.steps {
             withhold_in_step(step, withheld, snapshot);
@@ -67,42 +69,48 @@ fn withhold_in_step(step: &mut Step, withheld: &Withheld, snapshot: &Snapshot) {
             .items()
             .iter()
             .find(|listed| listed.name == *service);
-        match changes
+        let printable = changes
             .iter()
-            .map(|change| printable(change, listed, withheld))
-            .collect()
-        {
+            .map(|change| make_printable(change, listed, withheld))
+            .collect();
+        match printable {
             Some(printable) => *changes = printable,
-            // Nobody can agree to a change that cannot be shown.
+            // The user cannot agree to a change that cannot be shown, so the step becomes manual.
             None => *step = step.by_hand(),
         }
     }
+
     if let Step::Manual(instruction) | Step::Alternative(instruction) = step {
-        let Instruction {
-            text,
-            commands,
-            logged,
-            ..
-        } = instruction;
-        *text = withheld.mask(text);
-        let masked: Vec<String> = commands
-            .iter()
-            .map(|command| withheld.mask(&command.line()))
-            .collect();
-        // Pasted as it is, such a command would write the asterisks.
-        if masked.iter().any(|command| command.contains("***")) {
-            *text = format!(
-                "{text}. Replace the asterisks with the real value, and run: {}",
-                masked.join("; ")
-            );
-            commands.clear();
-            logged.clear();
-        }
+        withhold_in_instruction(instruction, withheld);
     }
 }
 
-/// The change with an option that shows no withheld word; `None` where there is no such option.
-fn printable(
+fn withhold_in_instruction(instruction: &mut Instruction, withheld: &Withheld) {
+    let Instruction {
+        text,
+        commands,
+        logged,
+        ..
+    } = instruction;
+    *text = withheld.mask(text);
+    let masked: Vec<String> = commands
+        .iter()
+        .map(|command| withheld.mask(&command.line()))
+        .collect();
+
+    // If pasted, such a command would write the asterisks. So it moves into the text.
+    if masked.iter().any(|command| command.contains("***")) {
+        *text = format!(
+            "{text}. Replace the asterisks with the real value, and run: {}",
+            masked.join("; ")
+        );
+        commands.clear();
+        logged.clear();
+    }
+}
+
+/// Rewrites a change so that its printed option shows no withheld word. Returns `None` if that is not possible.
+fn make_printable(
     change: &ServiceChange,
     service: Option<&Service>,
     withheld: &Withheld,
@@ -113,10 +121,10 @@ fn printable(
         ServiceChange::HealthCommand(line) => (ServiceValue::HealthCheck, line),
         _ => return Some(change.clone()),
     };
-    // A worker does not have the specification.
-    let change = service.map_or_else(
-        || Some(change.clone()),
-        |service| place.change(service, new),
-    )?;
+    let change = match service {
+        Some(service) => place.change(service, new)?,
+        // A worker does not have the specification.
+        None => change.clone(),
+    };
     withheld.places(&change.flag()).is_empty().then_some(change)
 }

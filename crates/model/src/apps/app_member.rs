@@ -1,4 +1,4 @@
-//! The members of applications' clusters, from a manager's services or from their containers.
+//! The members of clustered applications, as seen in a manager's service list or in their containers.
 
 use crate::phrase::joined;
 use crate::{CheckContext, Evidence, Findings, Subject};
@@ -9,16 +9,15 @@ use swarm_facts::app::{
 use swarm_facts::service::Service;
 use swarm_facts::{Gap, GapReason, Host, Source, Sourced};
 
-/// A member, or a whole service where its containers are on other nodes.
+/// One container of a clustered application, or a whole service if its containers are on other nodes.
 pub struct Member<'a> {
     pub program: &'static Program,
-    /// What follows from its settings.
+    /// The configuration that results from the member's settings.
     pub config: Config,
-    /// The name of its service.
     pub service: &'a str,
-    /// The service, where a manager lists it.
+    /// The service, if a manager lists it.
     pub spec: Option<&'a Service>,
-    /// Its container, where that is on a node that was examined.
+    /// The container, if it is on a node that was examined.
     pub app: Option<&'a App>,
     source: Source,
 }
@@ -32,12 +31,10 @@ impl Member<'_> {
         self.program.name == "nifi"
     }
 
-    /// Where its settings were read.
     pub(crate) fn source(&self) -> &Source {
         &self.source
     }
 
-    /// A setting, as evidence.
     pub fn evidence(&self, setting: &Setting) -> Evidence {
         self.shown(format!("{}: {setting}", self.name()))
     }
@@ -56,7 +53,7 @@ impl Member<'_> {
         }
     }
 
-    /// A question that its facts do not decide.
+    /// The gap to report if the facts about this member cannot answer a question.
     pub fn undecidable(&self, what: &str) -> Gap {
         Gap {
             source: self.source.clone(),
@@ -64,23 +61,22 @@ impl Member<'_> {
         }
     }
 
-    /// Its container's name, else its service's.
+    /// The name of the container, or of the service if no container is known.
     pub fn name(&self) -> &str {
         self.app.map_or(self.service, |app| &app.name)
     }
 
     /// The host of its container.
     pub fn host<'v>(&self, ctx: &CheckContext<'v>) -> Option<&'v Host> {
-        let own = &self.app?.container;
-        let has_it = |host: &&Host| {
+        let container = &self.app?.container;
+        ctx.snapshot.hosts.iter().find(|host| {
             host.apps
                 .get()
-                .is_ok_and(|apps| apps.apps.iter().any(|app| app.container == *own))
-        };
-        ctx.snapshot.hosts.iter().find(has_it)
+                .is_ok_and(|apps| apps.apps.iter().any(|app| app.container == *container))
+        })
     }
 
-    /// How many tasks its service has, where that is known. A global service counts as several.
+    /// The number of tasks of the service, if known. A global service counts as several.
     pub fn replicas(&self) -> Option<u64> {
         self.spec.map(|spec| spec.replicas.unwrap_or(u64::MAX))
     }
@@ -90,52 +86,57 @@ impl Member<'_> {
         let resolved = self.app.into_iter().flat_map(|app| &app.names);
         self.replicas().is_some_and(|replicas| replicas > 1)
             || resolved
-                .filter(|it| self.goes_by(&it.name))
-                .any(|it| it.tasks.len() > 1)
+                .filter(|lookup| self.goes_by(&lookup.name))
+                .any(|lookup| lookup.tasks.len() > 1)
     }
 
-    /// Whether it is configured to be one of several. A RabbitMQ broker with a configured name is, beside others.
+    /// Whether the member is configured for a cluster. For RabbitMQ, a configured name and several tasks are enough.
     pub fn is_clustered(&self) -> bool {
         let named =
             self.config.identity.is_some() || self.spec.is_some_and(|spec| spec.hostname.is_some());
         self.config.clustered || (self.program.name == "rabbitmq" && named && self.has_twins())
     }
 
-    /// Whether it is a single broker for its own host, so that `localhost` is right: it is on no overlay network, or that
-    /// port of the host leads to it.
+    /// Whether this is a single Kafka broker that serves only its own host, so that `localhost` is the right address.
     pub fn is_for_its_host(&self, port: Option<u16>, ctx: &CheckContext<'_>) -> bool {
-        let containers = || {
-            ctx.snapshot
-                .hosts
-                .iter()
-                .filter_map(|host| host.containers.get().ok())
-                .flat_map(|it| &it.value)
-        };
-        let own = self
+        let may_be_on_overlay = self.may_be_on_overlay(ctx);
+        let has_host_port = port.is_some_and(|port| self.publishes_on_host(port));
+        let is_single_broker =
+            self.program.name == "kafka" && self.config.peers.len() <= 1 && !self.has_twins();
+
+        is_single_broker && (!may_be_on_overlay || has_host_port)
+    }
+
+    fn may_be_on_overlay(&self, ctx: &CheckContext<'_>) -> bool {
+        const BUILT_IN: [&str; 4] = ["ingress", "bridge", "host", "docker_gwbridge"];
+
+        let mut containers = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .filter_map(|host| host.containers.get().ok())
+            .flat_map(|containers| &containers.value);
+        let container = self
             .app
-            .and_then(|app| containers().find(|container| container.id == app.container));
-        let shared =
-            |network: &str| !matches!(network, "ingress" | "bridge" | "host" | "docker_gwbridge");
-        let on_overlay = match (self.spec, own) {
+            .and_then(|app| containers.find(|container| container.id == app.container));
+
+        match (self.spec, container) {
             (Some(spec), _) => !spec.networks.is_empty(),
             (None, Some(container)) => container
                 .attachments
                 .iter()
-                .any(|attachment| shared(&attachment.name)),
+                .any(|network| !BUILT_IN.contains(&network.name.as_str())),
             (None, None) => true,
-        };
-        let listed = self
-            .spec
-            .iter()
-            .flat_map(|spec| &spec.ports)
-            .any(|it| !it.ingress && Some(it.published) == port);
-        let opened = self
-            .app
-            .is_some_and(|app| app.published.iter().any(|it| Some(*it) == port));
-        self.program.name == "kafka"
-            && self.config.peers.len() <= 1
-            && !self.has_twins()
-            && (!on_overlay || listed || opened)
+        }
+    }
+
+    fn publishes_on_host(&self, number: u16) -> bool {
+        let is_in_service = self.spec.is_some_and(|spec| {
+            spec.ports
+                .iter()
+                .any(|port| !port.ingress && port.published == number)
+        });
+        is_in_service || self.app.is_some_and(|app| app.published.contains(&number))
     }
 
     /// Whether a login is valid on only one of its tasks, so that the routing mesh breaks it.
@@ -143,18 +144,14 @@ impl Member<'_> {
         self.program.name == "nifi" && self.config.clustered && self.config.tls && self.has_twins()
     }
 
-    /// Whether a name is one of its service.
+    /// Whether `name` is the name or an alias of the member's service.
     pub fn goes_by(&self, name: &str) -> bool {
-        let listed = self.spec.iter().flat_map(|spec| spec.aliases());
-        let given = self
-            .app
-            .into_iter()
-            .flat_map(|app| &app.aliases)
-            .map(String::as_str);
-        listed
-            .chain(given)
+        let service_aliases = self.spec.iter().flat_map(|spec| spec.aliases());
+        let container_aliases = self.app.iter().flat_map(|app| &app.aliases);
+        service_aliases
+            .chain(container_aliases.map(String::as_str))
             .chain([self.service])
-            .any(|own| own.eq_ignore_ascii_case(name))
+            .any(|alias| alias.eq_ignore_ascii_case(name))
     }
 
     /// Whether a name leads to the VIP of its service, also inside its container.
@@ -173,7 +170,7 @@ impl Member<'_> {
         }
     }
 
-    /// What it advertises, with the purpose.
+    /// The endpoints that advertise a host, each with that setting.
     pub fn advertised(&self) -> impl Iterator<Item = (&Endpoint, &HostSetting)> {
         self.config
             .endpoints
@@ -181,7 +178,7 @@ impl Member<'_> {
             .filter_map(|endpoint| Some((endpoint, endpoint.advertise.as_ref()?)))
     }
 
-    /// What it binds, with the purpose.
+    /// The endpoints that bind a host, each with that setting.
     pub fn bound(&self) -> impl Iterator<Item = (&Endpoint, &HostSetting)> {
         self.config
             .endpoints
@@ -200,7 +197,6 @@ impl Member<'_> {
         self.app.map(App::nodes).unwrap_or_default()
     }
 
-    /// Whether its service publishes a port.
     pub fn is_published(&self) -> bool {
         self.spec.is_some_and(|spec| !spec.ports.is_empty())
     }
@@ -211,97 +207,101 @@ pub fn members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member
     visible_members(ctx, &mut |subject, gap| out.inconclusive(subject, gap))
 }
 
-/// The same outside a check. `unseen` gets what could not be read.
+/// Like [`members`], for use outside a check. Calls `report_gap` for each fact that could not be read.
 pub fn visible_members<'a>(
     ctx: &CheckContext<'a>,
-    unseen: &mut dyn FnMut(Subject, Gap),
+    report_gap: &mut dyn FnMut(Subject, Gap),
 ) -> Vec<Member<'a>> {
-    let snapshot = ctx.snapshot;
-    let services = snapshot
-        .services
-        .get()
-        .map_err(|gap| unseen(Subject::Cluster, gap))
-        .ok();
+    let services = match ctx.snapshot.services.get() {
+        Ok(services) => Some(services),
+        Err(gap) => {
+            report_gap(Subject::Cluster, gap);
+            None
+        }
+    };
+
+    // Start with the containers on the nodes that were examined.
     let mut members = Vec::new();
-    let mut named = &BTreeMap::new();
-    let mut configured = BTreeMap::new();
-    for host in &snapshot.hosts {
-        let Ok(apps) = host.apps.get().map_err(|gap| unseen(Subject::Cluster, gap)) else {
-            continue;
-        };
-        members.extend(
-            apps.apps
-                .iter()
-                .filter(|app| !is_past(app, apps))
-                .filter_map(|app| of_container(app, apps, services)),
-        );
-        named = &apps.named;
-        configured.extend(&apps.configured);
+    let mut named_programs = &BTreeMap::new();
+    let mut settings_by_service = BTreeMap::new();
+    for host in &ctx.snapshot.hosts {
+        match host.apps.get() {
+            Ok(apps) => {
+                let current = apps.apps.iter().filter(|app| !is_superseded(app, apps));
+                members
+                    .extend(current.filter_map(|app| member_from_container(app, apps, services)));
+                named_programs = &apps.named;
+                settings_by_service.extend(&apps.configured);
+            }
+            Err(gap) => report_gap(Subject::Cluster, gap),
+        }
     }
     for member in &members {
-        if let Some(why) = member.app.and_then(|app| app.unseen.clone()) {
-            unseen(
-                member.subject(),
-                Gap {
-                    why,
-                    source: member.source.clone(),
-                },
-            );
-        }
-        if member
-            .app
-            .is_some_and(|app| !app.running && !app.unread.is_empty())
-        {
-            let what = format!(
-                "the settings of {}: it ended, and only a manager can read its configs",
-                member.name()
-            );
-            unseen(member.subject(), member.undecidable(&what));
-        }
+        report_unread_settings(member, report_gap);
     }
+
+    // Add the services whose containers are all on other nodes.
     let Some(services) = services else {
         return members;
     };
-    let here: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
+    let with_container: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
     let programs = ctx.index.programs.get_or_init(|| {
-        let running = services
+        services
             .iter()
             .enumerate()
-            .filter(|(_, it)| it.replicas != Some(0) && !it.job);
-        running
-            .filter_map(|(at, service)| Some((at, Program::of_service(service, named)?)))
+            .filter(|(_, service)| service.replicas != Some(0) && !service.job)
+            .filter_map(|(index, service)| {
+                Some((index, Program::of_service(service, named_programs)?))
+            })
             .collect()
     });
-    let listed = programs
-        .iter()
-        .filter_map(|(at, program)| Some((services.value.get(*at)?, *program)));
-    let elsewhere = listed.filter(|(service, _)| !here.contains(service.name.as_str()));
-    members.extend(
-        elsewhere.map(|(it, program)| {
-            of_service(it, program, configured.get(&it.id).copied(), services)
-        }),
-    );
+    for &(index, program) in programs {
+        if let Some(service) = services.value.get(index)
+            && !with_container.contains(service.name.as_str())
+        {
+            let settings = settings_by_service.get(&service.id).copied();
+            members.push(member_from_service(service, program, settings, services));
+        }
+    }
     members
 }
 
-/// The first member of each service in which something was found, with the first item and the rest.
+fn report_unread_settings(member: &Member<'_>, report_gap: &mut dyn FnMut(Subject, Gap)) {
+    let Some(app) = member.app else {
+        return;
+    };
+
+    if let Some(why) = app.unseen.clone() {
+        let source = member.source.clone();
+        report_gap(member.subject(), Gap { why, source });
+    }
+    if !app.running && !app.unread.is_empty() {
+        let question = format!(
+            "the settings of {}: it ended, and only a manager can read its configs",
+            member.name()
+        );
+        report_gap(member.subject(), member.undecidable(&question));
+    }
+}
+
+/// For each service, yields the first member for which `find` returns items, with the first item and the remaining ones.
 pub fn first_per_service<'m, 'a, T, I: IntoIterator<Item = T>>(
     members: &'m [Member<'a>],
-    found: impl Fn(&'m Member<'a>) -> I,
+    find: impl Fn(&'m Member<'a>) -> I,
 ) -> impl Iterator<Item = (&'m Member<'a>, T, I::IntoIter)> {
     let mut reported = Vec::new();
     members.iter().filter_map(move |member| {
         if reported.contains(&member.service) {
             return None;
         }
-        let mut rest = found(member).into_iter();
+        let mut rest = find(member).into_iter();
         let first = rest.next()?;
         reported.push(member.service);
         Some((member, first, rest))
     })
 }
 
-fn of_container<'a>(
+fn member_from_container<'a>(
     app: &'a App,
     apps: &Sourced<Apps>,
     services: Option<&'a Sourced<Vec<Service>>>,
@@ -309,10 +309,14 @@ fn of_container<'a>(
     let program = Program::named(&app.program)?;
     let spec =
         services.and_then(|services| services.iter().find(|service| service.id == app.service));
+
     // A container of a removed service, or of its earlier version, does not show the current state.
-    if services.is_some() && !spec.is_some_and(|spec| app.running || is_of(app, spec, program)) {
+    if services.is_some()
+        && !spec.is_some_and(|spec| app.running || matches_spec(app, spec, program))
+    {
         return None;
     }
+
     Some(Member {
         program,
         config: program.config(&app.settings, version(&app.image), &app.service_name),
@@ -324,26 +328,32 @@ fn of_container<'a>(
 }
 
 /// Whether another container of the service runs now with other settings.
-fn is_past(app: &App, apps: &Apps) -> bool {
-    let is_read = |other: &App| other.running && other.unread.is_empty();
-    let instead =
-        |it: &App| is_read(it) && it.service == app.service && it.settings != app.settings;
-    !app.running && apps.apps.iter().any(instead)
+fn is_superseded(app: &App, apps: &Apps) -> bool {
+    !app.running
+        && apps
+            .apps
+            .iter()
+            .filter(|other| other.running && other.unread.is_empty())
+            .any(|other| other.service == app.service && other.settings != app.settings)
 }
 
 /// Whether a container was created from the current version of the service.
-fn is_of(app: &App, spec: &Service, program: &Program) -> bool {
+fn matches_spec(app: &App, spec: &Service, program: &Program) -> bool {
     let settings = program.settings_of(spec);
-    let hostname = spec
+
+    // Swarm expands templates for each task, so they cannot be compared.
+    let has_same_hostname = spec
         .hostname
         .as_deref()
-        .filter(|hostname| !hostname.contains("{{"));
-    let same =
-        |setting: &Setting| setting.value.contains("{{") || app.settings.entries.contains(setting);
-    hostname.is_none_or(|hostname| hostname == app.hostname) && settings.entries.iter().all(same)
+        .is_none_or(|hostname| hostname.contains("{{") || hostname == app.hostname);
+    has_same_hostname
+        && settings
+            .entries
+            .iter()
+            .all(|setting| setting.value.contains("{{") || app.settings.entries.contains(setting))
 }
 
-fn of_service<'a>(
+fn member_from_service<'a>(
     service: &'a Service,
     program: &'static Program,
     configured: Option<&Settings>,
@@ -354,6 +364,7 @@ fn of_service<'a>(
         settings.entries.extend_from_slice(&configured.entries);
         settings.files.extend_from_slice(&configured.files);
     }
+
     Member {
         program,
         config: program.config(&settings, version(&service.image), &service.name),

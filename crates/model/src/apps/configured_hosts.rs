@@ -7,16 +7,11 @@ use swarm_facts::service::Service;
 /// Each host name in the environment, with its variable. Values may hold passwords, so nothing else of a value is
 /// returned.
 pub fn configured_hosts(service: &Service) -> impl Iterator<Item = (&str, &str)> {
-    let of = |(variable, value)| {
+    service.env.iter().flat_map(|(variable, value)| {
         hosts_in(variable, value)
             .into_iter()
-            .map(move |host| (variable, host))
-    };
-    service
-        .env
-        .iter()
-        .map(|(variable, value)| (variable.as_str(), value.as_str()))
-        .flat_map(of)
+            .map(move |host| (variable.as_str(), host))
+    })
 }
 
 /// Whether `extra_hosts` of the service has an entry for the name.
@@ -31,39 +26,38 @@ pub fn has_host_entry(service: &Service, host: &str) -> bool {
 pub fn contains_host(text: &str, name: &str) -> bool {
     let is_separator = |char: char| char.is_whitespace() || "\"'`,;=()|&<>$[]{}".contains(char);
     text.split(is_separator).any(|word| {
-        let rest = word.split_once("://").map_or(word, |(_, rest)| rest);
-        let authority = rest.split(['/', '?']).next().unwrap_or_default();
-        let without_user = authority.rsplit('@').next().unwrap_or_default();
-        let host = without_user.split(':').next().unwrap_or_default();
+        let host = host_and_port(word).split(':').next().unwrap_or_default();
         !host.is_empty() && host.eq_ignore_ascii_case(name)
     })
 }
 
-/// The hosts in a value. A bare word is a host only where the variable has the suffix of a host.
+/// The hosts in a variable's value. A bare word counts only if the variable's name suggests a host, as `DB_HOST` does.
 pub fn hosts_in<'a>(variable: &str, value: &'a str) -> BTreeSet<&'a str> {
-    let bare_allowed = PROGRAMS
+    let is_host_variable = PROGRAMS
         .host_suffixes
         .iter()
         .any(|suffix| variable.to_ascii_uppercase().ends_with(suffix));
-    let one = |part: &'a str| {
-        let (has_scheme, rest) = part
-            .trim()
-            .split_once("://")
-            .map_or((false, part.trim()), |(_, rest)| (true, rest));
-        let authority = rest.split(['/', '?']).next().unwrap_or_default();
-        let without_user = authority.rsplit('@').next().unwrap_or_default();
-        let (host, has_port) = without_user
-            .split_once(':')
-            .map_or((without_user, false), |(host, port)| {
-                (host, port.parse::<u16>().is_ok())
-            });
+
+    let mut hosts = BTreeSet::new();
+    for word in value.split([',', ' ', ';']) {
+        let address = host_and_port(word.trim());
+        let (host, port) = address.split_once(':').unwrap_or((address, ""));
         // An entry of ZooKeeper's list begins with `server.1=`.
         let host = host.rsplit('=').next().unwrap_or(host);
-        (has_scheme || has_port || bare_allowed)
-            .then_some(host)
-            .filter(|host| !host.is_empty())
-    };
-    value.split([',', ' ', ';']).filter_map(one).collect()
+
+        let looks_like_address = word.contains("://") || port.parse::<u16>().is_ok();
+        if !host.is_empty() && (looks_like_address || is_host_variable) {
+            hosts.insert(host);
+        }
+    }
+    hosts
+}
+
+/// Strips the scheme, user, path and query from a URL.
+fn host_and_port(url: &str) -> &str {
+    let without_scheme = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = without_scheme.split(['/', '?']).next().unwrap_or_default();
+    authority.rsplit('@').next().unwrap_or_default()
 }
 
 #[cfg(test)]

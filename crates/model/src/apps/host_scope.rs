@@ -1,4 +1,4 @@
-//! What a host in a setting stands for: inside the container, which binds it, and for peers, which connect to it.
+//! Works out which addresses a host name or IP in an application's settings refers to.
 
 use super::app_member::Member;
 use crate::phrase::joined;
@@ -7,14 +7,14 @@ use std::net::IpAddr;
 use swarm_facts::app::{Endpoint, HostSetting};
 use swarm_facts::service::Service;
 
-/// What a host stands for.
+/// The addresses that a host refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HostScope {
     /// Every interface.
     AnyAddress,
     /// The loopback interface of whichever host uses it.
     Loopback,
-    /// The container.
+    /// An address of the member's own container.
     Own,
     /// The VIP of a service, which no container holds.
     Vip {
@@ -23,39 +23,39 @@ pub enum HostScope {
         /// Whether the service is the member's own.
         own: bool,
     },
-    /// Addresses that the container does not hold, or none.
+    /// Addresses that the container does not hold, or a name that does not resolve.
     Foreign {
-        /// The addresses, for a sentence.
+        /// Describes the addresses in a message.
         what: String,
-        /// The addresses.
         addrs: Vec<IpAddr>,
     },
     /// Not known from here.
     Unknown,
 }
 
-/// What a host stands for wherever it is used; `None` where that depends on the container.
+/// The scope of a host that means the same everywhere. Returns `None` if the scope depends on the container.
 pub fn scope_of_literal(host: &str) -> Option<HostScope> {
     match host.trim_matches(['[', ']']) {
         "" | "0.0.0.0" | "::" | "*" => Some(HostScope::AnyAddress),
         "localhost" | "ip6-localhost" | "localhost.localdomain" => Some(HostScope::Loopback),
-        host => host
-            .parse()
-            .ok()
-            .filter(IpAddr::is_loopback)
-            .map(|_| HostScope::Loopback),
+        host if host.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()) => {
+            Some(HostScope::Loopback)
+        }
+        _ => None,
     }
 }
 
-/// What a cluster member advertises that has this scope everywhere.
+/// The hosts of the given scope that a member advertises to its cluster.
 pub fn advertised_with<'m>(
     member: &'m Member<'_>,
     scope: &HostScope,
 ) -> Vec<(&'m Endpoint, &'m HostSetting)> {
-    let advertised = member.config.clustered.then(|| member.advertised());
-    advertised
-        .into_iter()
-        .flatten()
+    if !member.config.clustered {
+        return Vec::new();
+    }
+
+    member
+        .advertised()
         .filter(|(_, setting)| scope_of_literal(&setting.host).as_ref() == Some(scope))
         .collect()
 }
@@ -76,7 +76,7 @@ pub fn listed_with(member: &Member<'_>, scope: &HostScope) -> Vec<Evidence> {
         .collect()
 }
 
-/// What a host stands for inside the container of a member.
+/// The scope of a host as seen from inside the member's container.
 pub fn scope_inside(host: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> HostScope {
     if let Some(scope) = scope_of_literal(host) {
         return scope;
@@ -93,11 +93,12 @@ pub fn scope_inside(host: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> 
     if let Some(scope) = scope_by_lookup(host, member) {
         return scope;
     }
-    match service_called(host, member, ctx) {
+
+    match resolve_service(host, member, ctx) {
         // Without a VIP the name stands for the tasks.
         Some(service) if service.dnsrr => HostScope::Own,
         Some(service) => HostScope::Vip {
-            what: vips(service),
+            what: describe_vips(service),
             own: service.name == member.service,
         },
         None => HostScope::Unknown,
@@ -116,6 +117,7 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
             own: service.name == member.service,
         };
     }
+
     let held = member
         .app
         .map(|app| app.addresses.as_slice())
@@ -132,7 +134,7 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -
     }
 }
 
-/// What the container itself resolved the name to.
+/// Decides the scope from the addresses that the container itself resolved the name to.
 fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
     let app = member.app.filter(|app| !app.addresses.is_empty())?;
     let name = app
@@ -140,49 +142,56 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
         .iter()
         .find(|name| name.name.eq_ignore_ascii_case(host))?;
     let addrs = name.inside();
-    let holds = |addr: &IpAddr| app.addresses.iter().any(|address| address.addr == *addr);
 
-    match (&name.dns, addrs.is_empty()) {
-        (_, false) if addrs.iter().any(holds) => Some(HostScope::Own),
-        (_, false) if !name.vips().is_empty() => {
-            let what = format!("{}, the VIP of a service", joined(&addrs));
-            Some(HostScope::Vip {
-                what,
-                own: member.goes_by(host),
-            })
-        }
-        (_, false) => Some(HostScope::Foreign {
+    if addrs.is_empty() {
+        return match &name.dns {
+            Err(error) if error == "NXDOMAIN" => Some(HostScope::Foreign {
+                what: "a name that does not resolve (NXDOMAIN)".into(),
+                addrs,
+            }),
+            _ => None,
+        };
+    }
+
+    if app.addresses.iter().any(|held| addrs.contains(&held.addr)) {
+        Some(HostScope::Own)
+    } else if name.vips().is_empty() {
+        Some(HostScope::Foreign {
             what: format!("{}, not an address of its container", joined(&addrs)),
             addrs,
-        }),
-        (Err(error), true) if error == "NXDOMAIN" => Some(HostScope::Foreign {
-            what: "a name that does not resolve (NXDOMAIN)".into(),
-            addrs,
-        }),
-        (_, true) => None,
+        })
+    } else {
+        Some(HostScope::Vip {
+            what: format!("{}, the VIP of a service", joined(&addrs)),
+            own: member.goes_by(host),
+        })
     }
 }
 
 /// The service that a name stands for in the member's tasks: its own service comes before others.
-fn service_called<'a>(
+fn resolve_service<'a>(
     host: &str,
     member: &Member<'a>,
     ctx: &CheckContext<'a>,
 ) -> Option<&'a Service> {
-    let is = |service: &&Service| service.is_called(host);
-    let own = member.spec?;
-    let stack = |service: &&Service| service.stack() == own.stack();
+    let own_service = member.spec?;
     let services = ctx.snapshot.services.get().ok()?;
-    let others = || services.value.iter().filter(stack).find(is);
-    Some(own).filter(|own| is(own)).or_else(others)
+    if own_service.is_called(host) {
+        return Some(own_service);
+    }
+
+    services
+        .iter()
+        .find(|service| service.stack() == own_service.stack() && service.is_called(host))
 }
 
-fn vips(service: &Service) -> String {
+fn describe_vips(service: &Service) -> String {
     let mut vips: Vec<String> = service
         .vips
         .iter()
         .map(|(_, vip)| vip.to_string())
         .collect();
+
     vips.sort();
     if vips.is_empty() {
         format!("the VIP of service {}", service.name)

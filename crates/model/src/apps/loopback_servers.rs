@@ -1,67 +1,65 @@
-//! Servers that listen only on the loopback address, by their command: because of an option, or because no option says
-//! otherwise.
+//! Recognises commands that start a server on the loopback address only, either by default or because of an option.
 
 use swarm_catalogue::programs::{LoopbackServer, PROGRAMS, has};
 
 /// A server that listens only on the loopback address.
 pub struct Loopback {
-    /// The words that start it.
+    /// The command that starts the server, such as `flask run`.
     pub program: String,
-    /// The option with the loopback address; `None` where it is the default.
+    /// The value of the option that sets the loopback address. `None` if loopback is the server's default.
     pub option: Option<String>,
-    /// Whether no configuration file may say otherwise.
+    /// False if a configuration file could set another address.
     pub certain: bool,
-    /// What to write.
+    /// The change that makes the server reachable.
     pub fix: &'static str,
 }
 
-/// The server that a command starts, where it listens only on the loopback address.
+/// Finds a server in the command that listens only on the loopback address.
 pub fn loopback_server<'a>(
     command: &'a [String],
     mut variables: impl Iterator<Item = &'a str>,
 ) -> Option<Loopback> {
-    // A shell has the whole line in one word.
+    // With `sh -c`, the whole command line is a single argument.
     let words: Vec<&str> = command
         .iter()
         .flat_map(|word| word.split_whitespace())
         .map(|word| word.trim_matches(['"', '\'', ';', '&']))
         .collect();
-    let (server, rest) = (0..words.len()).find_map(|at| server_started_by(&words[at..]))?;
-    if variables.any(|name| has(&server.variables, name))
-        || rest.iter().any(|word| has(&server.otherwise, word))
-    {
+    let (server, rest) = (0..words.len()).find_map(|index| server_started_by(&words[index..]))?;
+
+    let is_overridden = variables.any(|name| has(&server.variables, name))
+        || rest.iter().any(|word| has(&server.otherwise, word));
+    if is_overridden {
         return None;
     }
-    let program = server.words.join(" ");
 
-    let by_file = server
+    let option = match listen_address(server, rest) {
+        None => None,
+        // A bare port leaves the default address.
+        Some(value) if is_bare_port(value) && takes_positional_address(server) => None,
+        Some(value) if is_loopback(value) => Some(value.to_owned()),
+        Some(_) => return None,
+    };
+    let may_have_config_file = server
         .otherwise
         .iter()
         .any(|option| matches!(option.as_str(), "-c" | "--config"));
-    let by_default = |program| Loopback {
-        program,
-        option: None,
-        certain: !by_file,
+
+    Some(Loopback {
+        program: server.words.join(" "),
+        certain: option.is_some() || !may_have_config_file,
+        option,
         fix: &server.fix,
-    };
-    match listen_address(server, rest) {
-        None => Some(by_default(program)),
-        // A bare port leaves the default address.
-        Some(value)
-            if !value.is_empty()
-                && value.bytes().all(|digit| digit.is_ascii_digit())
-                && value != "0" =>
-        {
-            has(&server.options, "").then(|| by_default(program))
-        }
-        Some(value) if is_loopback(value) => Some(Loopback {
-            program,
-            option: Some(value.to_owned()),
-            certain: true,
-            fix: &server.fix,
-        }),
-        Some(_) => None,
-    }
+    })
+}
+
+fn is_bare_port(value: &str) -> bool {
+    !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit()) && value != "0"
+}
+
+/// The catalogue lists a positional address as an option with an empty name.
+fn takes_positional_address(server: &LoopbackServer) -> bool {
+    has(&server.options, "")
 }
 
 /// The server whose command these words begin with, and its arguments.
@@ -78,16 +76,18 @@ fn server_started_by<'w>(words: &'w [&'w str]) -> Option<(&'static LoopbackServe
 /// The value of the first argument that says where to listen.
 fn listen_address<'w>(server: &LoopbackServer, arguments: &[&'w str]) -> Option<&'w str> {
     let first = arguments.first()?;
-    if has(&server.options, "") && !first.starts_with('-') {
+    if takes_positional_address(server) && !first.starts_with('-') {
         return Some(first);
     }
-    for (at, word) in arguments.iter().enumerate() {
-        let next = arguments.get(at + 1).copied().unwrap_or_default();
+
+    for (index, word) in arguments.iter().enumerate() {
+        let next = arguments.get(index + 1).copied().unwrap_or_default();
         let (name, value) = word.split_once('=').unwrap_or((word, next));
         if has(&server.options, name) {
             return Some(value);
         }
-        // `-b0.0.0.0:80`.
+
+        // A short option may have its value attached, as in `-b0.0.0.0:80`.
         if let Some((short, value)) = word.split_at_checked(2)
             && has(&server.options, short)
             && !value.is_empty()

@@ -1,4 +1,4 @@
-//! What the settings of applications and proxies say.
+//! Interprets the settings of applications and proxies.
 
 pub mod app_member;
 pub mod configured_hosts;

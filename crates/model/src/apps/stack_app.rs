@@ -4,25 +4,25 @@ use crate::Evidence;
 use swarm_facts::Sourced;
 use swarm_facts::app::{Config, Origin, Program, Setting, Settings, setting_names, version};
 use swarm_facts::stack::{
-    Compose, IN_FOLDERS, MountedFile, SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET, Stack, StackService,
+    Compose, IN_FOLDERS, MAX_FILE_BYTES, MountedFile, SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET,
+    Stack, StackService,
 };
 
 /// Variables that the entrypoint of an image turns into options, unless the command begins with the program itself.
 const ENTRYPOINT_VARIABLES: &[&str] = &["CONSUL_BIND_INTERFACE"];
 
-/// A line of a stack file.
+/// Quotes a line of a stack file as evidence.
 pub fn line(stack: &Sourced<Stack>, number: u32) -> Evidence {
-    let text = stack
+    let mut text = stack
         .text
         .line(number)
         .unwrap_or_default()
         .trim_end()
         .to_owned();
-    let text = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET]
-        .iter()
-        .fold(text, |text, name| {
-            text.replace(&format!("${{{name}}}"), "$***")
-        });
+    for placeholder in [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET] {
+        text = text.replace(&format!("${{{placeholder}}}"), "$***");
+    }
+
     let (source, line) = stack.locate(number).unwrap_or((&stack.source, number));
     Evidence::Line {
         source: source.clone(),
@@ -32,7 +32,7 @@ pub fn line(stack: &Sourced<Stack>, number: u32) -> Evidence {
     }
 }
 
-/// The files of a stack, as the place of an edit.
+/// Names the files of a stack, as in "edit a.yml or b.yml".
 pub fn files(stack: &Stack) -> String {
     stack
         .parts
@@ -48,7 +48,7 @@ pub struct Member<'a> {
     pub service: &'a StackService,
     pub program: &'static Program,
     pub settings: Settings,
-    /// What follows from its settings.
+    /// The configuration that results from the settings.
     pub config: Config,
     /// Whether it has more than one task, as far as the file shows it.
     pub several: bool,
@@ -68,6 +68,7 @@ impl Member<'_> {
                 return Evidence::line(file, *line, file.text.line(*line).unwrap_or_default());
             }
         }
+
         let variable = self.service.env.get(&setting.name);
         line(
             self.stack,
@@ -83,38 +84,32 @@ impl Member<'_> {
         }
     }
 
-    /// A config with the name of its configuration file, which exists and is too large to be read.
+    /// The path of the program's configuration file, if that file is too large to be read.
     pub fn oversized_config(&self) -> Option<String> {
         let sizes = &self.stack.surroundings.peek()?.sizes;
-        let is_own = |path: &str| {
-            self.program
-                .files
-                .iter()
-                .any(|file| file.rsplit('/').next() == path.rsplit('/').next())
-        };
-        let is_oversized = |path: &String| {
-            sizes
-                .get(path)
-                .is_some_and(|size| *size > swarm_facts::stack::MAX_FILE_BYTES)
-        };
         mounted_paths(self.stack, self.service)
             .into_iter()
-            .find(|path| is_own(path) && is_oversized(path))
+            .filter(|path| self.is_config_file(path))
+            .find(|path| sizes.get(path).is_some_and(|size| *size > MAX_FILE_BYTES))
     }
 
-    /// A file of the node that it mounts as its configuration, and that was not read.
+    /// The path of a bind-mounted configuration file that was not read.
     pub fn unread_file(&self) -> Option<String> {
-        let is_own = |target: &str| {
-            self.program
-                .files
-                .iter()
-                .any(|file| file.rsplit('/').next() == target.rsplit('/').next())
-        };
-        let mounts = self.service.mounts.iter().map(|mount| &mount.value);
-        let mut paths = mounts
-            .filter(|it| it.bind && is_own(&it.target))
-            .map(|it| self.stack.path(&it.source));
-        paths.find(|path| self.stack.files.iter().all(|file| file.path != *path))
+        self.service
+            .mounts
+            .iter()
+            .map(|mount| &mount.value)
+            .filter(|mount| mount.bind && self.is_config_file(&mount.target))
+            .map(|mount| self.stack.path(&mount.source))
+            .find(|path| self.stack.files.iter().all(|file| file.path != *path))
+    }
+
+    fn is_config_file(&self, path: &str) -> bool {
+        let file_name = path.rsplit('/').next();
+        self.program
+            .files
+            .iter()
+            .any(|file| file.rsplit('/').next() == file_name)
     }
 }
 
@@ -123,28 +118,31 @@ pub fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Membe
     let mut members: Vec<_> = compose
         .services
         .iter()
-        .filter_map(|service| member(stack, service))
+        .filter_map(|service| recognise_member(stack, service))
         .collect();
-    let places: Vec<_> = members
+    let placements: Vec<_> = members
         .iter()
-        .map(|member| (member.program.name, constraints(member.service)))
+        .map(|member| (member.program.name, normalized_constraints(member.service)))
         .collect();
-    for (at, member) in members.iter_mut().enumerate() {
-        // One service for each member, each on the node with its own label, may well be global.
-        let own = constraints(member.service);
-        let elsewhere = |(other, (program, place)): (usize, &(&str, Vec<String>))| {
-            other != at && *program == member.program.name && *place != own
-        };
-        let labelled = own
+
+    // A cluster may have one global service for each member, each pinned to its node by a different label.
+    // Such a service has only one task.
+    for member in &mut members {
+        let placement = normalized_constraints(member.service);
+        let uses_label = placement
             .iter()
             .any(|constraint| constraint.starts_with("node.labels."));
-        let one_node = labelled && places.iter().enumerate().any(elsewhere);
-        member.several = member.service.has_several_tasks() && !(member.service.global && one_node);
+        let has_peer_elsewhere = placements
+            .iter()
+            .any(|(program, other)| *program == member.program.name && *other != placement);
+        if member.service.global && uses_label && has_peer_elsewhere {
+            member.several = false;
+        }
     }
     members
 }
 
-fn constraints(service: &StackService) -> Vec<String> {
+fn normalized_constraints(service: &StackService) -> Vec<String> {
     service
         .constraints
         .iter()
@@ -152,7 +150,10 @@ fn constraints(service: &StackService) -> Vec<String> {
         .collect()
 }
 
-fn member<'a>(stack: &'a Sourced<Stack>, service: &'a StackService) -> Option<Member<'a>> {
+fn recognise_member<'a>(
+    stack: &'a Sourced<Stack>,
+    service: &'a StackService,
+) -> Option<Member<'a>> {
     let image = service
         .image
         .as_ref()
@@ -169,16 +170,22 @@ fn member<'a>(stack: &'a Sourced<Stack>, service: &'a StackService) -> Option<Me
     };
     let names = setting_names(env(), &service.command);
     let program = Program::recognised(image, names.iter().map(String::as_str), targets)?;
-    let is_direct = service
+
+    let runs_program_directly = service
         .command
         .first()
         .is_some_and(|word| word.rsplit('/').next() == Some(program.name));
-    let unused: &[&str] = if is_direct { ENTRYPOINT_VARIABLES } else { &[] };
+    let unused: &[&str] = if runs_program_directly {
+        ENTRYPOINT_VARIABLES
+    } else {
+        &[]
+    };
     let wanted = |name: &str| program.wants(name) && !unused.contains(&name);
     let mut settings = Settings::from_env_and_args(env(), &service.command, &wanted);
     for file in mounted(stack, service) {
         settings.add_file(&file.path, &file.text.0, &wanted);
     }
+
     let config = program.config(&settings, version(image), &service.name.value);
     Some(Member {
         stack,
@@ -196,30 +203,29 @@ pub fn mounted<'a>(
     service: &'a StackService,
 ) -> impl Iterator<Item = &'a Sourced<MountedFile>> {
     let paths = mounted_paths(stack, service);
-    let folder = |path: &'a str| {
-        path.rsplit_once('/')
-            .filter(|(_, name)| IN_FOLDERS.contains(name))
-            .map(|(folder, _)| folder)
-    };
-    let is_mounted = move |path: &'a str| {
-        paths
-            .iter()
-            .any(|own| own == path || Some(own.as_str()) == folder(path))
-    };
     stack
         .files
         .iter()
-        .filter(move |file| is_mounted(&file.path))
+        .filter(move |file| paths.iter().any(|path| provides_file(path, &file.path)))
+}
+
+/// Whether a mount is the file itself, or the folder of a file that is also looked for in folders.
+fn provides_file(mounted_path: &str, file_path: &str) -> bool {
+    mounted_path == file_path
+        || file_path
+            .rsplit_once('/')
+            .is_some_and(|(folder, name)| folder == mounted_path && IN_FOLDERS.contains(&name))
 }
 
 /// The files and folders that a service mounts, or uses as secrets and configs.
 fn mounted_paths(stack: &Stack, service: &StackService) -> Vec<String> {
     let binds = service.mounts.iter().filter(|mount| mount.value.bind);
     let mut paths: Vec<String> = binds.map(|mount| stack.path(&mount.value.source)).collect();
+
     for (kind, name) in &service.uses {
         let resources = stack.parsed.iter().flat_map(|compose| &compose.resources);
         let file = resources
-            .filter(|it| it.kind == *kind && it.key.value == name.value)
+            .filter(|resource| resource.kind == *kind && resource.key.value == name.value)
             .find_map(|resource| resource.file.as_ref());
         paths.extend(file.map(|file| stack.path(&file.value)));
     }

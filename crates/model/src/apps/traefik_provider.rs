@@ -1,4 +1,4 @@
-//! The command line with which a Traefik reads the services of the swarm.
+//! Rewrites Traefik's command line so that it reads the services of the swarm.
 
 use crate::service_value::ServiceValue;
 use swarm_catalogue::quote::quote_word;
@@ -6,47 +6,52 @@ use swarm_facts::app::version;
 use swarm_facts::connection::with_joined_values;
 use swarm_facts::service::Service;
 
-/// The options of `docker service update` that give it the swarm provider of its version, with the settings of its present
-/// provider. `None` where its command line has none, or has a secret.
+/// The options of `docker service update` that switch Traefik to the swarm provider of its version, keeping the provider's settings.
+/// Returns `None` if the command line has no provider, or contains a secret.
 pub fn with_swarm_provider(proxy: &Service) -> Option<String> {
-    let (wanted, switch) = match version(&proxy.image) {
+    let args = with_joined_values(&proxy.args);
+    if !args.iter().any(|arg| strip_provider(arg).is_some()) {
+        return None;
+    }
+
+    let (provider, switch) = match version(&proxy.image) {
         Some((1, _)) => ("--docker", "--docker.swarmMode=true"),
         Some((2, _)) => ("--providers.docker", "--providers.docker.swarmMode=true"),
         _ => ("--providers.swarm", "--providers.swarm=true"),
     };
-    let below = |arg: &str| {
-        let rest = ["--providers.docker", "--providers.swarm", "--docker"]
-            .iter()
-            .find_map(|it| arg.strip_prefix(it));
-        rest.map(str::to_owned)
-    };
-    let args = with_joined_values(&proxy.args);
-    args.iter().find_map(|arg| below(arg))?;
-    let moved = args.iter().filter_map(|arg| match below(arg) {
-        Some(rest)
-            if !rest.starts_with('.') || rest.to_ascii_lowercase().starts_with(".swarmmode") =>
-        {
-            None
+    let mut words = Vec::new();
+    for arg in &args {
+        match strip_provider(arg) {
+            // The new switch, which is added below, replaces the old ones.
+            Some(suffix) if is_switch(suffix) => {}
+            Some(suffix) => words.push(quote_word(&format!("{provider}{suffix}"))),
+            None => words.push(quote_word(arg)),
         }
-        Some(rest) => Some(format!("{wanted}{rest}")),
-        None => Some(arg.clone()),
-    });
-    let line = moved
-        .chain([switch.to_owned()])
-        .map(|arg| quote_word(&arg))
-        .collect::<Vec<_>>()
-        .join(" ");
-    let is_placed = proxy
+    }
+    words.push(quote_word(switch));
+
+    let mut options = ServiceValue::Arguments.option(proxy, &words.join(" "))?;
+    let has_role_constraint = proxy
         .placement
         .constraints
         .iter()
-        .any(|it| it.contains("node.role"));
-    let placed = if is_placed || !proxy.mounts_engine_socket() {
-        ""
-    } else {
-        " --constraint-add node.role==manager"
-    };
-    Some(ServiceValue::Arguments.option(proxy, &line)? + placed)
+        .any(|constraint| constraint.contains("node.role"));
+    if proxy.mounts_engine_socket() && !has_role_constraint {
+        options.push_str(" --constraint-add node.role==manager");
+    }
+    Some(options)
+}
+
+/// Turns `--providers.docker.network=a` into `.network=a`.
+fn strip_provider(arg: &str) -> Option<&str> {
+    ["--providers.docker", "--providers.swarm", "--docker"]
+        .iter()
+        .find_map(|provider| arg.strip_prefix(provider))
+}
+
+/// Whether the argument only turns the provider or its swarm mode on or off.
+fn is_switch(suffix: &str) -> bool {
+    !suffix.starts_with('.') || suffix.to_ascii_lowercase().starts_with(".swarmmode")
 }
 
 #[cfg(test)]

@@ -15,24 +15,26 @@ pub fn holds_idle_connections(image: &str) -> bool {
 
 /// The maximum Java heap in bytes, with the variable that sets it.
 pub fn java_heap<'a>(env: impl Iterator<Item = (&'a str, &'a str)>) -> Option<(&'a str, i64)> {
-    let heap = |(name, value): (&'a str, &'a str)| {
-        if !has(&PROGRAMS.heap_variables, name) {
-            return None;
-        }
-        let whole = matches!(name, "NIFI_JVM_HEAP_MAX" | "MAX_HEAP_SIZE").then_some(value);
-        let option = || {
-            value
-                .split_whitespace()
-                .rev()
-                .find_map(|word| word.strip_prefix("-Xmx"))
-        };
-        Some((name, java_size(whole.or_else(option)?)?))
-    };
-    env.filter_map(heap).max_by_key(|(_, bytes)| *bytes)
+    env.filter(|(name, _)| has(&PROGRAMS.heap_variables, name))
+        .filter_map(|(name, value)| Some((name, parse_heap_variable(name, value)?)))
+        .max_by_key(|(_, bytes)| *bytes)
 }
 
-/// `512m`, `2G`, `1073741824`.
-fn java_size(text: &str) -> Option<i64> {
+fn parse_heap_variable(name: &str, value: &str) -> Option<i64> {
+    if matches!(name, "NIFI_JVM_HEAP_MAX" | "MAX_HEAP_SIZE") {
+        return parse_java_size(value);
+    }
+
+    // The other variables hold JVM options, and the last `-Xmx` wins.
+    let size = value
+        .split_whitespace()
+        .rev()
+        .find_map(|word| word.strip_prefix("-Xmx"))?;
+    parse_java_size(size)
+}
+
+/// Parses a size such as `512m`, `2G` or `1073741824` into bytes.
+fn parse_java_size(text: &str) -> Option<i64> {
     let text = text.trim();
     let digits = text.trim_end_matches(|char: char| char.is_ascii_alphabetic());
     let shift = match text[digits.len()..].to_ascii_lowercase().as_str() {

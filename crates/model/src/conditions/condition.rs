@@ -19,7 +19,7 @@ macro_rules! conditions {
         pub enum Condition { $($(#[doc = $text] $name,)*)* }
 
         impl Condition {
-            /// All of them, the lowest layer first.
+            /// All conditions, the lowest layer first.
             pub const ALL: &'static [Self] = &[$($(Self::$name,)*)*];
 
             /// The condition with this name, as a row of the catalogue writes it.
@@ -27,12 +27,11 @@ macro_rules! conditions {
                 match name { $($(stringify!($name) => Some(Self::$name),)*)* _ => None }
             }
 
-            /// Its layer.
             pub fn layer(self) -> Layer {
                 match self { $($(Self::$name => Layer::$layer,)*)* }
             }
 
-            /// What is true where it holds.
+            /// The condition as a statement, such as "the clock is right".
             pub fn text(self) -> &'static str {
                 match self { $($(Self::$name => $text,)*)* }
             }

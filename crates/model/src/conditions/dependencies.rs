@@ -1,4 +1,4 @@
-//! Which workload needs which.
+//! The graph of which workloads connect to which.
 
 use crate::CheckContext;
 use crate::paths::client_services;
@@ -11,52 +11,58 @@ pub(super) struct Dependencies<'m> {
 
 impl<'m> Dependencies<'m> {
     pub(super) fn new(ctx: &CheckContext<'m>) -> Self {
-        let mut all = Self {
+        let mut graph = Self {
             servers_by_client: BTreeMap::new(),
             proxies: BTreeSet::new(),
         };
-        for client_service in client_services(ctx, |_, _| ()) {
-            if client_service.is_proxy() {
-                all.proxies.insert(client_service.name);
+        for client in client_services(ctx, |_, _| ()) {
+            if client.is_proxy() {
+                graph.proxies.insert(client.name);
             }
-            let networks = client_service.networks();
-            for dependency in &client_service.dependencies {
-                // Each stack may have its own `db`.
-                let mut named = ctx.services_called(dependency.host.trim_start_matches("tasks."));
-                let server = named.find(|service| {
-                    service
-                        .networks
-                        .iter()
-                        .any(|joined| networks.contains(&joined.as_str()))
-                });
-                if let Some(server) = server.filter(|server| server.name != client_service.name) {
-                    all.servers_by_client
-                        .entry(client_service.name)
+
+            let networks = client.networks();
+            for dependency in &client.dependencies {
+                // Each stack may have its own `db`, so pick the one that shares a network with the client.
+                let server = ctx
+                    .services_called(dependency.host.trim_start_matches("tasks."))
+                    .find(|service| {
+                        service
+                            .networks
+                            .iter()
+                            .any(|id| networks.contains(&id.as_str()))
+                    });
+                if let Some(server) = server.filter(|server| server.name != client.name) {
+                    graph
+                        .servers_by_client
+                        .entry(client.name)
                         .or_default()
                         .insert(&server.name);
                 }
             }
         }
-        all
+        graph
     }
 
-    /// All that a workload needs, the nearest first. A proxy that it calls has other sites too, so the walk ends there.
-    pub(super) fn behind(&self, workload: &str) -> Vec<&'m str> {
-        let servers = |client: &str| {
-            self.servers_by_client
-                .get(client)
-                .into_iter()
-                .flatten()
-                .copied()
-        };
-        let mut found: Vec<&str> = servers(workload).collect();
-        let mut at = 0;
-        while let Some(&client) = found.get(at) {
-            at += 1;
+    fn direct_servers_of(&self, client: &str) -> impl Iterator<Item = &'m str> {
+        self.servers_by_client
+            .get(client)
+            .into_iter()
+            .flatten()
+            .copied()
+    }
+
+    /// The servers that a workload needs directly or indirectly, the nearest first.
+    pub(super) fn all_servers_of(&self, workload: &str) -> Vec<&'m str> {
+        let mut found: Vec<&str> = self.direct_servers_of(workload).collect();
+        let mut next = 0;
+        while let Some(&client) = found.get(next) {
+            next += 1;
+            // A proxy also serves other sites, so the workload may not need its backends.
             if self.proxies.contains(client) {
                 continue;
             }
-            for server in servers(client) {
+
+            for server in self.direct_servers_of(client) {
                 if server != workload && !found.contains(&server) {
                     found.push(server);
                 }

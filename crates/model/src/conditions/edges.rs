@@ -1,16 +1,16 @@
-//! What the needs of conditions do not give: findings that are a reason themselves, and may still have another one.
+//! Hand-written links from a check to a possible cause, for cases that [`Condition::needs`] does not cover.
 
 use super::Condition::{self, *};
 
-/// The conditions from whose failure the findings of a check follow, besides the needs of those that it shows.
-pub(super) fn of(check: &str) -> impl Iterator<Item = Condition> {
+/// The conditions whose failure can also lead to a finding of this check.
+pub(super) fn extra_causes_of(check: &str) -> impl Iterator<Item = Condition> {
     EDGES
         .iter()
         .filter(move |(id, ..)| *id == check)
         .map(|(_, condition, _)| *condition)
 }
 
-/// The edges that are written by hand: the id of a check, a condition, and the reason.
+/// Each row has the id of a check, a condition whose failure can cause its findings, and the reason.
 #[rustfmt::skip]
 pub const EDGES: &[(&str, Condition, &str)] = &[
     ("engine/crashed", StateFiles, "dockerd crashes on a damaged database"),

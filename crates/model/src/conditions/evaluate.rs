@@ -1,4 +1,4 @@
-//! The state of conditions, from observations and findings.
+//! Combines observations and findings into the state of a condition.
 
 use super::observe::Observer;
 use super::{Basis, Condition, Layer, Observation, State};
@@ -9,13 +9,12 @@ use std::cmp::Reverse;
 #[derive(Clone, Copy)]
 pub struct Model<'m> {
     pub ctx: &'m CheckContext<'m>,
-    /// What facts and probes show, and what checks left open.
+    /// The observations from facts and probes, and the gaps that checks left.
     pub observed: &'m [Observation],
-    /// What checks found.
     pub found: &'m [Finding],
 }
 
-/// What is known about some conditions at some places.
+/// The combined state of a set of conditions.
 #[derive(Default)]
 pub struct Evaluation<'m> {
     /// The observations that decide. They all have the same state, which is the worst that was seen.
@@ -25,7 +24,7 @@ pub struct Evaluation<'m> {
 }
 
 impl Evaluation<'_> {
-    /// Their common state. Without any observation it is unknown.
+    /// The worst state that was observed, or `Unknown` if nothing was.
     pub fn state(&self) -> State {
         self.deciding
             .first()
@@ -57,6 +56,7 @@ impl<'m> Model<'m> {
         is_asked: &dyn Fn(&Subject) -> bool,
     ) -> Evaluation<'m> {
         let mut evaluation = Evaluation::default();
+
         let mut problems: Vec<&Finding> = self
             .found
             .iter()
@@ -64,34 +64,25 @@ impl<'m> Model<'m> {
             .collect();
         problems.sort_by_key(|finding| Reverse(finding.severity));
         for finding in problems {
-            let Some(condition) = finding.broken().find(|broken| conditions.contains(broken))
-            else {
-                continue;
-            };
-            let nodes = finding.on_nodes.iter().cloned().map(Subject::Node);
-            let Some(place) = finding.places().cloned().chain(nodes).find(is_asked) else {
-                continue;
-            };
-            evaluation.add(self.broken_by(finding, condition, place));
-            evaluation.findings.push(finding);
+            if let Some(condition) = finding.broken().find(|broken| conditions.contains(broken))
+                && let Some(place) = affected_places(finding).find(is_asked)
+            {
+                evaluation.add(self.broken_by(finding, condition, place));
+                evaluation.findings.push(finding);
+            }
         }
-        for observation in self
-            .observed
-            .iter()
-            .filter(|seen| conditions.contains(&seen.condition))
-        {
-            // A check that could not complete might have found a fault anywhere, unless it is about the tasks of one service.
-            let is_of_tasks = matches!(observation.subject, Subject::Service(_))
-                && observation.condition.layer() >= Layer::Task;
-            let is_anywhere = matches!(observation.basis, Basis::Gap { .. }) && !is_of_tasks;
-            if is_anywhere || is_asked(&observation.subject) {
+
+        for observation in self.observed {
+            if conditions.contains(&observation.condition)
+                && (applies_everywhere(observation) || is_asked(&observation.subject))
+            {
                 evaluation.add(observation.clone());
             }
         }
         evaluation
     }
 
-    /// What a finding says about a condition. A warning says that the failure may not matter.
+    /// Turns a finding into an observation. Only an error counts as broken, because a lesser finding may not matter.
     pub fn reported_by(
         self,
         finding: &Finding,
@@ -119,4 +110,16 @@ impl<'m> Model<'m> {
             at: finding.last_logged().unwrap_or(at),
         }
     }
+}
+
+fn affected_places(finding: &Finding) -> impl Iterator<Item = Subject> {
+    let nodes = finding.on_nodes.iter().cloned().map(Subject::Node);
+    finding.places().cloned().chain(nodes)
+}
+
+/// A check that could not complete might have found a fault anywhere, unless it is about the tasks of one service.
+fn applies_everywhere(observation: &Observation) -> bool {
+    let is_about_tasks = matches!(observation.subject, Subject::Service(_))
+        && observation.condition.layer() >= Layer::Task;
+    matches!(observation.basis, Basis::Gap { .. }) && !is_about_tasks
 }

@@ -1,4 +1,4 @@
-//! One line in the answer to a question.
+//! One line in the answer of `swarm-doctor why`.
 
 use super::{Basis, Observation, State};
 
@@ -6,11 +6,10 @@ use super::{Basis, Observation, State};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Hop {
-    /// Whether it does.
     pub state: State,
-    /// What, as a statement.
+    /// The statement to show unless the hop is broken.
     pub what: String,
-    /// What is said instead where it is broken.
+    /// The statement to show if the hop is broken.
     pub failure: String,
     /// What was seen, or why nothing was.
     pub detail: String,
@@ -25,7 +24,7 @@ pub struct Statement {
     pub fails: String,
 }
 
-/// For a name, and for a hop that is never broken.
+/// Uses one text for both states. This suits a name, or a hop that is never broken.
 impl<T: Into<String>> From<T> for Statement {
     fn from(text: T) -> Self {
         let holds = text.into();
@@ -37,7 +36,7 @@ impl<T: Into<String>> From<T> for Statement {
 }
 
 impl Hop {
-    /// The words that fit its state.
+    /// The statement that matches the state.
     pub fn text(&self) -> &str {
         if self.state == State::Broken {
             &self.failure
@@ -48,21 +47,17 @@ impl Hop {
 
     /// The hop that shows one observation.
     pub fn new(what: impl Into<Statement>, observation: Observation) -> Self {
-        let (state, detail) = (observation.state, observation.evidence.clone());
-        let Statement {
-            holds: what,
-            fails: failure,
-        } = what.into();
+        let statement = what.into();
         Self {
-            state,
-            what,
-            failure,
-            detail,
+            state: observation.state,
+            what: statement.holds,
+            failure: statement.fails,
+            detail: observation.evidence.clone(),
             observations: vec![observation],
         }
     }
 
-    /// The hop that shows observations with the same state; `None` without any.
+    /// Summarizes observations that have the same state. Returns `None` if there are none.
     pub fn summing_up(what: impl Into<Statement>, observations: Vec<Observation>) -> Option<Self> {
         let first = observations.first()?;
         let detail = if first.state != State::Holds || observations.len() == 1 {
@@ -76,14 +71,12 @@ impl Hop {
                 .collect::<Vec<_>>()
                 .join("; ")
         };
-        let Statement {
-            holds: what,
-            fails: failure,
-        } = what.into();
+
+        let statement = what.into();
         Some(Self {
             state: first.state,
-            what,
-            failure,
+            what: statement.holds,
+            failure: statement.fails,
             detail,
             observations,
         })

@@ -1,4 +1,4 @@
-//! Whom a fault hurts.
+//! Ranks faults by how much they affect users.
 
 use super::dependencies::Dependencies;
 use super::{Condition, Layer};
@@ -35,19 +35,20 @@ impl<'m> Impacts<'m> {
     }
 
     pub(super) fn of_finding(&self, finding: &Finding) -> Impact {
+        // A proxy serves sites, however their requests reach it.
+        let breaks_proxy = finding.broken().any(|condition| {
+            matches!(
+                condition,
+                Condition::Proxy | Condition::Loaded | Condition::Entrance
+            )
+        });
+        if breaks_proxy {
+            return Impact::Site;
+        }
+
         match (&finding.subject, finding.role.layer()) {
-            // A proxy serves sites, whatever way their requests take to it.
-            _ if finding.broken().any(|condition| {
-                matches!(
-                    condition,
-                    Condition::Proxy | Condition::Loaded | Condition::Entrance
-                )
-            }) =>
-            {
-                Impact::Site
-            }
             (Subject::Service(name), _) => {
-                let services = self.services.get_or_init(|| used_services(self.ctx));
+                let services = self.services.get_or_init(|| impact_by_service(self.ctx));
                 services
                     .get(name.as_str())
                     .copied()
@@ -60,30 +61,37 @@ impl<'m> Impacts<'m> {
     }
 }
 
-fn used_services<'m>(ctx: &CheckContext<'m>) -> BTreeMap<&'m str, Impact> {
+fn impact_by_service<'m>(ctx: &CheckContext<'m>) -> BTreeMap<&'m str, Impact> {
     let mut servers_by_client = Dependencies::new(ctx).servers_by_client;
     let mut impacts: BTreeMap<&str, Impact> = servers_by_client
         .values()
         .flatten()
         .map(|server| (*server, Impact::Dependency))
         .collect();
-    let services = ctx.snapshot.services.items().iter();
-    let entrances =
-        services.filter(|service| !service.ports.is_empty() || service.traefik_port().is_some());
-    let mut reached: Vec<&str> = entrances.map(|service| service.name.as_str()).collect();
-    let containers = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .flat_map(|host| host.clients.items());
-    reached.extend(
-        containers
-            .filter(|plain| !plain.published.is_empty())
-            .map(|plain| plain.name.as_str()),
-    );
-    while let Some(name) = reached.pop() {
+
+    // Everything that can be reached from an exposed workload is part of a site.
+    let mut unvisited = exposed_workloads(ctx);
+    while let Some(name) = unvisited.pop() {
         impacts.insert(name, Impact::Site);
-        reached.extend(servers_by_client.remove(name).unwrap_or_default());
+        unvisited.extend(servers_by_client.remove(name).unwrap_or_default());
     }
     impacts
+}
+
+/// The services and containers that have a published port or a Traefik route.
+fn exposed_workloads<'m>(ctx: &CheckContext<'m>) -> Vec<&'m str> {
+    let mut names = Vec::new();
+    for service in ctx.snapshot.services.items() {
+        if !service.ports.is_empty() || service.traefik_port().is_some() {
+            names.push(service.name.as_str());
+        }
+    }
+    for host in &ctx.snapshot.hosts {
+        for container in host.clients.items() {
+            if !container.published.is_empty() {
+                names.push(container.name.as_str());
+            }
+        }
+    }
+    names
 }

@@ -21,14 +21,14 @@ pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
 pub use spread::{port_of, possible_causes};
 
-/// What the findings of a check say about conditions. Advice, and a fault that has no effect yet, say nothing.
+/// How the findings of a check relate to conditions. All lists are empty for advice, and for a fault without an effect yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Role {
     /// The conditions that are seen to be broken. The reason may be another finding.
     pub shows: &'static [Condition],
     /// The conditions for whose failure the finding is itself the reason.
     pub explains: &'static [Condition],
-    /// The further conditions that single findings name with [`crate::Finding::rests_on`], where their evidence points there.
+    /// Further conditions that an individual finding may name as its cause, with [`crate::Finding::rests_on`].
     pub may_rest_on: &'static [Condition],
 }
 
@@ -53,7 +53,7 @@ impl Role {
         self.shows.iter().chain(self.explains).copied()
     }
 
-    /// Whether its findings can follow from those of `cause`, where nothing is known of the conditions between them.
+    /// Whether findings with this role can follow from those of `cause`, if the conditions between them are unknown.
     pub fn can_follow_from(self, cause: Self) -> bool {
         if cause
             .explains
@@ -62,21 +62,24 @@ impl Role {
         {
             return true;
         }
+
         let mut is_needed = [false; Condition::ALL.len()];
         let mut unvisited = self.shows.to_vec();
         while let Some(condition) = unvisited.pop() {
-            for need in condition.needs() {
-                if !std::mem::replace(&mut is_needed[*need as usize], true) {
-                    unvisited.push(*need);
+            for &need in condition.needs() {
+                if !is_needed[need as usize] {
+                    is_needed[need as usize] = true;
+                    unvisited.push(need);
                 }
             }
         }
+
         cause
             .broken()
             .any(|condition| is_needed[condition as usize])
     }
 
-    /// The layer of the lowest one.
+    /// The lowest layer with a broken condition.
     pub fn layer(self) -> Option<Layer> {
         self.broken().map(Condition::layer).min()
     }

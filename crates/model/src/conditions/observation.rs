@@ -7,11 +7,9 @@ use swarm_facts::{NodeName, Timestamp};
 /// Whether a condition holds, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
-    /// It was seen to hold.
     Holds,
-    /// It was not seen.
+    /// Nothing shows whether the condition holds.
     Unknown,
-    /// It was seen to be broken.
     Broken,
 }
 
@@ -20,7 +18,7 @@ pub enum State {
 pub struct Observation {
     pub condition: Condition,
     pub subject: Subject,
-    /// The address, port or network at which it was seen, where the subject has several.
+    /// The address, port or network that was observed, if the subject has several.
     pub object: Option<String>,
     pub state: State,
     pub basis: Basis,
@@ -33,7 +31,7 @@ pub struct Observation {
 }
 
 impl Observation {
-    /// The same, for one address, port or network of its subject.
+    /// Narrows the observation to one address, port or network of its subject.
     pub fn about(self, object: impl ToString) -> Self {
         Self {
             object: Some(object.to_string()),
@@ -41,7 +39,7 @@ impl Observation {
         }
     }
 
-    /// The same where a failure is not known to matter.
+    /// Downgrades `Broken` to `Unknown`, for a failure that may not matter.
     pub fn in_doubt(self) -> Self {
         Self {
             state: self.state.min(State::Unknown),

@@ -1,4 +1,4 @@
-//! What the facts show to work. Checks report what is broken, so a condition that is not observed here never holds.
+//! Turns facts into observations. Checks only report what is broken, so a condition holds only if it is observed here.
 
 pub mod entrance;
 pub mod panel;
@@ -25,7 +25,6 @@ pub struct Observer {
 }
 
 impl Observer {
-    /// An examined host.
     pub fn on(host: &Host) -> Self {
         Self {
             vantage: host.name.clone(),
@@ -33,18 +32,18 @@ impl Observer {
         }
     }
 
-    /// The host whose lists of nodes, services and tasks the snapshot has.
+    /// The host that supplied the snapshot's lists of nodes, services and tasks.
     pub fn of_swarm(snapshot: &Snapshot) -> Self {
-        snapshot.hosts.first().map_or_else(
-            || Self {
+        match snapshot.hosts.first() {
+            Some(host) => Self::on(host),
+            None => Self {
                 vantage: "".into(),
                 at: snapshot.taken,
             },
-            Self::on,
-        )
+        }
     }
 
-    /// What a fact says about a condition.
+    /// Makes an observation from a fact. A gap gives the state `Unknown`.
     pub fn reads(&self, condition: Condition, subject: Subject, reading: Reading) -> Observation {
         let (state, evidence) = reading.unwrap_or_else(|gap| (State::Unknown, gap.why.to_string()));
         let Self { vantage, at } = self.clone();
@@ -60,7 +59,7 @@ impl Observer {
         }
     }
 
-    /// What one test of the path to another node says, if it was made and swarm needs what it tests.
+    /// Makes an observation from a probe to another node. Returns `None` if the probe was not sent, or tests nothing that swarm needs.
     pub fn probes(&self, peer: &NodeName, test: &tested::Path) -> Option<Observation> {
         let condition = match test.layer {
             Layer::Manager => Condition::ManagerPort,
@@ -77,6 +76,7 @@ impl Observer {
             tested::State::Refuted => State::Unknown,
             tested::State::Unknown | tested::State::None => return None,
         };
+
         let link = Subject::Link {
             from: self.vantage.clone(),
             to: peer.clone(),
@@ -88,7 +88,7 @@ impl Observer {
         })
     }
 
-    /// A condition of a node that was not examined.
+    /// Records that a condition is unknown because its node was not examined.
     pub fn misses_node(&self, condition: Condition, node: &NodeName) -> Observation {
         self.reads(
             condition,
@@ -97,15 +97,15 @@ impl Observer {
         )
     }
 
-    /// The conditions that a check leaves unknown.
+    /// Records the conditions that a check leaves unknown.
     pub fn misses(&self, check: &Findings<'_>) -> Vec<Observation> {
-        let mut unknown = Vec::new();
-        for (subject, gap) in check
+        let gaps = check
             .unknown
             .iter()
-            .filter(|(_, gap)| gap.why.is_inconclusive())
-            .take(MAX_GAPS)
-        {
+            .filter(|(_, gap)| gap.why.is_inconclusive());
+
+        let mut unknown = Vec::new();
+        for (subject, gap) in gaps.take(MAX_GAPS) {
             let basis = Basis::Gap {
                 needs_root: matches!(gap.why, GapReason::Denied { .. }),
             };
@@ -121,19 +121,15 @@ impl Observer {
     }
 }
 
-/// What a host shows about itself.
+/// Observes the disk, address, engine and membership of a host.
 pub fn host(host: &Host) -> Vec<Observation> {
-    let mut readings = vec![(Condition::DiskSpace, free_space(host))];
-    readings.extend(
-        advertised_address(host).map(|held| (Condition::Address, Ok((State::Holds, held)))),
-    );
-    readings.push((
-        Condition::Engine,
-        host.ping
-            .get()
-            .map(|_| (State::Holds, "its API answers".to_owned())),
-    ));
-    readings.push((Condition::Membership, membership(host)));
+    let mut readings = vec![(Condition::DiskSpace, read_free_space(host))];
+    if let Some(evidence) = describe_advertised_address(host) {
+        readings.push((Condition::Address, Ok((State::Holds, evidence))));
+    }
+    readings.push((Condition::Engine, read_engine(host)));
+    readings.push((Condition::Membership, read_membership(host)));
+
     let observer = Observer::on(host);
     readings
         .into_iter()
@@ -141,29 +137,38 @@ pub fn host(host: &Host) -> Vec<Observation> {
         .collect()
 }
 
-/// What a member needs in its configuration and from the managers, as far as it is seen to have it.
-pub(crate) fn set_up(host: &Host) -> Vec<Observation> {
-    let is_off = host.info.peek().is_some_and(|info| !info.live_restore);
-    let mut networks = host.networks.peek().into_iter().flatten();
-    let ingress = networks.find(|network| network.ingress && !network.endpoints.is_empty());
-    let seen = [
-        (
+/// Observes which prerequisites of a swarm member the host meets. Those that it lacks are left out.
+pub(crate) fn prerequisites(host: &Host) -> Vec<Observation> {
+    let observer = Observer::on(host);
+    let holds =
+        |condition, evidence| observer.reads(condition, host.into(), Ok((State::Holds, evidence)));
+
+    let mut observations = Vec::new();
+    if host.info.peek().is_some_and(|info| !info.live_restore) {
+        observations.push(holds(
             Condition::SwarmOptions,
-            is_off.then(|| "live-restore is off".to_owned()),
-        ),
-        (Condition::Address, advertised_address(host)),
-        (
-            Condition::Ingress,
-            ingress.map(|network| format!("it has an endpoint on {}", network.name)),
-        ),
-    ];
-    let holds = |(condition, evidence): (Condition, Option<String>)| {
-        Some(Observer::on(host).reads(condition, host.into(), Ok((State::Holds, evidence?))))
-    };
-    seen.into_iter().filter_map(holds).collect()
+            "live-restore is off".to_owned(),
+        ));
+    }
+    if let Some(evidence) = describe_advertised_address(host) {
+        observations.push(holds(Condition::Address, evidence));
+    }
+
+    let mut networks = host.networks.peek().into_iter().flatten();
+    if let Some(ingress) = networks.find(|network| network.ingress && !network.endpoints.is_empty())
+    {
+        let evidence = format!("it has an endpoint on {}", ingress.name);
+        observations.push(holds(Condition::Ingress, evidence));
+    }
+    observations
 }
 
-fn free_space(host: &Host) -> Reading {
+fn read_engine(host: &Host) -> Reading {
+    host.ping.get()?;
+    Ok((State::Holds, "its API answers".to_owned()))
+}
+
+fn read_free_space(host: &Host) -> Reading {
     let disk = host.disk.get()?;
     Ok((
         State::Holds,
@@ -175,7 +180,7 @@ fn free_space(host: &Host) -> Reading {
     ))
 }
 
-fn advertised_address(host: &Host) -> Option<String> {
+fn describe_advertised_address(host: &Host) -> Option<String> {
     let addr = host.info.get().ok()?.swarm.node_addr?;
     let interface = host
         .interfaces
@@ -185,7 +190,7 @@ fn advertised_address(host: &Host) -> Option<String> {
     Some(format!("{} has {addr}", interface.name))
 }
 
-fn membership(host: &Host) -> Reading {
+fn read_membership(host: &Host) -> Reading {
     let reported = &host.info.get()?.swarm.state;
     let state = if *reported == LocalState::Active {
         State::Holds
@@ -198,19 +203,21 @@ fn membership(host: &Host) -> Reading {
     ))
 }
 
-/// What the managers report about each node.
+/// Observes whether the managers list each node as ready.
 pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
-    let (observer, nodes) = (Observer::of_swarm(snapshot), snapshot.nodes.items());
+    let observer = Observer::of_swarm(snapshot);
+    let nodes = snapshot.nodes.items();
     let ready: BTreeSet<&NodeName> = nodes
         .iter()
         .filter(|node| node.state == NodeState::Ready)
         .map(|node| &node.name)
         .collect();
+
     let mut observations = Vec::new();
     for node in nodes {
         let state = match node.state {
             NodeState::Ready => State::Holds,
-            // A node that has joined again has an old entry, too.
+            // Skip the old entry of a node that has joined again.
             _ if ready.contains(&node.name) => continue,
             _ => State::Broken,
         };

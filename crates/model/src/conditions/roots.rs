@@ -11,7 +11,6 @@ use tracing::debug;
 /// A finding with what follows from it.
 #[derive(Clone, Debug)]
 pub struct Cause {
-    /// The finding.
     pub finding: Finding,
     /// Findings that would not be there without it.
     pub consequences: Vec<Finding>,
@@ -23,7 +22,7 @@ impl Cause {
         std::iter::once(&self.finding).chain(&self.consequences)
     }
 
-    /// The severity of the worst of them: a warning that stops the engine is an error.
+    /// The highest severity among the findings, so a warning that stops the engine counts as an error.
     pub fn severity(&self) -> Severity {
         self.findings()
             .map(|finding| finding.severity)
@@ -35,13 +34,13 @@ impl Cause {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Priority {
     severity: Reverse<Severity>,
-    /// It is behind none of the requests that the user asked for.
+    /// The cause is behind none of the requests that the user asked about.
     fails_no_request: bool,
-    /// It breaks a rule of the user, and nothing is seen to fail because of it.
+    /// The cause breaks a user's rule, and nothing is seen to fail because of it.
     is_own_rule: bool,
     /// Only old log lines show it.
     is_past: bool,
-    /// It is a warning about a host or an engine that has broken nothing yet.
+    /// The cause is a warning about a host or an engine, and has broken nothing yet.
     is_risk: bool,
     impact: Impact,
     has_no_consequence: bool,
@@ -70,37 +69,99 @@ impl Priority {
     }
 }
 
-impl Model<'_> {
-    /// Puts each finding under its root cause, and orders the causes by what they break.
-    ///
-    /// `counts` is false for each finding that the user ignores: its consequences go to the next cause, or stand alone. Equal
-    /// causes keep the order of `checks`.
-    pub fn root_causes(self, counts: &[bool], checks: &[&Meta]) -> Vec<Cause> {
-        let positions: BTreeMap<&str, usize> = checks
+/// The checks of a run, in the order that breaks ties between their findings.
+struct CheckOrder<'a> {
+    checks: &'a [&'a Meta],
+    positions: BTreeMap<&'a str, usize>,
+}
+
+impl<'a> CheckOrder<'a> {
+    fn new(checks: &'a [&'a Meta]) -> Self {
+        let positions = checks
             .iter()
             .enumerate()
             .map(|(position, check)| (check.id.as_ref(), position))
             .collect();
-        let position_of = |finding: &Finding| positions.get(finding.check.as_ref()).copied();
+        Self { checks, positions }
+    }
 
+    fn position_of(&self, finding: &Finding) -> Option<usize> {
+        self.positions.get(finding.check.as_ref()).copied()
+    }
+
+    fn meta_of(&self, finding: &Finding) -> Option<&'a Meta> {
+        Some(self.checks[self.position_of(finding)?])
+    }
+
+    fn sort_key(&self, finding: &Finding) -> impl Ord + use<> {
+        (
+            Reverse((finding.severity, finding.confidence)),
+            self.position_of(finding),
+            finding.subject.clone(),
+            finding.summary.clone(),
+        )
+    }
+}
+
+impl Model<'_> {
+    /// Puts each finding under its root cause, and orders the causes by what they break.
+    ///
+    /// `is_counted` has one entry for each finding, which is false if the user ignores it. The consequences of an ignored finding go
+    /// to the next cause, or stand alone. Equal causes keep the order of `checks`.
+    pub fn root_causes(self, is_counted: &[bool], checks: &[&Meta]) -> Vec<Cause> {
+        let checks = CheckOrder::new(checks);
+        let parents = self.find_direct_causes(&checks);
+        let mut causes = self.group_by_root(&parents, is_counted);
+
+        let impacts = Impacts::new(self.ctx);
+        if causes.len() > 1 {
+            causes.sort_by_cached_key(|cause| {
+                (
+                    self.priority(cause, &impacts),
+                    checks.sort_key(&cause.finding),
+                )
+            });
+        }
+
+        for cause in &mut causes {
+            cause
+                .consequences
+                .sort_by_cached_key(|finding| checks.sort_key(finding));
+
+            let root = &mut cause.finding;
+            root.reveal_suspicion();
+            root.unsettled = self.hint_at_hidden_cause(root);
+            if root.unsettled.is_some() {
+                root.confidence = root.confidence.min(Confidence::Medium);
+            }
+        }
+        causes
+    }
+
+    /// For each finding, the index of the finding that it follows from.
+    fn find_direct_causes(self, checks: &CheckOrder<'_>) -> Vec<Option<usize>> {
         let spread = Spread::new(self);
         let mut parents = vec![None; self.found.len()];
         for (index, finding) in self.found.iter().enumerate() {
-            let named = position_of(finding)
-                .and_then(|check| spread.named(finding, &checks[check].caused_by));
-            let makes_no_circle =
-                |cause: &usize| lineage(*cause, &parents).all(|above| above != index);
+            let named = checks
+                .meta_of(finding)
+                .and_then(|check| spread.named_cause(finding, &check.caused_by));
+            let avoids_cycle =
+                |cause: &usize| lineage(*cause, &parents).all(|ancestor| ancestor != index);
             let parent = named
                 .into_iter()
                 .chain(spread.causes(finding))
-                .find(makes_no_circle);
-            parents[index] = parent.or_else(|| spread.other_end(finding).filter(makes_no_circle));
+                .find(avoids_cycle);
+            parents[index] = parent.or_else(|| spread.other_end(finding).filter(avoids_cycle));
         }
+        parents
+    }
 
+    fn group_by_root(self, parents: &[Option<usize>], is_counted: &[bool]) -> Vec<Cause> {
         let mut by_root: BTreeMap<usize, Cause> = BTreeMap::new();
-        for index in (0..self.found.len()).filter(|index| counts[*index]) {
-            let root = lineage(index, &parents)
-                .filter(|above| counts[*above])
+        for index in (0..self.found.len()).filter(|index| is_counted[*index]) {
+            let root = lineage(index, parents)
+                .filter(|ancestor| is_counted[*ancestor])
                 .last()
                 .unwrap_or(index);
             let cause = by_root.entry(root).or_insert_with(|| Cause {
@@ -114,36 +175,7 @@ impl Model<'_> {
                 cause.consequences.push(consequence);
             }
         }
-
-        let tie_break = |finding: &Finding| {
-            let weight = Reverse((finding.severity, finding.confidence));
-            (
-                weight,
-                position_of(finding),
-                finding.subject.clone(),
-                finding.summary.clone(),
-            )
-        };
-        let impacts = Impacts::new(self.ctx);
-        let mut causes: Vec<Cause> = by_root.into_values().collect();
-        if causes.len() > 1 {
-            causes.sort_by_cached_key(|cause| {
-                (self.priority(cause, &impacts), tie_break(&cause.finding))
-            });
-        }
-        for Cause {
-            finding,
-            consequences,
-        } in &mut causes
-        {
-            consequences.sort_by_cached_key(tie_break);
-            finding.reveal_suspicion();
-            finding.unsettled = self.unknown_need(finding);
-            if finding.unsettled.is_some() {
-                finding.confidence = finding.confidence.min(Confidence::Medium);
-            }
-        }
-        causes
+        by_root.into_values().collect()
     }
 
     /// Writes to the debug log why each of these root causes has its place.
@@ -151,6 +183,7 @@ impl Model<'_> {
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return;
         }
+
         let impacts = Impacts::new(self.ctx);
         for (rank, cause) in (1..).zip(causes) {
             let priority = self.priority(cause, &impacts);
@@ -175,8 +208,10 @@ impl Model<'_> {
     }
 
     fn priority(self, cause: &Cause, impacts: &Impacts<'_>) -> Priority {
-        let (severity, has_no_consequence) = (cause.severity(), cause.consequences.is_empty());
+        let severity = cause.severity();
+        let has_no_consequence = cause.consequences.is_empty();
         let is_below_swarm = cause.finding.role.layer() <= Some(Layer::Engine);
+
         Priority {
             severity: Reverse(severity),
             fails_no_request: cause.findings().all(|finding| finding.urls.is_empty()),
@@ -194,12 +229,13 @@ impl Model<'_> {
         }
     }
 
-    /// A need of a root cause that may be the real root, and how to find out.
-    fn unknown_need(self, root: &Finding) -> Option<String> {
+    /// If the real cause may be something that could not be examined, tells the user how to find out.
+    fn hint_at_hidden_cause(self, root: &Finding) -> Option<String> {
         let has_reason = !root.role.explains.is_empty() || root.known_error.is_some();
         if has_reason || root.severity < Severity::Error {
             return None;
         }
+
         let needs: Vec<Condition> = root
             .role
             .shows
@@ -215,6 +251,7 @@ impl Model<'_> {
                 "The cause may be on {node}, which was not examined. Run swarm-doctor there."
             ));
         }
+
         // Other gaps, such as a request that timed out, are usually effects of the fault itself.
         let hidden = self.observed.iter().find(|observation| {
             observation.basis == Basis::Gap { needs_root: true }

@@ -10,16 +10,25 @@ use swarm_facts::host::Protocol;
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{NodeName, Timestamp};
 
-/// Findings, each with its position.
-type Listed<'a> = Vec<(usize, &'a Finding)>;
+/// Findings, each with its index in [`Spread::found`].
+type IndexedFindings<'a> = Vec<(usize, &'a Finding)>;
+
+/// A possible cause of a finding. The best one sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    has_other_subject: bool,
+    distance: usize,
+    severity: Reverse<Severity>,
+    index: usize,
+}
 
 /// The findings of one run, by the conditions that they say are broken.
 pub(super) struct Spread<'a> {
     found: &'a [Finding],
-    /// Grouped by check: its findings do not explain each other, and there may be thousands.
-    broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
-    by_check: BTreeMap<&'a str, Listed<'a>>,
-    /// What a probe has shown to work.
+    /// Grouped by check, so that a check's own findings can be skipped at once. They never explain each other, and there may be thousands.
+    broken: BTreeMap<Condition, BTreeMap<&'a str, IndexedFindings<'a>>>,
+    by_check: BTreeMap<&'a str, IndexedFindings<'a>>,
+    /// The conditions that probes have shown to hold.
     working: BTreeSet<(&'a Subject, Condition)>,
     /// Worked out on first use, because only a failed request needs it.
     dependencies: OnceCell<Dependencies<'a>>,
@@ -30,108 +39,130 @@ pub(super) struct Spread<'a> {
 
 impl<'a> Spread<'a> {
     pub(super) fn new(model: Model<'a>) -> Self {
-        let (found, snapshot) = (model.found, model.ctx.snapshot);
+        let found = model.found;
+        let snapshot = model.ctx.snapshot;
         let mut spread = Self {
             found,
             broken: BTreeMap::new(),
             by_check: BTreeMap::new(),
-            working: working(model),
+            working: conditions_proven_by_probes(model),
             dependencies: OnceCell::new(),
             ctx: model.ctx,
             now: snapshot.taken,
             has_several_hosts: snapshot.hosts.len() > 1,
         };
-        for (at, finding) in found.iter().enumerate() {
+
+        for (index, finding) in found.iter().enumerate() {
             spread
                 .by_check
                 .entry(finding.check.as_ref())
                 .or_default()
-                .push((at, finding));
+                .push((index, finding));
             for condition in finding.broken() {
                 let checks = spread.broken.entry(condition).or_default();
                 checks
                     .entry(finding.check.as_ref())
                     .or_default()
-                    .push((at, finding));
+                    .push((index, finding));
             }
         }
         spread
     }
 
-    /// The positions of the findings from which this one may follow, the best first: one about the same subject, then the
-    /// nearest condition, then an error of the service that it needs. A request looks at that service first.
+    /// The indices of the findings from which `effect` may follow, the best first.
     pub(super) fn causes(&self, effect: &Finding) -> Vec<usize> {
-        let mut causes = Vec::new();
-        let works = |need| self.working.contains(&(&effect.subject, need));
-        for (condition, distance) in
-            below(&effect.check, effect.role.shows, &effect.rests_on, &works)
-        {
-            let checks = self.broken.get(&condition).into_iter().flatten();
-            let others = checks.filter(|(check, _)| **check != effect.check);
-            for &(at, cause) in others.flat_map(|(_, findings)| findings) {
-                // Two findings that only show the same condition do not explain each other.
-                let is_reason = distance > 0 || cause.role.explains.contains(&condition);
-                let is_effect = cause
-                    .role
-                    .shows
-                    .iter()
-                    .any(|shown| effect.role.explains.contains(shown));
-                let is_near =
-                    distance <= self.range(cause, effect) && cause.meets(effect, condition);
-                if is_reason && !is_effect && is_near {
-                    let elsewhere = !cause.subject.overlaps(&effect.subject);
-                    causes.push((elsewhere, distance, Reverse(cause.severity), at));
-                }
-            }
-        }
-        causes.sort();
-        let by_condition = causes.into_iter().map(|(.., at)| at);
-        let of_needed = effect
+        let by_condition = self.causes_by_condition(effect);
+        let in_needed_service = effect
             .needs
             .as_ref()
             .and_then(|needed| self.error_of(needed, effect));
+
+        let mut causes = Vec::new();
         if effect.shows(Condition::Request) {
-            let of_route = effect
-                .leads_to
-                .iter()
-                .filter_map(|backend| self.error_of(backend, effect));
-            return of_needed
-                .into_iter()
-                .chain(of_route)
-                .chain(by_condition)
-                .chain(self.error_behind(effect))
-                .collect();
+            // For a failed request, look at the services that should answer it first.
+            causes.extend(in_needed_service);
+            for backend in &effect.leads_to {
+                causes.extend(self.error_of(backend, effect));
+            }
+            causes.extend(by_condition);
+            causes.extend(self.error_behind(effect));
+        } else {
+            causes.extend(by_condition);
+            causes.extend(in_needed_service);
+            causes.extend(self.own_request(effect));
         }
-        by_condition
-            .chain(of_needed)
-            .chain(self.own_request(effect))
-            .collect()
+        causes
+    }
+
+    /// The findings that break a condition on which `effect` depends, the best first.
+    fn causes_by_condition(&self, effect: &Finding) -> Vec<usize> {
+        let works = |need| self.working.contains(&(&effect.subject, need));
+        let distances =
+            needs_by_distance(&effect.check, effect.role.shows, &effect.rests_on, &works);
+
+        let mut candidates = Vec::new();
+        for (condition, distance) in distances {
+            let checks = self.broken.get(&condition).into_iter().flatten();
+            let other_checks = checks.filter(|(check, _)| **check != effect.check);
+            for &(index, cause) in other_checks.flat_map(|(_, findings)| findings) {
+                if self.can_explain(cause, effect, condition, distance) {
+                    candidates.push(Candidate {
+                        has_other_subject: !cause.subject.overlaps(&effect.subject),
+                        distance,
+                        severity: Reverse(cause.severity),
+                        index,
+                    });
+                }
+            }
+        }
+
+        candidates.sort();
+        candidates.iter().map(|candidate| candidate.index).collect()
+    }
+
+    /// Whether `cause`, which breaks a condition `distance` needs away from `effect`, can be the reason for it.
+    fn can_explain(
+        &self,
+        cause: &Finding,
+        effect: &Finding,
+        condition: Condition,
+        distance: usize,
+    ) -> bool {
+        // Two findings that only show the same condition do not explain each other.
+        let is_reason = distance > 0 || cause.role.explains.contains(&condition);
+        let is_reversed = cause
+            .role
+            .shows
+            .iter()
+            .any(|shown| effect.role.explains.contains(shown));
+
+        is_reason
+            && !is_reversed
+            && distance <= self.max_distance(cause, effect)
+            && cause.shares_flow(effect, condition)
+            && (cause.shares_node(effect) || cause.shares_place(effect))
     }
 
     /// The error of a workload that a finding needs.
     fn error_of(&self, needed: &Subject, effect: &Finding) -> Option<usize> {
         let is_on_route = [Condition::Request, Condition::Loaded, Condition::Entrance]
             .into_iter()
-            .any(|own| effect.shows(own));
-        let fits = |cause: &Finding| {
+            .any(|condition| effect.shows(condition));
+        let errors = self.found.iter().enumerate().filter(|(_, cause)| {
             if is_on_route {
                 cause.check != effect.check && cause.cuts_off(needed)
             } else {
                 cause.stops(needed)
             }
-        };
-        let errors = self
-            .found
-            .iter()
-            .enumerate()
-            .filter(|(_, cause)| fits(cause));
-        // One that needs nothing further comes first: services may need each other in a ring.
+        });
+
+        // Services may need each other in a ring, so prefer an error that points at no further service.
         errors
             .min_by_key(|(_, cause)| (Reverse(cause.severity), cause.needs.is_some()))
-            .map(|(at, _)| at)
+            .map(|(index, _)| index)
     }
 
-    /// The error of a server on which an application depends that fails a request.
+    /// If an application fails a request, finds an error in one of the servers that it depends on.
     fn error_behind(&self, effect: &Finding) -> Option<usize> {
         if !effect.shows(Condition::Response) {
             return None;
@@ -139,51 +170,55 @@ impl<'a> Spread<'a> {
         let Some(Subject::Service(application)) = &effect.needs else {
             return None;
         };
+
         let servers = self
             .dependencies
             .get_or_init(|| Dependencies::new(self.ctx))
-            .behind(application);
+            .all_servers_of(application);
         servers
             .into_iter()
             .find_map(|server| self.error_of(&Subject::Service(server.to_owned()), effect))
     }
 
-    /// The doctor's own request, where an access log shows others to fail at the same workload. It was followed further.
+    /// If an access log shows failures, finds the doctor's own failed request to the same workload, which was traced further.
     fn own_request(&self, effect: &Finding) -> Option<usize> {
         if !effect.shows(Condition::Serving) {
             return None;
         }
+
         let mut requests = self.broken.get(&Condition::Request)?.values().flatten();
         let same = requests.find(|(_, request)| {
             request.severity >= effect.severity && request.subject == effect.subject
         });
-        same.map(|(at, _)| *at)
+        same.map(|(index, _)| *index)
     }
 
-    /// The cause among the findings of the checks that a rule of a user names.
-    pub(super) fn named(&self, effect: &Finding, checks: &[Str]) -> Option<usize> {
+    /// Finds a cause among the findings of the checks that a user's rule lists in `caused_by`.
+    pub(super) fn named_cause(&self, effect: &Finding, checks: &[Str]) -> Option<usize> {
         let mut of_checks = checks
             .iter()
             .filter_map(|check| self.by_check.get(check.as_ref()))
             .flatten();
         of_checks
-            .find(|(_, cause)| cause.reaches(effect))
-            .map(|(at, _)| *at)
+            .find(|(_, cause)| cause.shares_place(effect))
+            .map(|(index, _)| *index)
     }
 
-    /// The same broken paths as another node reports them: the finding about most paths, and of these the first.
+    /// Finds a better report of the same broken paths, usually from the node at their other end.
     pub(super) fn other_end(&self, finding: &Finding) -> Option<usize> {
         let (node, peers) = finding
             .ends()
             .filter(|(_, peers)| self.has_several_hosts && !peers.is_empty())?;
+
         let mut reports = Vec::new();
-        for (at, other) in self.by_check.get(&*finding.check)? {
+        for (index, other) in self.by_check.get(&*finding.check)? {
             if let Some((reporter, its_peers)) = other.ends()
-                && other.has_any(&finding.flows)
+                && other.has_any_flow(&finding.flows)
             {
-                reports.push((*at, reporter, its_peers));
+                reports.push((*index, reporter, its_peers));
             }
         }
+
         // A node that names no peers is cut off from all of them.
         let cut_off: BTreeSet<_> = reports
             .iter()
@@ -191,32 +226,34 @@ impl<'a> Spread<'a> {
             .map(|(_, reporter, _)| *reporter)
             .collect();
         let are_peers_cut_off = peers.iter().all(|peer| cut_off.contains(peer));
-        let rank = |reporter, its_peers: &[NodeName]| {
-            (!its_peers.is_empty(), its_peers.len() == 1, reporter)
-        };
 
-        let (mut best, mut best_rank) = (None, rank(node, peers));
-        for (at, reporter, its_peers) in reports {
-            if rank(reporter, its_peers) >= best_rank {
+        let mut best = None;
+        let mut best_rank = rank_report(node, peers);
+        for (index, reporter, its_peers) in reports {
+            let rank = rank_report(reporter, its_peers);
+            // Only a better report can take the place of the best one so far.
+            if rank >= best_rank {
                 continue;
             }
+
             let has_same_paths = match peers {
                 // A wider report of this very node.
                 [peer] if reporter == node => its_peers.is_empty() || its_peers.contains(peer),
                 // Each peer has lost all nodes, so the fault is on their side.
                 _ if its_peers.is_empty() => are_peers_cut_off && peers.contains(reporter),
                 // A node on the same side of a partition, or on the other side.
-                _ => its_peers == peers || peers.contains(reporter) && its_peers.contains(node),
+                _ => its_peers == peers || (peers.contains(reporter) && its_peers.contains(node)),
             };
             if has_same_paths {
-                (best, best_rank) = (Some(at), rank(reporter, its_peers));
+                best = Some(index);
+                best_rank = rank;
             }
         }
         best
     }
 
-    /// Over how many needs a finding explains another. What is only at risk, or was broken some time ago, does not spread.
-    fn range(&self, cause: &Finding, effect: &Finding) -> usize {
+    /// Across how many needs `cause` can explain `effect`. A mere risk, or a failure in the past, does not spread far.
+    fn max_distance(&self, cause: &Finding, effect: &Finding) -> usize {
         match cause.severity {
             Severity::Error if !cause.is_past(self.now) || effect.is_past(self.now) => usize::MAX,
             Severity::Info => 0,
@@ -225,8 +262,18 @@ impl<'a> Spread<'a> {
     }
 }
 
+/// A report about all peers sorts first, then one about several, then one about a single peer. The node's name breaks ties.
+fn rank_report<'n>(reporter: &'n NodeName, peers: &[NodeName]) -> (u8, &'n NodeName) {
+    let narrowness = match peers {
+        [] => 0,
+        [_, _, ..] => 1,
+        [_] => 2,
+    };
+    (narrowness, reporter)
+}
+
 /// The conditions that all probes of a subject show to hold.
-fn working(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
+fn conditions_proven_by_probes(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
     let mut worst = BTreeMap::new();
     for seen in model
         .observed
@@ -238,6 +285,7 @@ fn working(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
             .or_insert(seen.state);
         *state = seen.state.max(*state);
     }
+
     worst
         .into_iter()
         .filter(|(_, state)| *state == State::Holds)
@@ -245,27 +293,29 @@ fn working(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
         .collect()
 }
 
-/// The conditions whose failure may lead to a finding of a check, each with the number of needs between them. A need that
-/// `works` clears all that is below it.
-fn below(
+/// The conditions whose failure may lead to a finding of a check, each with its distance in the graph of needs.
+/// The search does not go past a condition that `works`, or that may survive a broken need.
+fn needs_by_distance(
     check: &str,
     shown: &[Condition],
     rests_on: &[Condition],
     works: &dyn Fn(Condition) -> bool,
 ) -> BTreeMap<Condition, usize> {
     let mut distances = BTreeMap::new();
-    let rests_on = edges::of(check).chain(rests_on.iter().copied());
+    let rests_on = edges::extra_causes_of(check).chain(rests_on.iter().copied());
     let mut next: VecDeque<_> = shown
         .iter()
-        .map(|it| (*it, 0))
-        .chain(rests_on.map(|it| (it, 1)))
+        .map(|condition| (*condition, 0))
+        .chain(rests_on.map(|condition| (condition, 1)))
         .collect();
+
     while let Some((condition, distance)) = next.pop_front() {
         if distances.contains_key(&condition) {
             continue;
         }
         distances.insert(condition, distance);
-        if distance == 0 || !condition.may_survive() && !works(condition) {
+        let passes_failures_on = distance == 0 || (!condition.may_survive() && !works(condition));
+        if passes_failures_on {
             next.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
         }
     }
@@ -273,30 +323,36 @@ fn below(
 }
 
 impl Condition {
-    /// Whether it breaks when the other one does. This is the rule by which a finding follows from another.
+    /// Whether this condition breaks when `other` does. Findings follow from each other by the same rule.
     pub fn fails_with(self, other: Self) -> bool {
-        below("", &[self], &[], &|_| false).contains_key(&other)
+        needs_by_distance("", &[self], &[], &|_| false).contains_key(&other)
     }
 }
 
 /// The checks from whose findings those of this check may follow directly.
 pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -> Vec<&str> {
-    let below = below(&check.id, check.role.shows, check.role.may_rest_on, &|_| {
+    let distances = needs_by_distance(&check.id, check.role.shows, check.role.may_rest_on, &|_| {
         false
     });
-    let is_cause = |other: &&Meta| {
-        let shown = other
+
+    let mut causes: Vec<&str> = check.caused_by.iter().map(AsRef::as_ref).collect();
+    for other in all.filter(|other| other.id != check.id) {
+        let shows_need = other
             .role
             .shows
             .iter()
-            .any(|it| below.get(it).is_some_and(|distance| *distance > 0));
-        other.id != check.id
-            && (shown || other.role.explains.iter().any(|it| below.contains_key(it)))
-    };
-    let named = check.caused_by.iter().map(AsRef::as_ref);
-    named
-        .chain(all.filter(is_cause).map(|other| other.id.as_ref()))
-        .collect()
+            .filter_map(|shown| distances.get(shown))
+            .any(|distance| *distance > 0);
+        let explains_need = other
+            .role
+            .explains
+            .iter()
+            .any(|explained| distances.contains_key(explained));
+        if shows_need || explains_need {
+            causes.push(other.id.as_ref());
+        }
+    }
+    causes
 }
 
 /// The condition that a flow between nodes belongs to.
@@ -310,14 +366,14 @@ pub fn port_of(flow: Flow) -> Condition {
 }
 
 impl Finding {
-    /// The conditions that it says are broken.
+    /// The conditions that this finding reports as broken.
     pub fn broken(&self) -> impl Iterator<Item = Condition> {
         self.role
             .broken()
             .filter(|condition| self.breaks(*condition))
     }
 
-    /// Whether it breaks this condition of its check. A finding about some flows leaves the other ports open.
+    /// Whether the finding breaks this condition of its check. A finding about specific flows breaks only their ports.
     pub fn breaks(&self, condition: Condition) -> bool {
         use Condition::{DataPort, Encryption, GossipPort, ManagerPort};
         !matches!(condition, ManagerPort | GossipPort | DataPort | Encryption)
@@ -325,101 +381,109 @@ impl Finding {
             || self.flows.iter().any(|flow| port_of(*flow) == condition)
     }
 
-    /// Whether it is an error of this service, or the reason for one.
+    /// Whether the finding is an error of this service, or the reason for one.
     fn stops(&self, service: &Subject) -> bool {
-        let is_reason = !self.role.explains.is_empty() && self.places().any(|it| it == service);
+        let is_reason =
+            !self.role.explains.is_empty() && self.places().any(|place| place == service);
         let is_symptom = self.shows(Condition::Serving) || self.shows(Condition::Request);
         self.severity == Severity::Error && !is_symptom && (self.subject == *service || is_reason)
     }
 
-    /// Whether it shows this condition to be broken.
     pub fn shows(&self, condition: Condition) -> bool {
         self.role.shows.contains(&condition)
     }
 
-    /// Whether it keeps requests from a workload. A fault of one route leaves the proxy and its other routes alone.
+    /// Whether the finding keeps requests from a workload. A fault of one route does not affect the proxy's other routes.
     pub fn cuts_off(&self, workload: &Subject) -> bool {
         if self.shows(Condition::Request) {
             return false;
         }
         if self.leads_to.is_empty() {
             return self.stops(workload)
-                || self.shows(Condition::Loaded) && self.subject == *workload;
+                || (self.shows(Condition::Loaded) && self.subject == *workload);
         }
         self.leads_to.contains(workload)
             && (self.severity == Severity::Error || self.shows(Condition::Loaded))
     }
 
-    /// The node at which the paths begin that it shows broken, and those at which they end; none for all.
+    /// The node at which the broken paths begin, and the peers at which they end. An empty list means all peers.
     pub fn ends(&self) -> Option<(&NodeName, &[NodeName])> {
         match &self.subject {
             // Each node has its own reason, such as a firewall rule, whatever the paths are.
-            Subject::Node(node) => Some((
-                node,
-                if self.role.shows.is_empty() {
-                    &[]
-                } else {
-                    &self.peers
-                },
-            )),
+            Subject::Node(node) if self.role.shows.is_empty() => Some((node, &[])),
+            Subject::Node(node) => Some((node, &self.peers)),
             Subject::Link { from, to } => Some((from, std::slice::from_ref(to))),
             _ => None,
         }
     }
 
-    /// Whether it is about one of these flows. None stands for all.
-    fn has_any(&self, flows: &[Flow]) -> bool {
+    /// Whether the finding is about one of these flows. On either side, an empty list means all flows.
+    fn has_any_flow(&self, flows: &[Flow]) -> bool {
         self.flows.is_empty()
             || flows.is_empty()
             || flows.iter().any(|flow| self.flows.contains(flow))
     }
 
-    /// Whether both are about a common node, network or service, and a path of the other one is among its own.
-    fn reaches(&self, other: &Self) -> bool {
-        let is_own = |one, another| {
-            self.subject == Subject::Node(NodeName::clone(one)) && self.peers.contains(another)
-        };
-        let is_other_path = matches!(&other.subject, Subject::Link { from, to } if !is_own(from, to) && !is_own(to, from));
-        (self.peers.is_empty() || !is_other_path)
-            && self
+    /// Whether both findings are about a common node, network or service.
+    fn shares_place(&self, other: &Self) -> bool {
+        // A finding that names its peers says nothing about the links to other nodes.
+        if let Subject::Link { from, to } = &other.subject
+            && !self.peers.is_empty()
+        {
+            let covers_link = self.covers_path(from, to) || self.covers_path(to, from);
+            if !covers_link {
+                return false;
+            }
+        }
+
+        self.places().any(|place| {
+            other
                 .places()
-                .any(|it| other.places().any(|its| it.overlaps(its)))
+                .any(|other_place| place.overlaps(other_place))
+        })
     }
 
-    /// Whether both are about the same nodes, network or service, and the same flow.
-    fn meets(&self, effect: &Self, condition: Condition) -> bool {
-        let flows_of = |port| {
-            Vec::from_iter(
-                effect
-                    .flows
-                    .iter()
-                    .copied()
-                    .filter(|flow| port_of(*flow) == port),
-            )
-        };
-        // Without its datagrams gossip goes on over TCP, so the nodes keep each other's forwarding entries.
-        let goes_on =
-            condition == Condition::GossipPort && !self.has_any(&[Flow::tcp(GOSSIP_PORT)]);
-        if !self.has_any(&flows_of(condition))
-            || goes_on && !flows_of(Condition::DataPort).is_empty()
-        {
+    fn covers_path(&self, from: &NodeName, to: &NodeName) -> bool {
+        matches!(&self.subject, Subject::Node(node) if node == from) && self.peers.contains(to)
+    }
+
+    fn flows_of(&self, condition: Condition) -> Vec<Flow> {
+        self.flows
+            .iter()
+            .copied()
+            .filter(|flow| port_of(*flow) == condition)
+            .collect()
+    }
+
+    /// Whether the traffic that this finding blocks matters to `effect`.
+    fn shares_flow(&self, effect: &Self, condition: Condition) -> bool {
+        if !self.has_any_flow(&effect.flows_of(condition)) {
             return false;
         }
-        if matches!(condition, Condition::ForwardRules | Condition::Entrance)
-            && effect.shows(Condition::Entrance)
-            && !self.has_any(&effect.flows)
-        {
-            return false;
-        }
-        let on = |node: &NodeName| effect.on_nodes.contains(node);
-        // A service is affected by the nodes that it runs on, and by the path between them.
-        let hosts_it = match &self.subject {
-            Subject::Node(node) => on(node),
-            Subject::Link { from, to } => {
-                on(from) && on(to) || effect.on_nodes.len() == 1 && (on(from) || on(to))
+
+        match condition {
+            // Without UDP, gossip continues over TCP. The nodes keep their forwarding entries, so the data path is not affected.
+            Condition::GossipPort => {
+                self.has_any_flow(&[Flow::tcp(GOSSIP_PORT)])
+                    || effect.flows_of(Condition::DataPort).is_empty()
             }
+            Condition::ForwardRules | Condition::Entrance if effect.shows(Condition::Entrance) => {
+                self.has_any_flow(&effect.flows)
+            }
+            _ => true,
+        }
+    }
+
+    /// A service is affected by the nodes that it runs on, and by the path between them.
+    fn shares_node(&self, effect: &Self) -> bool {
+        let runs_on = |node: &NodeName| effect.on_nodes.contains(node);
+        match &self.subject {
+            Subject::Node(node) => runs_on(node),
+            Subject::Link { from, to } if effect.on_nodes.len() == 1 => {
+                runs_on(from) || runs_on(to)
+            }
+            Subject::Link { from, to } => runs_on(from) && runs_on(to),
             _ => matches!(&effect.subject, Subject::Node(node) if self.on_nodes.contains(node)),
-        };
-        hosts_it || self.reaches(effect)
+        }
     }
 }

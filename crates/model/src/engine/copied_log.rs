@@ -1,4 +1,6 @@
-//! What the log of a copy shows: of a host whose disk was mounted elsewhere, or of a log that was sent. Its engine cannot be asked.
+//! Reads the state of an engine from its log alone.
+//!
+//! This is needed for a "copy": a host whose disk is mounted elsewhere, or a log file that someone sent. A copy has no engine to ask.
 
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::join_progress::since_start;
@@ -11,7 +13,7 @@ pub fn is_copy(host: &Host, gap: &Gap) -> bool {
         || host.log.get().is_ok_and(|log| log.ends.is_some())
 }
 
-/// Whether the host may be a manager: its engine says so, or it is a copy, of which only the log is known.
+/// Whether the host may be a manager. The role of a copy is unknown, so it counts as one.
 pub fn may_be_manager(host: &Host) -> Result<bool, Gap> {
     match host.info.get() {
         Ok(info) => Ok(info.swarm.control_available),
@@ -20,19 +22,17 @@ pub fn may_be_manager(host: &Host) -> Result<bool, Gap> {
     }
 }
 
-/// The line with which the swarm component ended last, and its error, unless the node has begun a session since.
+/// Finds the swarm component's last exit and its error, unless the node has begun a session since.
 pub fn component_error(log: &Log) -> Option<(&Line, &str)> {
-    let lines = since_start(log)
+    since_start(log)
         .iter()
         .rev()
-        .filter(|line| line.program == Program::Engine);
-    let mut ended = lines.take_while(|line| !shows(Kind::SessionBegins, &line.message));
-    ended.find_map(|line| {
-        Some((
-            line,
-            line.message.strip_prefix("cluster exited with error: ")?,
-        ))
-    })
+        .filter(|line| line.program == Program::Engine)
+        .take_while(|line| !shows(Kind::SessionBegins, &line.message))
+        .find_map(|line| {
+            let error = line.message.strip_prefix("cluster exited with error: ")?;
+            Some((line, error))
+        })
 }
 
 /// Whether the swarm component waits for the unlock key (moby `daemon/cluster/errors.go`).
@@ -43,13 +43,14 @@ pub fn is_locked(error: &str) -> bool {
 /// The ID with which the agent of a node last connected to the managers, since the engine started. Engines before 17.06 do not
 /// log it.
 pub fn agent_id(log: &Log) -> Option<&str> {
-    let of_agent = |line: &&Line| {
-        line.fields
-            .get("module")
-            .is_some_and(|module| module == "node/agent")
-    };
-    let mut lines = since_start(log).iter().rev().filter(of_agent);
-    lines
+    since_start(log)
+        .iter()
+        .rev()
+        .filter(|line| {
+            line.fields
+                .get("module")
+                .is_some_and(|module| module == "node/agent")
+        })
         .find_map(|line| line.fields.get("node.id"))
         .map(String::as_str)
 }

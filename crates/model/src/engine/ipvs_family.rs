@@ -6,7 +6,7 @@ use swarm_facts::log::{Line, Log};
 /// The engine logs this when the kernel has no IPVS after the engine tried to load the module.
 const UNKNOWN_FAMILY: &str = "Could not get ipvs family information from the kernel";
 
-/// The last line since the start of the engine with which it reports that.
+/// Finds the last line since the engine's start that reports IPVS as missing.
 pub fn unknown_family(log: &Log) -> Option<&Line> {
     since_start(log)
         .iter()

@@ -2,24 +2,24 @@
 
 use super::regressions::{Condition, REGRESSIONS, Regression};
 use crate::networks::gateway_bridge::GATEWAY;
-use crate::{CheckResult, Evidence, Findings, Remedy, Subject, Target};
-use std::collections::BTreeSet;
+use crate::{CheckResult, Evidence, Findings, Remedy, Target};
 use swarm_catalogue::engine_version::EngineVersion;
 use swarm_facts::engine::Info;
 use swarm_facts::host::Protocol;
+use swarm_facts::network::Network;
 use swarm_facts::swarm::{LocalState, Node, NodeState};
 use swarm_facts::{Gap, Host, Snapshot};
 
 /// A regression that concerns a host.
 pub struct Concern {
     pub row: &'static Regression,
-    /// The version that has it, such as `engine 28.2.2`.
+    /// The affected version, such as `engine 28.2.2`.
     version: String,
     evidence: Evidence,
 }
 
 impl Concern {
-    /// Whether a member of a swarm runs a version with the regression, and meets its condition.
+    /// Returns a concern if the host is in a swarm, runs an affected version and meets the regression's condition.
     pub fn of(
         row: &'static Regression,
         host: &Host,
@@ -29,10 +29,11 @@ impl Concern {
         if info.swarm.state != LocalState::Active {
             return Ok(None);
         }
-        let Some(concern) = affected(row, host, snapshot)? else {
+
+        let Some(concern) = find_affected_version(row, host, snapshot)? else {
             return Ok(None);
         };
-        Ok(applies(row, host, info, snapshot)?.then_some(concern))
+        Ok(meets_condition(row, host, info, snapshot)?.then_some(concern))
     }
 
     fn new<T>(row: &'static Regression, seen: &swarm_facts::Sourced<T>, version: String) -> Self {
@@ -43,7 +44,7 @@ impl Concern {
         }
     }
 
-    /// The summary of a finding about nothing but the regression.
+    /// The summary for a finding that reports only the regression.
     fn summary(&self) -> String {
         format!(
             "{} has a known regression: {}",
@@ -51,7 +52,7 @@ impl Concern {
         )
     }
 
-    /// The evidence for a finding that shows its effect.
+    /// Names the regression as evidence in another finding, which shows its effect.
     pub fn as_explanation(&self) -> Evidence {
         let Regression {
             effect,
@@ -59,11 +60,11 @@ impl Concern {
             fixed_in,
             ..
         } = self.row;
-        let fixed = fixed_in
-            .as_ref()
-            .map_or("no fixed release is known".to_owned(), |version| {
-                format!("fixed in {version}")
-            });
+        let fixed = match fixed_in {
+            Some(version) => format!("fixed in {version}"),
+            None => "no fixed release is known".to_owned(),
+        };
+
         let mut evidence = self.evidence.clone();
         if let Evidence::Value { shown, .. } = &mut evidence {
             *shown = format!(
@@ -74,7 +75,7 @@ impl Concern {
         evidence
     }
 
-    /// The upgrade that ends it.
+    /// The upgrade that fixes the regression.
     pub fn remedy(&self, host: &Host) -> Remedy {
         let row = self.row;
         let fixed_in = row.fixed_in.as_deref().unwrap_or("a release that fixes it");
@@ -95,30 +96,32 @@ pub fn report_concerns(
     snapshot: &Snapshot,
     out: &mut Findings<'_>,
 ) -> CheckResult {
-    let subject = || Subject::Node(host.name.clone());
     host.info.get()?;
+
     for row in REGRESSIONS.iter().filter(|row| wanted(row.condition)) {
         match Concern::of(row, host, snapshot) {
             Ok(None) => {}
             Ok(Some(concern)) => {
-                let finding = out.report(subject(), concern.summary(), concern.evidence.clone());
-                finding.remedy(concern.remedy(host)).known_error = Some(&row.id);
+                let finding = out.report(host, concern.summary(), concern.evidence.clone());
+                finding.remedy(concern.remedy(host));
+                finding.known_error = Some(&row.id);
             }
-            Err(gap) => out.inconclusive(subject(), gap),
+            Err(gap) => out.inconclusive(host, gap),
         }
     }
     Ok(())
 }
 
-/// The version that has the regression, if this host runs it, or a node that this host then cannot reach.
-fn affected(
+/// Finds the affected version: this host's engine or kernel, or the engine of a node that this host then cannot reach.
+fn find_affected_version(
     row: &'static Regression,
     host: &Host,
     snapshot: &Snapshot,
 ) -> Result<Option<Concern>, Gap> {
     let version = host.version.get()?;
     let os = host.os.get()?;
-    if has_engine(row, &version.engine) {
+
+    if affects_engine(row, &version.engine) {
         return Ok(Some(Concern::new(
             row,
             version,
@@ -126,29 +129,31 @@ fn affected(
         )));
     }
     if row.condition == Condition::EncryptedOverlayOfMixedVersions {
-        return affected_peer(row, host, snapshot);
+        return find_affected_peer(row, host, snapshot);
     }
     Ok(row
         .has_kernel(&os.kernel)
         .then(|| Concern::new(row, os, format!("kernel {}", os.kernel))))
 }
 
-/// The version of another node that has the regression, where this host has an encrypted overlay.
-fn affected_peer(
+/// If this host has an encrypted overlay, finds another node with an affected engine.
+fn find_affected_peer(
     row: &'static Regression,
     host: &Host,
     snapshot: &Snapshot,
 ) -> Result<Option<Concern>, Gap> {
-    if !host.networks.get()?.iter().any(|network| network.encrypted) {
+    if !has_encrypted_overlay(host)? {
         return Ok(None);
     }
+
     let nodes = match snapshot.nodes.get() {
         Ok(nodes) => nodes,
         // A worker has no node list.
         Err(gap) if !gap.why.is_inconclusive() => return Ok(None),
         Err(gap) => return Err(gap),
     };
-    let node = ready(nodes).find(|node| has_engine(row, &node.engine));
+
+    let node = nodes_with_known_engine(nodes).find(|node| affects_engine(row, &node.engine));
     Ok(node.map(|node| {
         Concern::new(
             row,
@@ -158,22 +163,23 @@ fn affected_peer(
     }))
 }
 
-/// The nodes whose version is the present one: the entry of a node that is down may be stale.
-fn ready(nodes: &[Node]) -> impl Iterator<Item = &Node> {
+/// The nodes whose engine version can be trusted. The entry of a node that is down may be stale.
+fn nodes_with_known_engine(nodes: &[Node]) -> impl Iterator<Item = &Node> {
     nodes.iter().filter(|node| {
         node.state == NodeState::Ready && EngineVersion::parse(&node.engine).is_some()
     })
 }
 
-fn has_engine(row: &Regression, version: &str) -> bool {
+fn affects_engine(row: &Regression, version: &str) -> bool {
     EngineVersion::parse(version).is_some_and(|version| row.has_engine(version))
 }
 
-/// Whether the condition of a regression holds here.
-fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> Result<bool, Gap> {
-    let encrypted = || -> Result<bool, Gap> {
-        Ok(host.networks.get()?.iter().any(|network| network.encrypted))
-    };
+fn meets_condition(
+    row: &Regression,
+    host: &Host,
+    info: &Info,
+    snapshot: &Snapshot,
+) -> Result<bool, Gap> {
     Ok(match row.condition {
         Condition::Always => true,
         Condition::SeveralNodes => !info.swarm.control_available || info.swarm.node_count > 1,
@@ -189,33 +195,19 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
             let mut ports = services.iter().flat_map(|service| &service.ports);
             ports.any(|port| port.ingress && port.protocol == Some(Protocol::Udp))
         }
-        Condition::EncryptedOverlay => encrypted()?,
+        Condition::EncryptedOverlay => has_encrypted_overlay(host)?,
         Condition::EncryptedOverlayOfMixedVersions => {
-            encrypted()? && {
-                let nodes = snapshot.nodes.get()?;
-                ready(nodes)
-                    .map(|node| has_engine(row, &node.engine))
-                    .collect::<BTreeSet<_>>()
-                    .len()
-                    > 1
-            }
+            has_encrypted_overlay(host)? && affects_only_some(row, snapshot.nodes.get()?)
         }
         Condition::EncryptedOverlayOnCustomPort => {
-            encrypted()? && !matches!(snapshot.cluster.get()?.data_path_port, 0 | 4789)
+            has_encrypted_overlay(host)?
+                && !matches!(snapshot.cluster.get()?.data_path_port, 0 | 4789)
         }
         Condition::Ipv6Address => info.swarm.node_addr.is_some_and(|addr| addr.is_ipv6()),
         Condition::LocalNetwork => host.networks.get()?.iter().any(|network| {
             network.driver == "bridge" && !["bridge", GATEWAY].contains(&network.name.as_str())
         }),
-        Condition::EqualSubnets => {
-            let networks = host.networks.get()?;
-            let overlays = networks
-                .iter()
-                .filter(|network| network.driver == "overlay");
-            let mut subnets: Vec<&String> = overlays.flat_map(|network| &network.subnets).collect();
-            subnets.sort();
-            subnets.windows(2).any(|pair| pair.first() == pair.last())
-        }
+        Condition::EqualSubnets => has_duplicate_overlay_subnet(host.networks.get()?),
         Condition::SeveralManagers => info.swarm.control_available && info.swarm.managers.len() > 1,
         Condition::Autolock => snapshot.cluster.get()?.autolock,
         Condition::Alias => snapshot
@@ -229,16 +221,40 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
             .iter()
             .any(|service| !service.placement.spread_over.is_empty()),
         Condition::RegistryImage => !snapshot.services.get()?.is_empty(),
-        Condition::ProxyForManagers => {
-            let proxy = &info.proxy;
-            let set = !proxy.http.is_empty() || !proxy.https.is_empty();
-            let bypassed = |addr: &str| proxy.bypass.split(',').any(|entry| entry.trim() == addr);
-            let managers = info.swarm.managers.iter();
-            set && managers
-                .map(|manager| manager.addr.ip().to_string())
-                .any(|addr| !bypassed(&addr))
-        }
-        // Only a crash shows it.
+        Condition::ProxyForManagers => reaches_manager_through_proxy(info),
+        // Such a regression is reported only after the engine has crashed.
         Condition::Panic => false,
     })
+}
+
+fn has_encrypted_overlay(host: &Host) -> Result<bool, Gap> {
+    Ok(host.networks.get()?.iter().any(|network| network.encrypted))
+}
+
+fn affects_only_some(row: &Regression, nodes: &[Node]) -> bool {
+    let is_affected = |node: &Node| affects_engine(row, &node.engine);
+    nodes_with_known_engine(nodes).any(is_affected)
+        && !nodes_with_known_engine(nodes).all(is_affected)
+}
+
+fn has_duplicate_overlay_subnet(networks: &[Network]) -> bool {
+    let overlays = networks
+        .iter()
+        .filter(|network| network.driver == "overlay");
+    let mut subnets: Vec<&String> = overlays.flat_map(|network| &network.subnets).collect();
+    subnets.sort();
+    subnets.windows(2).any(|pair| pair[0] == pair[1])
+}
+
+fn reaches_manager_through_proxy(info: &Info) -> bool {
+    let proxy = &info.proxy;
+    if proxy.http.is_empty() && proxy.https.is_empty() {
+        return false;
+    }
+
+    let exceptions: Vec<&str> = proxy.bypass.split(',').map(str::trim).collect();
+    info.swarm
+        .managers
+        .iter()
+        .any(|manager| !exceptions.contains(&manager.addr.ip().to_string().as_str()))
 }

@@ -1,4 +1,4 @@
-//! Known regressions of engines and kernels, from `catalogue/regressions.toml`.
+//! Known regressions of engines and kernels, from `regressions.toml`.
 
 use serde::Deserialize;
 use std::sync::LazyLock;
@@ -21,10 +21,12 @@ impl KernelRange {
         let Some(rest) = release.strip_prefix(&self.prefix) else {
             return false;
         };
+
         let end = rest
             .find(|char: char| !char.is_ascii_digit())
             .unwrap_or(rest.len());
         let (number, rest) = rest.split_at(end);
+
         number
             .parse()
             .is_ok_and(|number: u32| (self.first..=self.last).contains(&number))
@@ -68,7 +70,7 @@ pub enum Condition {
     RegistryImage,
     /// A proxy is set and its exceptions do not contain the managers.
     ProxyForManagers,
-    /// Only with a panic whose goroutine has the `frame` of the row.
+    /// The engine has panicked, and its stack trace contains the regression's `frame`.
     Panic,
 }
 
@@ -81,7 +83,7 @@ impl Condition {
         )
     }
 
-    /// Whether so few swarms meet the condition that the regression is the probable cause of the effect in one that does.
+    /// Whether the condition is rare. If a swarm meets a rare condition and shows the effect, the regression is the probable cause.
     pub fn is_narrow(self) -> bool {
         matches!(
             self,
@@ -94,7 +96,7 @@ impl Condition {
     }
 }
 
-/// A regression.
+/// One row of `regressions.toml`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Regression {
@@ -108,11 +110,11 @@ pub struct Regression {
     frame: Option<String>,
     /// The effect, as a statement.
     pub effect: String,
-    /// The first version without it; where none is known, the range ends after the newest release that was seen to have it.
+    /// The first fixed version. If none is known, `engines` ends after the newest release that is known to be affected.
     pub fixed_in: Option<String>,
     /// The checks that find the effect.
     pub seen_by: Vec<String>,
-    /// The report of it.
+    /// The URL of the upstream report.
     pub source: String,
 }
 
@@ -125,20 +127,21 @@ pub static REGRESSIONS: LazyLock<Vec<Regression>> = LazyLock::new(|| {
 });
 
 impl Regression {
-    /// Whether an engine of this version has it.
+    /// Whether this engine version is affected.
     pub(crate) fn has_engine(&self, version: EngineVersion) -> bool {
         self.engines
             .iter()
             .any(|(first, fixed)| (*first..*fixed).contains(&version))
     }
 
-    /// Whether a kernel of this release has it.
+    /// Whether this kernel release is affected.
     pub(crate) fn has_kernel(&self, release: &str) -> bool {
         self.kernels.iter().any(|range| range.contains(release))
     }
 }
 
-/// The regression that explains a panic with these frames, and the version that fixes it; without a version, any that is known.
+/// Finds the regression that explains a panic with these frames, and the version that fixes it.
+/// If the engine's version is unknown, the frames alone decide.
 pub fn fixed_panic(
     frames: &[&str],
     version: Option<&EngineVersion>,

@@ -7,6 +7,7 @@ use swarm_facts::{NodeName, Snapshot};
 /// From the oldest to the newest. docs/install.md lists them, too.
 pub const TESTED: [&str; 5] = ["20.10", "26.1", "28.5", "29.7.2", "29.8.0-dev"];
 
+const OLDEST: &str = TESTED[0];
 const NEWEST: &str = TESTED[TESTED.len() - 1];
 
 /// A note for the report if a node of the swarm has a newer or an older engine.
@@ -15,49 +16,53 @@ pub fn untested_engine_note(snapshot: &Snapshot) -> Option<String> {
         .hosts
         .iter()
         .filter_map(|host| host.version.peek())
-        .map(|it| it.engine.as_str());
+        .map(|version| version.engine.as_str());
     let listed = snapshot
         .nodes
         .peek()
         .into_iter()
         .flatten()
         .map(|node| node.engine.as_str());
-    note(&examined.chain(listed).collect())
+    describe_untested(&examined.chain(listed).collect())
 }
 
-/// Whether the engine of an examined node is newer than all of them.
+/// Whether an examined node has a newer engine than any that was tested.
 pub fn is_newer_than_tested(node: &NodeName, snapshot: &Snapshot) -> bool {
     let host = snapshot.hosts.iter().find(|host| host.name == *node);
     host.and_then(|host| host.version.peek())
-        .is_some_and(|version| rank(&version.engine) > rank(NEWEST))
+        .is_some_and(|version| version_order(&version.engine) > version_order(NEWEST))
 }
 
-/// Whether the engine of a host is older than all of them.
+/// Whether the host has an older engine than any that was tested.
 pub fn is_older_than_tested(host: &swarm_facts::Host) -> bool {
-    let own = host
+    let installed = host
         .version
         .peek()
-        .and_then(|version| rank(&version.engine));
-    own.is_some() && own < rank(TESTED[0])
+        .and_then(|version| version_order(&version.engine));
+    installed.is_some() && installed < version_order(OLDEST)
 }
 
 /// Whether the engine of a host is known to be older than this version.
 pub fn predates(host: &swarm_facts::Host, version: EngineVersion) -> bool {
-    let own = host
+    let installed = host
         .version
         .peek()
-        .and_then(|own| EngineVersion::parse(&own.engine));
-    own.is_some_and(|own| own < version)
+        .and_then(|installed| EngineVersion::parse(&installed.engine));
+    installed.is_some_and(|installed| installed < version)
 }
 
-fn note(engines: &BTreeSet<&str>) -> Option<String> {
-    let known = || engines.iter().filter(|engine| rank(engine).is_some());
-    let newest = known().max_by_key(|engine| rank(engine))?;
-    let oldest = known().min_by_key(|engine| rank(engine))?;
+fn describe_untested(engines: &BTreeSet<&str>) -> Option<String> {
+    let known = || {
+        engines
+            .iter()
+            .filter(|engine| version_order(engine).is_some())
+    };
+    let newest = known().max_by_key(|engine| version_order(engine))?;
+    let oldest = known().min_by_key(|engine| version_order(engine))?;
 
-    let (engine, comparison) = if rank(newest) > rank(NEWEST) {
+    let (engine, comparison) = if version_order(newest) > version_order(NEWEST) {
         (newest, "newer")
-    } else if rank(oldest) < rank(TESTED[0]) {
+    } else if version_order(oldest) < version_order(OLDEST) {
         (oldest, "older")
     } else {
         return None;
@@ -68,7 +73,7 @@ fn note(engines: &BTreeSet<&str>) -> Option<String> {
 }
 
 /// Orders versions. A development build comes before the release with its number.
-fn rank(engine: &str) -> Option<(EngineVersion, bool)> {
+fn version_order(engine: &str) -> Option<(EngineVersion, bool)> {
     Some((EngineVersion::parse(engine)?, !engine.ends_with("-dev")))
 }
 
@@ -79,7 +84,7 @@ mod tests {
     #[test]
     fn only_an_engine_outside_the_tested_range_gets_a_note() {
         assert!(
-            note(&["17.03.0-ce"].into())
+            describe_untested(&["17.03.0-ce"].into())
                 .unwrap()
                 .starts_with("engine 17.03.0-ce is older")
         );
@@ -87,10 +92,10 @@ mod tests {
             .into_iter()
             .chain(["20.10.24+dfsg1", "29.7.3", "master", ""])
         {
-            assert_eq!(note(&[engine].into()), None, "{engine}");
+            assert_eq!(describe_untested(&[engine].into()), None, "{engine}");
         }
         for engine in ["29.8.0", "29.8.1-dev", "29.10.0", "30.0.0-rc.1"] {
-            let said = note(&["29.7.2", engine].into()).unwrap();
+            let said = describe_untested(&["29.7.2", engine].into()).unwrap();
             assert!(
                 said.starts_with(&format!("engine {engine} is newer")),
                 "{said}"
@@ -106,6 +111,6 @@ mod tests {
                 .iter()
                 .all(|engine| manual.contains(&format!("| {engine} |")))
         );
-        assert!(TESTED.is_sorted_by_key(|engine| rank(engine)));
+        assert!(TESTED.is_sorted_by_key(|engine| version_order(engine)));
     }
 }

@@ -6,25 +6,22 @@ use swarm_facts::{Gap, Source, Sourced, Timestamp};
 /// A piece of a fact with its source, so that the reader can verify it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Evidence {
-    /// A line of a text.
+    /// A line of a file or a log.
     Line {
-        /// Where the text is.
         source: Source,
         /// The number of the line, from 1.
         line: u32,
-        /// When it was logged; `None` where the line has no time.
+        /// When the line was logged, if it has a timestamp.
         at: Option<Timestamp>,
-        /// The line.
         text: String,
     },
-    /// A value.
+    /// A value from a fact.
     Value {
-        /// Where it was read.
         source: Source,
-        /// The value, named.
+        /// The value with its name, such as `LiveRestoreEnabled: true`.
         shown: String,
     },
-    /// Something that is not there, or could not be had.
+    /// Something that is missing, or could not be read.
     Absent {
         /// Where it was looked for.
         source: Source,

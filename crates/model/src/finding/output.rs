@@ -6,16 +6,13 @@ use swarm_facts::Gap;
 
 /// What one check found, and what it could not judge.
 pub struct Findings<'a> {
-    /// The check.
     pub meta: &'a Meta,
-    /// What is wrong.
     pub found: Vec<Finding>,
     /// What could not be judged, and why.
     pub unknown: Vec<(Subject, Gap)>,
 }
 
 impl<'a> Findings<'a> {
-    /// Creates an empty result.
     pub fn new(meta: &'a Meta) -> Self {
         Self {
             meta,
@@ -78,10 +75,8 @@ impl<'a> Findings<'a> {
         evidence: impl IntoIterator<Item = Evidence>,
     ) -> Option<&mut Finding> {
         let mut evidence = evidence.into_iter();
-        Some(
-            self.report(subject, summary, evidence.next()?)
-                .with_all(evidence),
-        )
+        let first = evidence.next()?;
+        Some(self.report(subject, summary, first).with_all(evidence))
     }
 
     /// Records that `subject` could not be judged. Use it in loops, where `?` would give up on the rest.
@@ -91,6 +86,12 @@ impl<'a> Findings<'a> {
 
     /// Unwraps a value, or records its gap for `subject`.
     pub fn known<T>(&mut self, subject: impl Into<Subject>, value: Result<T, Gap>) -> Option<T> {
-        value.map_err(|gap| self.inconclusive(subject, gap)).ok()
+        match value {
+            Ok(value) => Some(value),
+            Err(gap) => {
+                self.inconclusive(subject, gap);
+                None
+            }
+        }
     }
 }

@@ -11,20 +11,15 @@ pub enum Subject {
     Cluster,
     /// One node.
     Node(NodeName),
-    /// The way from one node to another, by the names they go by.
-    Link {
-        /// Where it begins.
-        from: NodeName,
-        /// Where it ends.
-        to: NodeName,
-    },
+    /// The network path from one node to another.
+    Link { from: NodeName, to: NodeName },
     /// A service or a plain container, by name.
     Service(String),
     /// A network, by name.
     Network(String),
 }
 
-/// Makes a fact the subject of findings. A container stands for its service.
+/// Implements `From<&Fact>` for [`Subject`]. A container stands for its service.
 macro_rules! subjects {
     ($($fact:ty => $kind:ident by $name:ident,)*) => {$(
         impl From<&$fact> for Subject {
@@ -57,7 +52,6 @@ impl Subject {
         Self::Service(name.to_owned())
     }
 
-    /// The word for its kind.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Cluster => "cluster",
@@ -91,14 +85,12 @@ impl Subject {
 /// A protocol and port between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Flow {
-    /// The protocol.
     pub protocol: Protocol,
     /// The port; 0 for ESP, which has none.
     pub port: u16,
 }
 
 impl Flow {
-    /// A TCP port.
     pub fn tcp(port: u16) -> Self {
         Self {
             protocol: Protocol::Tcp,
@@ -106,7 +98,6 @@ impl Flow {
         }
     }
 
-    /// A UDP port.
     pub fn udp(port: u16) -> Self {
         Self {
             protocol: Protocol::Udp,

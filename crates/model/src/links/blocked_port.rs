@@ -1,4 +1,4 @@
-//! A blocked TCP port: on one node, or on every node that was probed.
+//! Reports a TCP port that is blocked on one peer, or on every peer that was probed.
 
 use super::extent::{ends, grouped};
 use super::open_port::{Direction, open_on_the_way, open_port};
@@ -7,8 +7,8 @@ use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy};
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 
-/// Reports the nodes on which a port is blocked, of so many that were `probed`: each one, or this node if they are all. `finish` adds
-/// what has to follow once the port is open.
+/// Reports one finding for each `blocked` peer, or a single one about this host if all of the `probed` peers are blocked.
+/// `finish` adds the steps that have to follow once the port is open.
 pub fn report(
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -21,33 +21,34 @@ pub fn report(
     let Ok(probes) = host.probes.get() else {
         return;
     };
-    let (here, port) = (&host.name, Flow::tcp(number));
-    let all = blocked.len() > 1 && blocked.len() == probed;
-    for (&(reach, outcome), group) in grouped(blocked, all) {
-        // The other ports of such a host matter only once it is known to be a node.
-        if is_assumed_manager(reach, ctx) && reach.peer.manager_port != Some(number) {
+    let here = &host.name;
+    let port = Flow::tcp(number);
+    let affects_all_peers = blocked.len() > 1 && blocked.len() == probed;
+
+    for (&(reach, outcome), group) in grouped(blocked, affects_all_peers) {
+        let is_manager_port = reach.peer.manager_port == Some(number);
+        let is_assumed = is_assumed_manager(reach, ctx);
+        // The other ports of a join target matter only once it is known to be a node.
+        if is_assumed && !is_manager_port {
             continue;
         }
 
         let to = ctx.name_of_peer(reach.peer);
-        let (subject, peers) = ends(host, &to, all);
-        let manager = if reach.peer.manager_port == Some(number) {
-            "manager "
-        } else {
-            ""
-        };
-        let summary = if is_assumed_manager(reach, ctx) {
+        let (subject, peers) = ends(host, &to, affects_all_peers);
+        let summary = if is_assumed {
             format!(
                 "{here} cannot join through {to} because {port} is closed there; nothing shows that this host is a manager"
             )
-        } else if all {
+        } else if affects_all_peers {
             format!("{port} of {peers} is unreachable from {here}")
         } else {
+            let manager = if is_manager_port { "manager " } else { "" };
             format!(
                 "{port} from {here} to {manager}{to} is {}",
                 describe_outcome(outcome)
             )
         };
+
         let evidence = group
             .iter()
             .take(2)
@@ -55,20 +56,25 @@ pub fn report(
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
         };
-        // Where the rules of this node were read, `host/firewall-drops-swarm` reports those that block the port.
-        let is_kept = group
+
+        let was_not_sent = group
             .iter()
             .any(|(_, outcome)| matches!(outcome, Outcome::NotSent { .. }));
-        let is_here = is_kept || all && host.firewall.get().is_err();
-        let remedy = match (is_here, all) {
-            (true, _) => open_port(here.clone(), port, Direction::Out, host),
-            (false, true) => open_on_the_way(here, port),
-            (false, false) => open_port(to, port, Direction::InOnPeer, host),
+        // If this host's rules were read, `host/firewall-drops-swarm` reports any that block the port, so there is no need to guess.
+        let suspects_this_host =
+            was_not_sent || (affects_all_peers && host.firewall.get().is_err());
+        let remedy = if suspects_this_host {
+            open_port(here.clone(), port, Direction::Out, host)
+        } else if affects_all_peers {
+            open_on_the_way(here, port)
+        } else {
+            open_port(to, port, Direction::InOnPeer, host)
         };
-        if all && is_here {
+        if affects_all_peers && suspects_this_host {
             finding.suspect(format!("the firewall of {here} is the first suspect"));
         }
-        let confidence = if !all && reach.is_blocked(outcome) {
+
+        let confidence = if !affects_all_peers && reach.is_blocked(outcome) {
             Confidence::High
         } else {
             Confidence::Medium

@@ -1,4 +1,4 @@
-//! Bursts of echoes to the other nodes, over an overlay and on the underlay: loss and round-trip times.
+//! Packet loss and latency on the paths to other nodes, as measured by bursts of pings over an overlay and on the underlay.
 
 use super::extent::{ends, grouped};
 use super::table::Path;
@@ -13,41 +13,41 @@ impl Path<'_> {
             .any(|(_, burst)| ctx.thresholds.is_lossy(burst) || burst.is_slow())
     }
 
-    /// The bursts, or the probes without an answer.
+    /// Quotes the results of the bursts, and the probes if the peer answered none of them.
     pub fn evidence(&self, host: &Host) -> Vec<Evidence> {
         let addr = self.reach.peer.addr;
-        let (probes, overlays) = (host.probes.get().ok(), host.overlays.get().ok());
-        let shown = self.bursts().filter_map(|(overlay, burst)| match overlay {
-            Some(overlay) => Some(Evidence::value(
-                overlays?,
-                format!("{addr} over {overlay}: {burst}"),
-            )),
-            None => Some(Evidence::value(
-                probes?,
-                format!("{addr} on the underlay: {burst}"),
-            )),
-        });
-        let silent = if self.reach.burst().is_none() && !self.reach.host_answers() {
-            probes
-        } else {
-            None
-        };
-        shown
-            .chain(silent.map(|probes| Evidence::value(probes, self.reach.describe())))
-            .collect()
+        let probes = host.probes.get().ok();
+        let overlays = host.overlays.get().ok();
+
+        let mut evidence = Vec::new();
+        for (overlay, burst) in self.bursts() {
+            evidence.extend(match overlay {
+                Some(overlay) => overlays
+                    .map(|fact| Evidence::value(fact, format!("{addr} over {overlay}: {burst}"))),
+                None => probes
+                    .map(|fact| Evidence::value(fact, format!("{addr} on the underlay: {burst}"))),
+            });
+        }
+
+        let is_silent = self.reach.burst().is_none() && !self.reach.host_answers();
+        if is_silent && let Some(probes) = probes {
+            evidence.push(Evidence::value(probes, self.reach.describe()));
+        }
+        evidence
     }
 }
 
 /// A path with a problem.
 pub struct Affected<'a> {
     pub path: &'a Path<'a>,
-    /// The burst that shows it.
+    /// The burst that shows the problem.
     pub burst: Burst,
     pub severity: Severity,
 }
 
-/// Reports each affected path, or this node once if all of its paths are affected. The words for the problem are what happens to
-/// the packets, such as `are lost`, and its name.
+/// Reports each affected path, or this node once if all of its paths are affected.
+///
+/// `packets` says what happens to the packets, such as "are lost". `name` is the noun for the problem in the remedy.
 pub fn report(
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -57,31 +57,36 @@ pub fn report(
     out: &mut Findings<'_>,
 ) {
     let here = &host.name;
-    let all = affected.len() > 1 && affected.len() == probed;
-    for (first, group) in grouped(affected, all) {
+    let affects_all_peers = affected.len() > 1 && affected.len() == probed;
+
+    for (first, group) in grouped(affected, affects_all_peers) {
         let to = &ctx.name_of_peer(first.path.reach.peer);
-        let (subject, peers) = ends(host, to, all);
+        let (subject, peers) = ends(host, to, affects_all_peers);
         let summary = format!(
             "packets between {here} and {peers} {packets}: {}",
             first.burst
         );
-        let evidence = group.iter().flat_map(|one| one.path.evidence(host));
+        let evidence = group
+            .iter()
+            .flat_map(|affected| affected.path.evidence(host));
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
         };
-        let place = if all {
-            format!("of {here}")
+
+        let severity = group
+            .iter()
+            .map(|affected| affected.severity)
+            .fold(first.severity, Ord::max);
+        finding.severity(severity);
+
+        let (place, nodes) = if affects_all_peers {
+            (format!("of {here}"), vec![here])
         } else {
-            format!("between {here} and {to}")
+            (format!("between {here} and {to}"), vec![here, to])
         };
-        let nodes = std::iter::once(here).chain((!all).then_some(to));
-        let steps = nodes.map(|node| step!("shared/check-drop-counters", node));
-        finding.severity(
-            group
-                .iter()
-                .map(|one| one.severity)
-                .fold(first.severity, Ord::max),
-        );
+        let steps = nodes
+            .into_iter()
+            .map(|node| step!("shared/check-drop-counters", node));
         finding.remedy(remedy!("shared/find-path-problem", host, name, place).then(steps));
     }
 }

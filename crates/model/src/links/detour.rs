@@ -1,43 +1,39 @@
-//! Follows an address that does not answer to its route and its owner on one node.
+//! Finds a /32 address or route on a node that diverts the packets for another host or a container.
 
 use crate::{Remedy, shell_quote};
 use std::net::IpAddr;
 use swarm_facts::Host;
 use swarm_facts::host::{Address, Interface, Route};
 
-/// A setting for one address alone, which keeps packets from the network that has it.
+/// A setting that keeps packets for a single address away from the network that the address belongs to.
 pub struct Detour {
-    /// As a sentence.
+    /// The setting and its effect, as a sentence.
     pub cause: String,
     pub remedy: Remedy,
 }
 
 impl Detour {
-    /// For the address of a neighbour or a container.
+    /// Looks for a detour to the address of a neighbour or a container.
     pub fn to(addr: IpAddr, host: &Host) -> Option<Self> {
-        let (node, interfaces, alone) = (
-            &host.name,
-            host.interfaces.peek()?,
-            Address { addr, prefix: 32 },
-        );
-        let has_subnet = |interface: &&Interface| {
-            interface
-                .addresses
-                .iter()
-                .any(|own| own.covers(addr) && own.addr != addr && !own.addr.is_loopback())
-        };
-        let home = &interfaces.iter().find(has_subnet)?.name;
-        let (cause, command) = match interfaces
+        let node = &host.name;
+        let interfaces = host.interfaces.peek()?;
+        let home = &interfaces
             .iter()
-            .find(|interface| interface.addresses.contains(&alone))
-        {
+            .find(|interface| is_neighbour(addr, interface))?
+            .name;
+
+        let single_address = Address { addr, prefix: 32 };
+        let holder = interfaces
+            .iter()
+            .find(|interface| interface.addresses.contains(&single_address));
+        let (cause, command) = match holder {
             Some(Interface { name, .. }) => (
                 format!("{node} has the address {addr} itself, on {name}"),
                 format!("ip addr del {addr}/32 dev {}", shell_quote(name)),
             ),
             None => {
                 let route = Route::to(addr, host.routes.peek()?)
-                    .filter(|route| route.prefix == alone.prefix)?;
+                    .filter(|route| route.prefix == single_address.prefix)?;
                 let other = route.interface.as_ref().filter(|name| *name != home)?;
                 (
                     format!("a route on {node} sends {addr} to {other} instead of {home}"),
@@ -45,13 +41,14 @@ impl Detour {
                 )
             }
         };
+
         Some(Self {
             cause,
             remedy: remedy!("paths/end-detour", host, addr, home).running([command]),
         })
     }
 
-    /// For the addresses at which a node reaches the tasks of a service.
+    /// Looks for a detour to the addresses that a service's tasks have on `docker_gwbridge`.
     pub fn to_tasks(service: &str, host: &Host) -> Option<Self> {
         let tasks = host
             .containers
@@ -66,14 +63,23 @@ impl Detour {
             .peek()?
             .iter()
             .find(|interface| interface.name == "docker_gwbridge")?;
+
         let addresses = interfaces.flat_map(|interface| &interface.addresses);
         addresses
-            .filter(|own| {
+            .filter(|address| {
                 bridge
                     .addresses
                     .iter()
-                    .any(|subnet| subnet.covers(own.addr))
+                    .any(|subnet| subnet.covers(address.addr))
             })
-            .find_map(|own| Self::to(own.addr, host))
+            .find_map(|address| Self::to(address.addr, host))
     }
+}
+
+/// Whether `addr` is another address in one of the interface's subnets.
+fn is_neighbour(addr: IpAddr, interface: &Interface) -> bool {
+    interface
+        .addresses
+        .iter()
+        .any(|local| local.covers(addr) && local.addr != addr && !local.addr.is_loopback())
 }

@@ -1,18 +1,19 @@
-//! Whether a problem of paths is that of single paths, or of the node at which all of them begin.
+//! A problem on all paths of a node is reported once, for that node. Otherwise each path gets its own finding.
 
 use crate::Subject;
 use swarm_facts::{Host, NodeName};
 
-/// The paths of each finding, with the first of them: all together if the problem is on `all` paths, else each alone.
-pub fn grouped<T>(paths: &[T], all: bool) -> impl Iterator<Item = (&T, &[T])> {
+/// Splits paths into one group for each finding. Yields the first path of each group, and the group.
+pub fn grouped<T>(paths: &[T], affects_all_peers: bool) -> impl Iterator<Item = (&T, &[T])> {
+    let group_size = if affects_all_peers { usize::MAX } else { 1 };
     paths
-        .chunks(if all { usize::MAX } else { 1 })
+        .chunks(group_size)
         .filter_map(|group| Some((group.first()?, group)))
 }
 
-/// The subject of such a finding, and its other end in words.
-pub fn ends(host: &Host, to: &NodeName, all: bool) -> (Subject, String) {
-    if all {
+/// The subject of a group's finding, and the words for the other end of its paths.
+pub fn ends(host: &Host, to: &NodeName, affects_all_peers: bool) -> (Subject, String) {
+    if affects_all_peers {
         (host.into(), "every other node".to_owned())
     } else {
         (Subject::link(host, to.clone()), to.to_string())

@@ -17,41 +17,63 @@ pub fn local_holder(host: &Host, addr: IpAddr) -> Option<String> {
         .map(|interface| interface.name.clone())
 }
 
-/// Whether an interface has `addr` in the network of the address that this node advertises, beside it or on `lo`: there it is the
-/// address of another host, and not one that every host has for itself.
+/// Whether this host has taken `addr` from the network of its advertised address, on the same interface or on `lo`.
+/// Such an address belongs to another host, unlike one that every host has for itself.
 pub fn is_beside_own(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
-    let own = host.info.get()?.swarm.node_addr.filter(|own| *own != addr);
-    let is_own = |address: &Address| Some(address.addr) == own && address.covers(addr);
+    let advertised = host.info.get()?.swarm.node_addr;
     let interfaces = host.interfaces.get()?;
-    let uplink = interfaces
+    if advertised == Some(addr) {
+        return Ok(false);
+    }
+    let Some(uplink) = interfaces
         .iter()
-        .find(|one| one.addresses.iter().any(is_own));
-    let on_loopback = || {
-        interfaces
-            .iter()
-            .any(|one| one.name == "lo" && one.holds(addr))
+        .find(|interface| is_in_advertised_subnet(addr, interface, advertised))
+    else {
+        return Ok(false);
     };
-    Ok(uplink.is_some_and(|one| one.holds(addr) || on_loopback()))
+
+    let is_on_loopback = interfaces
+        .iter()
+        .any(|interface| interface.name == "lo" && interface.holds(addr));
+    Ok(uplink.holds(addr) || is_on_loopback)
 }
 
-/// Whether a bridge of Docker on this host has `addr` although the address is in the network of the address that this node
-/// advertises: the subnet of the bridge overlaps that network, where another host has `addr`.
+/// Whether a Docker bridge on this host has `addr`, although it belongs to the network of the advertised address.
+/// The bridge then hides the other host that has `addr`.
 pub fn is_hidden_by_bridge(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
-    let own = host.info.get()?.swarm.node_addr;
+    let advertised = host.info.get()?.swarm.node_addr;
     let interfaces = host.interfaces.get()?;
-    let on_its_network = |address: &Address| Some(address.addr) == own && address.covers(addr);
-    let mut uplinks = interfaces.iter().filter(|one| !is_docker_bridge(one));
-    Ok(interfaces
+
+    let is_on_bridge = interfaces
         .iter()
-        .any(|one| is_docker_bridge(one) && one.holds(addr))
-        && uplinks.any(|one| one.addresses.iter().any(on_its_network)))
+        .any(|interface| is_docker_bridge(interface) && interface.holds(addr));
+    let is_on_node_network = interfaces.iter().any(|interface| {
+        !is_docker_bridge(interface) && is_in_advertised_subnet(addr, interface, advertised)
+    });
+    Ok(is_on_bridge && is_on_node_network)
+}
+
+/// Whether the interface has the `advertised` address, in a subnet that contains `addr`.
+fn is_in_advertised_subnet(
+    addr: IpAddr,
+    interface: &Interface,
+    advertised: Option<IpAddr>,
+) -> bool {
+    interface
+        .addresses
+        .iter()
+        .any(|address| Some(address.addr) == advertised && address.covers(addr))
 }
 
 /// Whether the interface is a bridge that the engine creates with the same address on every host.
 pub fn is_docker_bridge(interface: &Interface) -> bool {
-    let numbered = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_network_id =
+        |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     matches!(interface.name.as_str(), "docker0" | "docker_gwbridge")
-        || interface.name.strip_prefix("br-").is_some_and(numbered)
+        || interface
+            .name
+            .strip_prefix("br-")
+            .is_some_and(is_network_id)
 }
 
 /// Whether other hosts can reach the address at all: not loopback, not link-local, not unspecified.
@@ -79,15 +101,16 @@ pub fn routable_address(interface: &Interface) -> Option<&Address> {
     v4.or_else(|| interface.addresses.iter().find(routable))
 }
 
-/// The private address of a host that advertises a public one which no interface has: NAT is between them. A node that joined
-/// with `--advertise-addr` saves no local address.
+/// The private address of a host behind NAT, which advertises a public address that none of its interfaces has.
+/// It has to be derived, because a node that joined with `--advertise-addr` saves no local address.
 pub fn private_side_of(advertised: IpAddr, interfaces: &[Interface]) -> Option<IpAddr> {
     let (_, uplink) = uplink_address(interfaces)?;
     let held = interfaces
         .iter()
         .any(|interface| interface.holds(advertised));
-    (!held && is_private(uplink.addr) && is_routable(advertised) && !is_private(advertised))
-        .then_some(uplink.addr)
+    let advertises_public = is_routable(advertised) && !is_private(advertised);
+    let is_behind_nat = advertises_public && !held && is_private(uplink.addr);
+    is_behind_nat.then_some(uplink.addr)
 }
 
 /// Whether the address is for use inside a site (RFC 1918, RFC 4193) or behind the NAT of a provider (RFC 6598).
@@ -100,7 +123,8 @@ pub fn is_private(addr: IpAddr) -> bool {
     }
 }
 
-/// Stands for any host behind the default route. It is an address for benchmarks, because examples put those for documentation on allow lists.
+/// Stands for any host behind the default route. It is from the benchmarking range, because example configurations put the
+/// documentation ranges on their allow lists.
 pub const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 19, 255, 254));
 
 /// Whether an address can be reached from the Internet.
@@ -108,26 +132,32 @@ pub fn is_public(addr: IpAddr) -> bool {
     match addr {
         IpAddr::V4(v4) => is_routable(addr) && !is_private(addr) && !v4.is_documentation(),
         IpAddr::V6(addr) => {
-            addr.segments()[0] & 0xe000 == 0x2000 && addr.segments()[..2] != [0x2001, 0x0db8]
+            let is_global_unicast = addr.segments()[0] & 0xe000 == 0x2000;
+            let is_documentation = addr.segments()[..2] == [0x2001, 0x0db8];
+            is_global_unicast && !is_documentation
         }
     }
 }
 
-/// The interface that is up and has no routable address, where there is exactly one: it lost the address it had.
+/// The only uplink without a routable address, which has probably lost it. `None` if there are several.
 pub fn uplink_without_address(interfaces: &[Interface]) -> Option<&Interface> {
     let bare = uplinks(interfaces).filter(|uplink| routable_address(uplink).is_none());
     only(bare)
 }
 
-/// The interface that is down, where there is exactly one: the network of the nodes may have been behind it.
+/// The only uplink that is down, which may have led to the other nodes. `None` if there are several.
 pub fn stopped_uplink(interfaces: &[Interface]) -> Option<&Interface> {
-    let stopped = interfaces.iter().filter(|one| !one.up && leads_out(one));
+    let stopped = interfaces
+        .iter()
+        .filter(|interface| !interface.up && leads_out(interface));
     only(stopped)
 }
 
 /// Interfaces that can lead to other nodes.
 fn uplinks(interfaces: &[Interface]) -> impl Iterator<Item = &Interface> {
-    interfaces.iter().filter(|one| one.up && leads_out(one))
+    interfaces
+        .iter()
+        .filter(|interface| interface.up && leads_out(interface))
 }
 
 /// Whether an interface leads out of the host, and is not made by the engine.

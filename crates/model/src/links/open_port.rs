@@ -1,11 +1,11 @@
-//! How a port between nodes is opened where no rule that blocks it was seen.
+//! Remedies that open a port between nodes when the blocking rule is not known.
 
 use super::senders::{Sender, iptables_accept};
 use crate::{Flow, Remedy, Step, Target};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Host, NodeName};
 
-/// With more senders than this, a command has a placeholder.
+/// With more senders than this, one command with a placeholder replaces the list.
 const MAX_SENDERS: usize = 12;
 
 /// The direction in which a port has to be opened, and on which node.
@@ -19,24 +19,13 @@ pub enum Direction {
     InOnPeer,
 }
 
-/// Opens a port, such as `7946/udp`, in the firewall of a node. `seen` is the host that was examined.
-pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) -> Remedy {
-    let open = || {
-        // Without gossip no overlay is probed, and a firewall that lacks this port usually lacks the other two.
-        let is_gossip = port == Flow::tcp(GOSSIP_PORT);
-        let ports = if is_gossip {
-            node_ports(seen.data_path_port()).to_vec()
-        } else {
-            vec![port]
-        };
-        step!("shared/open-in-firewall-and-cloud", &node)
-            .running(ports.into_iter().flat_map(|port| allow(port, seen)))
-    };
+/// Opens a port, such as `7946/udp`, in the firewall of `node`, which need not be the `examined` host.
+pub fn open_port(node: NodeName, port: Flow, direction: Direction, examined: &Host) -> Remedy {
     let steps = match direction {
         Direction::Out => vec![step!("shared/allow-outgoing-packets", node.clone())],
-        Direction::In => vec![open()],
+        Direction::In => vec![open_incoming(&node, port, examined)],
         // A host that is yet to join has no list of nodes to go by.
-        Direction::InOnPeer if seen.own_id().is_none() => {
+        Direction::InOnPeer if examined.own_id().is_none() => {
             vec![
                 run_on_peer(node.clone()),
                 step!("shared/open-in-firewall-and-cloud", &node).instead(),
@@ -45,11 +34,22 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) 
         Direction::InOnPeer => {
             vec![
                 run_on_peer(node.clone()),
-                step!("shared/fix-peer-over-ssh", seen, peer = node, port),
+                step!("shared/fix-peer-over-ssh", examined, peer = node, port),
             ]
         }
     };
     remedy!("shared/open-firewall", Target::AnyManager, port, node).then(steps)
+}
+
+fn open_incoming(node: &NodeName, port: Flow, examined: &Host) -> Step {
+    // Without gossip no overlay is probed. A firewall that lacks this port usually lacks the other two, so open all three.
+    let ports = if port == Flow::tcp(GOSSIP_PORT) {
+        node_ports(examined.data_path_port()).to_vec()
+    } else {
+        vec![port]
+    };
+    let commands = ports.into_iter().flat_map(|port| allow(port, examined));
+    step!("shared/open-in-firewall-and-cloud", node).running(commands)
 }
 
 /// The ports on which the nodes of a swarm reach each other, besides that of the managers.
@@ -61,7 +61,8 @@ pub(crate) fn node_ports(data_path: u16) -> [Flow; 3] {
     ]
 }
 
-/// A program that manages the firewall of a host, and closes every port that it was not told to open.
+/// A program that manages a host's firewall, and closes every port by default.
+#[derive(Clone, Copy)]
 pub(crate) enum Frontend {
     Firewalld,
     Ufw,
@@ -69,34 +70,47 @@ pub(crate) enum Frontend {
 
 impl Frontend {
     pub(crate) fn find(host: &Host) -> Option<Self> {
-        let tables = || {
-            host.firewall
-                .get()
-                .into_iter()
-                .flat_map(|rules| &rules.value.tables)
-        };
-        let has_chain = |start: &str| {
-            tables()
-                .flat_map(|it| &it.chains)
-                .any(|it| it.name.starts_with(start))
-        };
-        if tables().any(|table| table.name.starts_with("firewalld")) || has_chain("IN_public") {
-            return Some(Self::Firewalld);
+        let tables = &host.firewall.get().ok()?.tables;
+        let chains = tables.iter().flat_map(|table| &table.chains);
+        let has_chain = |prefix| chains.clone().any(|chain| chain.name.starts_with(prefix));
+
+        if tables
+            .iter()
+            .any(|table| table.name.starts_with("firewalld"))
+            || has_chain("IN_public")
+        {
+            Some(Self::Firewalld)
+        } else if has_chain("ufw-user-input") {
+            Some(Self::Ufw)
+        } else {
+            None
         }
-        has_chain("ufw-user-input").then_some(Self::Ufw)
     }
 }
 
-/// The commands that open a port to the nodes, for the firewall that a host has. The nodes of one swarm usually have the same.
-pub fn allow(port: Flow, like: &Host) -> Vec<String> {
-    let frontend = Frontend::find(like);
-    let commands = |sender: Sender| match frontend {
-        // Without a reload, which deletes Docker's rules on engines before 25.0.13.
+/// The commands that open a port to the nodes. They suit this host's firewall, and the other nodes usually have the same one.
+pub fn allow(port: Flow, host: &Host) -> Vec<String> {
+    let frontend = Frontend::find(host);
+    let senders = Sender::known_to(host);
+    if senders.len() > MAX_SENDERS {
+        return allow_sender(Sender::Unknown, port, frontend);
+    }
+
+    senders
+        .into_iter()
+        .flat_map(|sender| allow_sender(sender, port, frontend))
+        .collect()
+}
+
+fn allow_sender(sender: Sender, port: Flow, frontend: Option<Frontend>) -> Vec<String> {
+    match frontend {
+        // Add the rule twice to avoid a reload, which deletes Docker's rules on engines before 25.0.13.
         Some(Frontend::Firewalld) => {
             let rule = sender.rich_rule(port, false);
-            ["", " --permanent"]
-                .map(|when| format!("firewall-cmd{when} --add-rich-rule='{rule}'"))
-                .to_vec()
+            vec![
+                format!("firewall-cmd --add-rich-rule='{rule}'"),
+                format!("firewall-cmd --permanent --add-rich-rule='{rule}'"),
+            ]
         }
         Some(Frontend::Ufw) => vec![format!("ufw allow {}", sender.ufw_match(port))],
         None => {
@@ -110,15 +124,10 @@ pub fn allow(port: Flow, like: &Host) -> Vec<String> {
                 iptables_accept(port)
             )]
         }
-    };
-    let senders = Sender::known_to(like);
-    if senders.len() > MAX_SENDERS {
-        return commands(Sender::Unknown);
     }
-    senders.into_iter().flat_map(commands).collect()
 }
 
-/// Opens a port where packets leave this node and none returns from any other: on the other nodes, or between them.
+/// Opens a port on the other nodes or in the network between, for packets that leave this node and get no answer from any peer.
 pub fn open_on_the_way(here: &NodeName, port: impl ToString) -> Remedy {
     remedy!(
         "shared/open-port-everywhere",
@@ -128,7 +137,7 @@ pub fn open_on_the_way(here: &NodeName, port: impl ToString) -> Remedy {
     )
 }
 
-/// The first step where another node is the suspect: a run on that node sees its firewall rules.
+/// The first step if another node is the suspect, because only a run on that node sees its firewall rules.
 pub fn run_on_peer(node: NodeName) -> Step {
     step!("shared/examine-peer", node)
 }

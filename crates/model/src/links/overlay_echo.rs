@@ -1,18 +1,16 @@
-//! The echoes of one node over every overlay that this node shares with it.
+//! The results of pinging other nodes over the overlay networks, and the addresses that those VXLAN packets use.
 
 use super::reachability::Reach;
-use crate::links::gossip::gossip_datagrams::member_without_udp;
-use crate::links::gossip::gossip_members::{self, Event};
 use crate::{Evidence, Findings, Flow, Thresholds};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use swarm_catalogue::{Kind, shows};
 use swarm_facts::link::Outcome;
-use swarm_facts::log::{Line, Log};
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{Capture, DataPlane, Echo, EchoPath, Overlay, Peer, SizedEcho};
-use swarm_facts::swarm::{SwarmState, saved_ip};
-use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced, Timestamp};
+use swarm_facts::swarm::saved_ip;
+use swarm_facts::{Gap, GapReason, Host, Sourced};
+
+pub use super::gossip::joins::{JOIN_GRACE, Joins, REJOIN_GRACE};
 
 /// The echoes of one node over every shared overlay.
 pub struct NodeEchoes<'a> {
@@ -25,15 +23,14 @@ pub struct NodeEchoes<'a> {
 /// The echoes of one node over one overlay.
 #[derive(Clone, Copy)]
 pub struct OverlayEcho<'a> {
-    /// The overlay.
     pub overlay: &'a Overlay,
-    /// Its state in the kernel.
+    /// The overlay's state in the kernel.
     pub plane: &'a DataPlane,
     /// The node, with its echoes.
     pub peer: &'a Peer,
 }
 
-/// The echoes by node.
+/// Groups the echoes by node, in the order of the nodes' addresses.
 pub fn by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
     let mut nodes: BTreeMap<IpAddr, Vec<OverlayEcho<'_>>> = BTreeMap::new();
     for overlay in overlays {
@@ -48,13 +45,14 @@ pub fn by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
             });
         }
     }
+
     nodes
         .into_iter()
         .map(|(node, echoes)| NodeEchoes { node, echoes })
         .collect()
 }
 
-/// The overlays of a host. Those that could not be read, and nodes that were not probed, leave it inconclusive.
+/// Returns the overlays of a host. Reports a gap for each one that could not be read, or has nodes that were not probed.
 pub fn probed_overlays<'a>(
     host: &'a Host,
     out: &mut Findings<'_>,
@@ -83,14 +81,14 @@ pub fn probed_overlays<'a>(
 }
 
 impl<'a> NodeEchoes<'a> {
-    /// The echoes over encrypted overlays, or over the others.
+    /// The echoes over the encrypted overlays, or over the unencrypted ones.
     pub fn over(&self, encrypted: bool) -> impl Iterator<Item = &OverlayEcho<'a>> {
         self.echoes
             .iter()
             .filter(move |echo| echo.overlay.encrypted == encrypted)
     }
 
-    /// Whether the node answered over any encrypted overlay, or over any other.
+    /// Whether the node answered over any overlay of this kind.
     pub fn answers(&self, encrypted: bool) -> bool {
         self.over(encrypted).any(|echo| echo.peer.answers())
     }
@@ -111,24 +109,23 @@ impl<'a> NodeEchoes<'a> {
     /// How far the echoes got; `None` if no packets were captured.
     pub fn path(&self, encrypted: bool) -> Option<EchoPath> {
         let captured = self.over(encrypted).filter_map(|echo| echo.peer.capture);
-        let sum = |sum: Capture, one: Capture| Capture {
-            sent: sum.sent + one.sent,
-            received: sum.received + one.received,
-            answers: sum.answers + one.answers,
-        };
-        captured.reduce(sum).map(Capture::path)
+        let total = captured.reduce(|sum, capture| Capture {
+            sent: sum.sent + capture.sent,
+            received: sum.received + capture.received,
+            answers: sum.answers + capture.answers,
+        })?;
+        Some(total.path())
     }
 }
 
 impl OverlayEcho<'_> {
-    /// Whether echoes get no answer: all of them, the large ones, or a part.
+    /// Whether the small echo, the full-size echo or too much of the burst was lost.
     pub fn is_lossy(&self, thresholds: Thresholds) -> bool {
-        let lost = |echo: &Echo| matches!(echo, Echo::Lost);
-        let burst = self
+        let is_burst_lossy = self
             .peer
             .burst
             .is_some_and(|burst| thresholds.is_lossy(burst));
-        lost(&self.peer.small) || lost(&self.peer.full) || burst
+        self.peer.small == Echo::Lost || self.peer.full == Echo::Lost || is_burst_lossy
     }
 
     /// The port of the data plane, such as `4789/udp`.
@@ -143,38 +140,37 @@ impl OverlayEcho<'_> {
             plane,
             peer,
         } = self;
+        let node = peer.node;
+
         // These two are sent a second time if the first is lost.
-        let [small, full] = [&peer.small, &peer.full].map(|echo| describe_echo(echo, "lost twice"));
-        let captured = |Capture {
-                            sent,
-                            received,
-                            answers,
-                        }| {
-            if overlay.encrypted {
-                format!("{sent} ESP packets sent, {received} received")
-            } else {
-                format!("{sent} VXLAN packets sent, {received} received ({answers} echo replies)")
-            }
-        };
-        let (name, port, node) = (&overlay.name, self.port(), peer.node);
-        let parts = [
-            Some(format!(
-                "small echo {small}, echo of {} bytes {full}",
-                plane.mtu
-            )),
-            peer.tcp
-                .as_ref()
-                .map(|tcp| format!("TCP {}", describe_tcp(tcp))),
-            peer.burst.map(|burst| format!("burst: {burst}")),
-            peer.underlay
-                .as_ref()
-                .map(|it| format!("underlay echo to {node} {}", describe_echo(it, "lost"))),
-            peer.capture
-                .map(|capture| format!("captured: {}", captured(capture))),
-            peer.packets
-                .map(|packets| format!("{packets} packets sent")),
-        ];
-        let parts = Vec::from_iter(parts.into_iter().flatten()).join("; ");
+        let small = describe_echo(&peer.small, "lost twice");
+        let full = describe_echo(&peer.full, "lost twice");
+        let mut parts = vec![format!(
+            "small echo {small}, echo of {} bytes {full}",
+            plane.mtu
+        )];
+        if let Some(tcp) = &peer.tcp {
+            parts.push(format!("TCP {}", describe_tcp(tcp)));
+        }
+        if let Some(burst) = peer.burst {
+            parts.push(format!("burst: {burst}"));
+        }
+        if let Some(echo) = &peer.underlay {
+            parts.push(format!(
+                "underlay echo to {node} {}",
+                describe_echo(echo, "lost")
+            ));
+        }
+        if let Some(capture) = peer.capture {
+            parts.push(format!("captured: {}", describe_capture(capture, overlay)));
+        }
+        if let Some(packets) = peer.packets {
+            parts.push(format!("{packets} packets sent"));
+        }
+
+        let name = &overlay.name;
+        let port = self.port();
+        let parts = parts.join("; ");
         format!(
             "{name} (VNI {}, {port}) to {} on {node}: {parts}",
             plane.vni, peer.endpoint
@@ -183,128 +179,50 @@ impl OverlayEcho<'_> {
 
     /// The echoes of sizes between small and full; `None` if none was sent.
     pub fn describe_sizes(&self) -> Option<String> {
-        let one = |sized: &SizedEcho| {
-            format!(
-                "{} {}",
-                sized.size,
-                if sized.echo.answered() {
-                    "answered"
-                } else {
-                    "lost"
-                }
-            )
-        };
-        let all: Vec<_> = self.peer.sizes.iter().map(one).collect();
-        (!all.is_empty()).then(|| format!("sizes between: {}", all.join(", ")))
+        let sizes: Vec<_> = self.peer.sizes.iter().map(describe_sized_echo).collect();
+        (!sizes.is_empty()).then(|| format!("sizes between: {}", sizes.join(", ")))
     }
 }
 
-/// An echo, with these words if it was lost.
-fn describe_echo(echo: &Echo, lost: &str) -> String {
+fn describe_sized_echo(sized: &SizedEcho) -> String {
+    let result = if sized.echo.answered() {
+        "answered"
+    } else {
+        "lost"
+    };
+    format!("{} {result}", sized.size)
+}
+
+fn describe_capture(capture: Capture, overlay: &Overlay) -> String {
+    let Capture {
+        sent,
+        received,
+        answers,
+    } = capture;
+    if overlay.encrypted {
+        format!("{sent} ESP packets sent, {received} received")
+    } else {
+        format!("{sent} VXLAN packets sent, {received} received ({answers} echo replies)")
+    }
+}
+
+fn describe_echo(echo: &Echo, text_if_lost: &str) -> String {
     match echo {
         Echo::Answered { took_us } => format!("answered in {took_us} us"),
-        Echo::Lost => lost.into(),
+        Echo::Lost => text_if_lost.into(),
         Echo::TooBig { mtu: 0 } => "too big".into(),
         Echo::TooBig { mtu } => format!("too big, path MTU {mtu}"),
         Echo::NotSent { errno } => format!("not sent (errno {errno})"),
     }
 }
 
-/// A SYN to a port that nothing listens on: a reset is the expected answer.
+/// The SYN goes to a port that nothing listens on, so a reset is the expected answer.
 fn describe_tcp(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Open | Outcome::Refused { .. } => "SYN answered",
         Outcome::Filtered => "SYN lost",
         Outcome::Unreachable { .. } => "SYN rejected with an ICMP error",
         Outcome::NotSent { .. } => "SYN not sent",
-    }
-}
-
-/// How long after a node joined gossip its endpoints may still be missing here, and ours there; the longest seen
-/// was 2.5 s.
-pub const JOIN_GRACE: SignedDuration = SignedDuration::from_secs(10);
-/// The same for a node that gossip had given up: its endpoints were forgotten, and come back with the bulk sync
-/// that each node does with one other node every 30 s.
-pub const REJOIN_GRACE: SignedDuration = SignedDuration::from_secs(45);
-/// A refutation counts if this node failed to reach others this often, this shortly before. A busy node is
-/// suspected now and then and refutes it at once; no other node removes its endpoints.
-const MIN_FAILED_PROBES: usize = 2;
-const CUT_OFF_WINDOW: SignedDuration = SignedDuration::from_secs(30);
-
-/// The nodes whose endpoints may still be on the way.
-pub struct Joins<'a> {
-    log: &'a Sourced<Log>,
-    /// How long ago each joined.
-    by_addr: BTreeMap<IpAddr, i64>,
-    /// When this node last learned that others had given it up: any of them may have forgotten its endpoints.
-    refuted: Option<i64>,
-}
-
-impl<'a> Joins<'a> {
-    /// The joins of the last `first` seconds, or of the last `again` seconds for a node that had been given up. After a start
-    /// of this engine these are all nodes.
-    ///
-    /// Source: moby `daemon/libnetwork/networkdb/event_delegate.go`, `NotifyJoin`, `NotifyLeave`; memberlist `state.go`,
-    /// `refute`.
-    pub fn lately(
-        log: &'a Sourced<Log>,
-        now: Timestamp,
-        join_grace: SignedDuration,
-        rejoin_grace: SignedDuration,
-    ) -> Self {
-        let mut joins = Self {
-            log,
-            by_addr: BTreeMap::new(),
-            refuted: None,
-        };
-        let (mut left, mut unreached) = (BTreeSet::new(), Vec::new());
-        for Line { at, message, .. } in &log.lines {
-            let Some(ago) = at.map(|at| now.as_second() - at.as_second()) else {
-                continue;
-            };
-            if member_without_udp(message).is_some()
-                || super::gossip::gossip_members::suspect(message).is_some()
-            {
-                unreached.push(ago);
-            }
-            let cut_off = || {
-                unreached
-                    .iter()
-                    .filter(|then| **then - ago <= CUT_OFF_WINDOW.as_secs())
-                    .count()
-                    >= MIN_FAILED_PROBES
-            };
-            if ago <= rejoin_grace.as_secs() && shows(Kind::Refutation, message) && cut_off() {
-                joins.refuted = Some(ago);
-            }
-            let Some(Event { addr, joined, .. }) = gossip_members::event(message) else {
-                continue;
-            };
-            let grace = if left.contains(&addr) {
-                rejoin_grace
-            } else {
-                join_grace
-            };
-            if !joined {
-                left.insert(addr);
-            } else if ago <= grace.as_secs() {
-                joins.by_addr.insert(addr, ago);
-            }
-        }
-        joins
-    }
-
-    /// The gap for a silent node that joined a moment ago; without its advertised address, any that joined may be it. The gap
-    /// leaves the question open, so that `--wait` runs again.
-    pub fn too_early(&self, node: Option<IpAddr>) -> Option<Gap> {
-        let joined = node.map_or(self.by_addr.values().min(), |node| self.by_addr.get(&node));
-        let what = format!(
-            "the node joined gossip {} s ago",
-            joined.copied().or(self.refuted)?
-        );
-        Some(self.log.starting(format!(
-            "{what} and its overlay entries may still be on the way; run again"
-        )))
     }
 }
 
@@ -316,11 +234,11 @@ pub fn is_up(reach: &Reach<'_>) -> bool {
 /// The separate address for VXLAN packets (`--data-path-addr`), if this node has one. Then the remote VTEP addresses need
 /// not be the advertised addresses of the nodes.
 pub fn data_path_addr(host: &Host) -> Result<Option<IpAddr>, Gap> {
-    let state = host.swarm_state.get()?;
-    let separate = |state: &SwarmState| {
-        saved_ip(&state.data_path_addr).filter(|own| saved_ip(&state.advertise_addr) != Some(*own))
+    let Some(state) = &host.swarm_state.get()?.value else {
+        return Ok(None);
     };
-    Ok(state.value.as_ref().and_then(separate))
+    let advertised = saved_ip(&state.advertise_addr);
+    Ok(saved_ip(&state.data_path_addr).filter(|addr| Some(*addr) != advertised))
 }
 
 /// The source address from which other nodes accept the VXLAN packets of this node, with the evidence for it.
@@ -332,6 +250,7 @@ pub fn accepted_source(host: &Host) -> Result<Option<(IpAddr, Evidence)>, Gap> {
             Evidence::value(state, format!("DataPathAddr: {addr}")),
         )));
     }
+
     let info = host.info.get()?;
     Ok(info.swarm.node_addr.map(|addr| {
         (
@@ -344,22 +263,22 @@ pub fn accepted_source(host: &Host) -> Result<Option<(IpAddr, Evidence)>, Gap> {
 /// The interface by which VXLAN packets leave this node.
 pub fn underlay(host: &Host) -> Result<Option<&swarm_facts::host::Interface>, Gap> {
     let interfaces = host.interfaces.get()?;
-    let Some((own, _)) = accepted_source(host)? else {
+    let Some((local, _)) = accepted_source(host)? else {
         return Ok(None);
     };
     Ok(interfaces
         .value
         .iter()
-        .find(|interface| interface.holds(own)))
+        .find(|interface| interface.holds(local)))
 }
 
 /// Whether an address is on the network by which VXLAN packets leave this node.
 pub fn is_on_underlay(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     Ok(underlay(host)?
-        .is_some_and(|interface| interface.addresses.iter().any(|own| own.covers(addr))))
+        .is_some_and(|interface| interface.addresses.iter().any(|local| local.covers(addr))))
 }
 
-/// The nodes, of those with a `known` advertised address, that gossip lists on an overlay and for which it has no forwarding entry.
+/// The nodes that gossip lists on an overlay, but for which the overlay has no forwarding entry. Only `known` addresses count.
 pub fn without_entry(
     networks: &[Network],
     overlay: &Overlay,

@@ -1,34 +1,60 @@
-//! One path of the table that the checks read, as a cell for each layer.
+//! Turns the probes of a peer into one row of the connectivity matrix, with a cell for each layer.
 
+use super::reachability::tcp_connect;
 use super::tested::State::{self, Proven, Refuted, Unknown};
 use super::tested::{Layer, Path, Row};
+use crate::phrase::format_millis;
 use crate::{OverlayEcho, Thresholds};
 use std::cmp::Reverse;
 use swarm_facts::gossip_capture::{Gossip, PeerCapture};
-use swarm_facts::host::Protocol;
 use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
 use swarm_facts::overlay::{Capture, Echo, EchoPath};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Gap, Host};
 
-/// The state of a path, a word or two for the table, and the reason; or why nothing was observed.
-type Cell = Result<(State, String, String), Unseen>;
+/// The result of testing one layer.
+struct Cell {
+    state: State,
+    /// A word or two for the table.
+    label: String,
+    reason: String,
+}
 
-/// A path that is unknown or does not exist, with the reason.
-struct Unseen(State, String);
-
-impl From<Gap> for Unseen {
-    fn from(gap: Gap) -> Self {
-        unknown(&gap.why.to_string())
+impl Cell {
+    fn new(state: State, label: impl Into<String>, reason: String) -> Self {
+        Self {
+            state,
+            label: label.into(),
+            reason,
+        }
     }
 }
 
-fn unknown(why: &str) -> Unseen {
-    Unseen(Unknown, why.to_owned())
+/// Why a layer has no result.
+enum Untested {
+    Unknown(String),
+    /// The layer does not exist on this path, like the manager port of a worker.
+    Absent(String),
 }
 
-fn absent(why: &str) -> Unseen {
-    Unseen(State::None, why.to_owned())
+impl From<Gap> for Untested {
+    fn from(gap: Gap) -> Self {
+        Self::Unknown(gap.why.to_string())
+    }
+}
+
+fn unknown(reason: &str) -> Untested {
+    Untested::Unknown(reason.to_owned())
+}
+
+fn absent(reason: &str) -> Untested {
+    Untested::Absent(reason.to_owned())
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum OverlayKind {
+    Plain,
+    Encrypted,
 }
 
 /// The other nodes that a host knows, each with its probes and its paths.
@@ -36,61 +62,76 @@ pub fn rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Prob
     let paths = super::table::paths(host).unwrap_or_default();
     paths
         .into_iter()
-        .map(move |path| (path.reach.probes, row(host, &path, thresholds)))
+        .map(move |path| (path.reach.probes, test_path(host, &path, thresholds)))
 }
 
-/// The tests of one path.
-pub(crate) fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -> Row {
-    let (peer, probes) = (path.reach.peer, path.reach.probes);
-    let tcp = |port| Attempt::Connect {
-        protocol: Protocol::Tcp,
-        port,
-    };
-    let refuses = |probe: &Probe| {
-        probe.attempt == tcp(GOSSIP_PORT) && matches!(probe.outcome, Outcome::Refused { .. })
-    };
-    let paths = Layer::ALL.map(|layer| {
-        let cell = match layer {
-            Layer::Icmp => probed(probes, Attempt::Echo),
-            Layer::Manager => peer
-                .manager_port
-                .ok_or(absent("not a manager"))
-                .and_then(|it| probed(probes, tcp(it))),
-            Layer::GossipTcp => probed(probes, tcp(GOSSIP_PORT)),
-            Layer::GossipUdp => gossip(host, peer),
-            Layer::Vxlan => overlay_echo(host, path, false),
-            Layer::Loss => loss(path, thresholds),
-            Layer::Mtu => mtu(host, path),
-            Layer::Esp => overlay_echo(host, path, true),
-            Layer::Clock => clock(host, peer),
-        };
-        let (state, says, mut why) =
-            cell.unwrap_or_else(|Unseen(state, why)| (state, String::new(), why));
-        if layer == Layer::Esp {
-            why.extend(captured_esp(host, peer));
-        }
-        Path {
-            layer,
-            state,
-            says,
-            refused: layer == Layer::GossipTcp && probes.iter().any(refuses),
-            why,
-        }
+pub(crate) fn test_path(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -> Row {
+    let peer = path.reach.peer;
+    let refuses_gossip = path.reach.probes.iter().any(|probe| {
+        probe.attempt == tcp_connect(GOSSIP_PORT)
+            && matches!(probe.outcome, Outcome::Refused { .. })
     });
+
+    let mut paths = Vec::new();
+    for layer in Layer::ALL {
+        let mut cell = match test_layer(layer, host, path, thresholds) {
+            Ok(cell) => cell,
+            Err(Untested::Unknown(reason)) => Cell::new(Unknown, "", reason),
+            Err(Untested::Absent(reason)) => Cell::new(State::None, "", reason),
+        };
+        if layer == Layer::Esp
+            && let Some(note) = captured_esp(host, peer)
+        {
+            cell.reason.push_str(&note);
+        }
+        paths.push(Path {
+            layer,
+            state: cell.state,
+            says: cell.label,
+            refused: layer == Layer::GossipTcp && refuses_gossip,
+            why: cell.reason,
+        });
+    }
+
     Row {
         name: peer.label(),
         addr: peer.addr.to_string(),
-        paths: paths.into(),
+        paths,
     }
 }
 
-fn probed(probes: &[Probe], attempt: Attempt) -> Cell {
+fn test_layer(
+    layer: Layer,
+    host: &Host,
+    path: &crate::Path<'_>,
+    thresholds: Thresholds,
+) -> Result<Cell, Untested> {
+    let peer = path.reach.peer;
+    let probes = path.reach.probes;
+    match layer {
+        Layer::Icmp => probe_cell(probes, Attempt::Echo),
+        Layer::Manager => {
+            let port = peer.manager_port.ok_or(absent("not a manager"))?;
+            probe_cell(probes, tcp_connect(port))
+        }
+        Layer::GossipTcp => probe_cell(probes, tcp_connect(GOSSIP_PORT)),
+        Layer::GossipUdp => gossip_cell(host, peer),
+        Layer::Vxlan => overlay_cell(host, path, OverlayKind::Plain),
+        Layer::Loss => loss_cell(path, thresholds),
+        Layer::Mtu => mtu_cell(host, path),
+        Layer::Esp => overlay_cell(host, path, OverlayKind::Encrypted),
+        Layer::Clock => clock_cell(host, peer),
+    }
+}
+
+fn probe_cell(probes: &[Probe], attempt: Attempt) -> Result<Cell, Untested> {
     let probe = probes
         .iter()
         .find(|probe| probe.attempt == attempt)
         .ok_or(unknown("not probed"))?;
+
     let (state, says) = match (&probe.outcome, attempt) {
-        (Outcome::Open, Attempt::Echo) => (Proven, &*millis(probe.took_us)),
+        (Outcome::Open, Attempt::Echo) => (Proven, &*format_millis(probe.took_us)),
         (Outcome::Open, _) => (Proven, "open"),
         // An echo that this node may not send shows nothing about the peer.
         (Outcome::NotSent { .. }, Attempt::Echo) => (Unknown, "not sent"),
@@ -100,14 +141,14 @@ fn probed(probes: &[Probe], attempt: Attempt) -> Cell {
         (Outcome::Unreachable { .. }, _) => (Refuted, "rejected"),
         (Outcome::NotSent { .. }, _) => (Refuted, "not sent"),
     };
-    Ok((
+    Ok(Cell::new(
         state,
-        says.to_owned(),
+        says,
         format!("{attempt} {}", probe.outcome),
     ))
 }
 
-fn gossip(host: &Host, peer: &Peer) -> Cell {
+fn gossip_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
     let capture = host.gossip_capture.get()?;
     let seconds = format!(
         "{}.{} s",
@@ -124,6 +165,7 @@ fn gossip(host: &Host, peer: &Peer) -> Cell {
         ..
     } = heard;
     let counted = format!("captured for {seconds}: {received} datagrams received, {sent} sent");
+
     let (state, says, why) = match capture.gossip(heard) {
         Gossip::Proven => (
             Proven,
@@ -158,75 +200,96 @@ fn gossip(host: &Host, peer: &Peer) -> Cell {
             format!("{counted}; capture for longer (--listen)"),
         ),
     };
-    Ok((state, says.to_owned(), why))
+    Ok(Cell::new(state, says, why))
 }
 
-/// The echoes of a node over encrypted overlays, or over the others; never none.
-fn shared<'a>(
+/// The peer's echoes over the overlays of one kind. The list is never empty.
+fn shared_echoes<'a>(
     host: &Host,
     path: &crate::Path<'a>,
-    encrypted: bool,
-) -> Result<Vec<OverlayEcho<'a>>, Unseen> {
-    let overlays = host.overlays.get()?;
-    let of_kind = || {
-        overlays
-            .iter()
-            .filter(|overlay| overlay.encrypted == encrypted)
-    };
-    let kind = if encrypted {
-        "encrypted overlay"
-    } else {
-        "overlay"
-    };
-    let shared: Vec<_> = path.echoes.over(encrypted).copied().collect();
-    match of_kind().find_map(|overlay| Some((&overlay.name, overlay.data_plane.as_ref().err()?))) {
-        Some((name, why)) => Err(unknown(&format!("{name}: {why}"))),
-        None if !shared.is_empty() => Ok(shared),
-        None if of_kind().next().is_none() => Err(absent(&format!("this node has no {kind}"))),
-        None if encrypted => Err(absent(&format!("no shared {kind}"))),
-        None => Err(unknown("no forwarding entry for that node")),
+    kind: OverlayKind,
+) -> Result<Vec<OverlayEcho<'a>>, Untested> {
+    let encrypted = kind == OverlayKind::Encrypted;
+    let overlays: Vec<_> = host
+        .overlays
+        .get()?
+        .iter()
+        .filter(|overlay| overlay.encrypted == encrypted)
+        .collect();
+    for overlay in &overlays {
+        if let Err(why) = &overlay.data_plane {
+            return Err(unknown(&format!("{}: {why}", overlay.name)));
+        }
     }
+
+    let echoes: Vec<_> = path.echoes.over(encrypted).copied().collect();
+    if !echoes.is_empty() {
+        return Ok(echoes);
+    }
+
+    Err(match kind {
+        OverlayKind::Plain if overlays.is_empty() => absent("this node has no overlay"),
+        OverlayKind::Plain => unknown("no forwarding entry for that node"),
+        OverlayKind::Encrypted if overlays.is_empty() => {
+            absent("this node has no encrypted overlay")
+        }
+        OverlayKind::Encrypted => absent("no shared encrypted overlay"),
+    })
 }
 
-fn overlay_echo(host: &Host, path: &crate::Path<'_>, encrypted: bool) -> Cell {
-    let shared = shared(host, path, encrypted)?;
+fn overlay_cell(host: &Host, path: &crate::Path<'_>, kind: OverlayKind) -> Result<Cell, Untested> {
+    let shared = shared_echoes(host, path, kind)?;
     let OverlayEcho {
         overlay,
         plane,
         peer,
     } = shared
         .iter()
-        .find(|it| it.peer.answers())
+        .find(|echo| echo.peer.answers())
         .unwrap_or(&shared[0]);
-    let over = if encrypted {
+    let over = if kind == OverlayKind::Encrypted {
         format!("over {} (ESP)", overlay.name)
     } else {
         format!("over {}, port {}/udp", overlay.name, plane.port)
     };
+
     if shared.iter().all(|echo| echo.peer.drops_tcp_only()) {
-        return Ok((
+        return Ok(Cell::new(
             Refuted,
-            "no tcp".into(),
+            "no tcp",
             format!("echo answered {over}, TCP SYN lost"),
         ));
     }
-    if let (Echo::Answered { took_us }, _) | (_, Echo::Answered { took_us }) =
-        (&peer.small, &peer.full)
-    {
-        return Ok((Proven, millis(*took_us), format!("echo answered {over}")));
+    for echo in [&peer.small, &peer.full] {
+        if let Echo::Answered { took_us } = echo {
+            return Ok(Cell::new(
+                Proven,
+                format_millis(*took_us),
+                format!("echo answered {over}"),
+            ));
+        }
     }
-    let Some(
-        captured @ Capture {
-            sent,
-            received,
-            answers,
-        },
-    ) = peer.capture
-    else {
-        return Ok((Refuted, "lost".into(), format!("echo lost {over}")));
+
+    let Some(capture) = peer.capture else {
+        return Ok(Cell::new(Refuted, "lost", format!("echo lost {over}")));
     };
+    let (label, detail) = explain_lost_echo(capture);
+    Ok(Cell::new(
+        Refuted,
+        label,
+        format!("echo lost {over}; {detail}"),
+    ))
+}
+
+/// Says where an echo was lost, as a label and in detail.
+fn explain_lost_echo(capture: Capture) -> (&'static str, String) {
+    let Capture {
+        sent,
+        received,
+        answers,
+    } = capture;
     let sent = format!("captured: {sent} packets sent");
-    let (says, more) = match captured.path() {
+    match capture.path() {
         EchoPath::NotSent => ("not sent", "no packet left this node".to_owned()),
         EchoPath::ReplyDropped => (
             "dropped",
@@ -237,8 +300,7 @@ fn overlay_echo(host: &Host, path: &crate::Path<'_>, encrypted: bool) -> Cell {
             format!("{sent}, {received} other packets received"),
         ),
         EchoPath::Lost => ("lost", format!("{sent}, none received")),
-    };
-    Ok((Refuted, says.into(), format!("echo lost {over}; {more}")))
+    }
 }
 
 /// The ESP packets in the capture. They alone do not prove that both directions are open.
@@ -253,12 +315,13 @@ fn captured_esp(host: &Host, peer: &Peer) -> Option<String> {
 }
 
 /// The packet loss over an overlay or on the underlay, whichever is higher.
-fn loss(path: &crate::Path<'_>, thresholds: Thresholds) -> Cell {
-    let none = absent("not probed: no echo was answered, or the bundle is of an older version");
+fn loss_cell(path: &crate::Path<'_>, thresholds: Thresholds) -> Result<Cell, Untested> {
+    let untested = absent("not probed: no echo was answered, or the bundle is of an older version");
     let (overlay, burst) = path
         .bursts()
         .min_by_key(|(_, burst)| Reverse(burst.loss_percent()))
-        .ok_or(none)?;
+        .ok_or(untested)?;
+
     let state = if thresholds.is_lossy(burst) {
         Refuted
     } else {
@@ -268,42 +331,47 @@ fn loss(path: &crate::Path<'_>, thresholds: Thresholds) -> Cell {
         || "on the underlay".to_owned(),
         |name| format!("over {name}"),
     );
-    Ok((
+    Ok(Cell::new(
         state,
         format!("{} %", burst.loss_percent()),
         format!("{place}: {burst}"),
     ))
 }
 
-fn mtu(host: &Host, path: &crate::Path<'_>) -> Cell {
-    let shared = shared(host, path, false).or_else(|_| shared(host, path, true))?;
-    if let Some((echo, limit)) = shared
-        .iter()
-        .find_map(|it| Some((it, it.peer.limit(it.plane.mtu)?)))
-    {
-        let (name, mtu, stops) = (&echo.overlay.name, echo.plane.mtu, limit.stops);
-        let says = limit
-            .passes
-            .map_or_else(|| format!("<{stops}"), |passes| passes.to_string());
-        return Ok((
-            Refuted,
-            says,
-            format!("{name} has MTU {mtu}, and {stops} bytes do not pass"),
-        ));
+fn mtu_cell(host: &Host, path: &crate::Path<'_>) -> Result<Cell, Untested> {
+    let shared = shared_echoes(host, path, OverlayKind::Plain)
+        .or_else(|_| shared_echoes(host, path, OverlayKind::Encrypted))?;
+
+    for echo in &shared {
+        let mtu = echo.plane.mtu;
+        if let Some(limit) = echo.peer.limit(mtu) {
+            let name = &echo.overlay.name;
+            let stops = limit.stops;
+            let label = match limit.passes {
+                Some(passes) => passes.to_string(),
+                None => format!("<{stops}"),
+            };
+            return Ok(Cell::new(
+                Refuted,
+                label,
+                format!("{name} has MTU {mtu}, and {stops} bytes do not pass"),
+            ));
+        }
     }
-    let none = unknown("small echoes are lost too, or the loss does not depend on the size");
+
+    let untested = unknown("small echoes are lost too, or the loss does not depend on the size");
     let OverlayEcho { overlay, plane, .. } = shared
         .iter()
-        .find(|it| it.peer.full.answered())
-        .ok_or(none)?;
-    Ok((
+        .find(|echo| echo.peer.full.answered())
+        .ok_or(untested)?;
+    Ok(Cell::new(
         Proven,
         plane.mtu.to_string(),
         format!("echo of {} bytes answered over {}", plane.mtu, overlay.name),
     ))
 }
 
-fn clock(host: &Host, peer: &Peer) -> Cell {
+fn clock_cell(host: &Host, peer: &Peer) -> Result<Cell, Untested> {
     let ahead = host
         .clocks
         .get()?
@@ -313,23 +381,17 @@ fn clock(host: &Host, peer: &Peer) -> Cell {
     let ahead = ahead.ok_or(unknown(
         "its kernel did not report the time (ICMP timestamp)",
     ))?;
+
     let says = match ahead.abs() {
         0 => "0 ms".to_owned(),
         1..10_000 => format!("{ahead:+} ms"),
         _ => format!("{:+} s", ahead / 1000),
     };
     let why = format!("clock offset to this node: {says}");
-    Ok((
-        if ahead.abs() < Thresholds::CLOCK_SKEW_MS {
-            Proven
-        } else {
-            Refuted
-        },
-        says,
-        why,
-    ))
-}
-
-fn millis(micros: u64) -> String {
-    format!("{}.{} ms", micros / 1000, micros % 1000 / 100)
+    let state = if ahead.abs() < Thresholds::CLOCK_SKEW_MS {
+        Proven
+    } else {
+        Refuted
+    };
+    Ok(Cell::new(state, says, why))
 }

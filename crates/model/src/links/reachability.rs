@@ -1,4 +1,4 @@
-//! The probes of one peer, taken together.
+//! Interprets the probes of one peer: whether its host is up, its engine runs, and its ports are blocked.
 
 use crate::links::gossip::gossip_members;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
@@ -20,38 +20,36 @@ const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(10);
 
 /// All probes of one peer.
 pub struct Reach<'a> {
-    /// The peer.
     pub peer: &'a Peer,
-    /// Its probes.
     pub probes: &'a [Probe],
 }
 
-/// The probes by peer, in the order of the peers.
+/// Groups the probes by peer, keeping their order.
 pub fn by_peer(probes: &[Probe]) -> Vec<Reach<'_>> {
-    let of_one = probes.chunk_by(|one, next| one.peer == next.peer);
-    of_one
-        .filter_map(|probes| {
-            Some(Reach {
-                peer: &probes.first()?.peer,
-                probes,
-            })
+    probes
+        .chunk_by(|probe, next| probe.peer == next.peer)
+        .map(|probes| Reach {
+            peer: &probes[0].peer,
+            probes,
         })
         .collect()
+}
+
+pub(crate) fn tcp_connect(port: u16) -> Attempt {
+    Attempt::Connect {
+        protocol: Protocol::Tcp,
+        port,
+    }
 }
 
 impl<'a> Reach<'a> {
     /// The outcome of the TCP probe of a port; `None` if it was not probed, or the probe did not test it.
     pub fn tcp(&self, port: u16) -> Option<&'a Outcome> {
-        let wanted = Attempt::Connect {
-            protocol: Protocol::Tcp,
-            port,
-        };
-        let outcome = &self
+        let probe = self
             .probes
             .iter()
-            .find(|probe| probe.attempt == wanted)?
-            .outcome;
-        (!outcome.is_untested()).then_some(outcome)
+            .find(|probe| probe.attempt == tcp_connect(port))?;
+        (!probe.outcome.is_untested()).then_some(&probe.outcome)
     }
 
     /// The outcome for its manager port; `None` for a worker.
@@ -71,7 +69,7 @@ impl<'a> Reach<'a> {
             .any(|probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }))
     }
 
-    /// Whether a firewall keeps a connection with this outcome from the peer: a host that is down answers no probe at all.
+    /// Whether this outcome points to a firewall. Silence counts only if another probe shows that the host is up.
     pub fn is_blocked(&self, outcome: &Outcome) -> bool {
         match outcome {
             Outcome::NotSent { .. } => true,
@@ -86,7 +84,7 @@ impl<'a> Reach<'a> {
             .any(|outcome| matches!(outcome, Outcome::Filtered | Outcome::Unreachable { .. }))
     }
 
-    /// Whether a swarm port of it is open.
+    /// Whether any of the peer's swarm ports is open.
     pub fn engine_answers(&self) -> bool {
         self.probes
             .iter()
@@ -98,7 +96,7 @@ impl<'a> Reach<'a> {
         matches!(self.gossip(), Some(Outcome::Refused { .. })) && !self.engine_answers()
     }
 
-    /// Whether its manager completed a TLS handshake. A healthy swarm is spared that attempt.
+    /// Whether the peer's manager completed a TLS handshake. In a healthy swarm, none is attempted.
     pub fn has_shaken_hands(&self) -> bool {
         self.probes.iter().any(|probe| probe.answered_by.is_some())
     }
@@ -108,7 +106,6 @@ impl<'a> Reach<'a> {
         self.probes.iter().any(|probe| probe.shows_other_swarm(own))
     }
 
-    /// The outcome of every probe.
     pub fn outcomes(&self) -> impl Iterator<Item = &'a Outcome> + '_ {
         self.probes.iter().map(|probe| &probe.outcome)
     }
@@ -120,85 +117,82 @@ impl<'a> Reach<'a> {
 
     /// Every probe with its outcome, on one line.
     pub fn describe(&self) -> String {
-        let one = |probe: &Probe| format!("{} {}", probe.attempt, probe.outcome);
-        format!(
-            "{}: {}",
-            self.peer.addr,
-            self.probes.iter().map(one).collect::<Vec<_>>().join(", ")
-        )
+        let outcomes: Vec<String> = self
+            .probes
+            .iter()
+            .map(|probe| format!("{} {}", probe.attempt, probe.outcome))
+            .collect();
+        format!("{}: {}", self.peer.addr, outcomes.join(", "))
     }
 }
 
 /// Fails if a connection shows nothing about its port, because this node lacked the resources for it.
 pub fn tested<T>(seen: &Sourced<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
-    let gap = || seen.undecidable(format!("the probe of {to} was {outcome}"));
     if outcome.is_untested() {
-        Err(gap())
-    } else {
-        Ok(())
+        return Err(seen.undecidable(format!("the probe of {to} was {outcome}")));
     }
+    Ok(())
 }
 
-/// Makes the result unknown if the probe of a port did not test it. `port` selects the port of a peer.
+/// Reports a gap for the first probe that failed to test its port. `port` selects the port of interest for each peer.
 pub fn note_untested(
     host: &Host,
     probes: &Sourced<Vec<Probe>>,
     port: impl Fn(&Peer) -> Option<u16>,
     out: &mut Findings<'_>,
 ) {
-    let is_of = |probe: &Probe, port| {
-        probe.attempt
-            == Attempt::Connect {
-                protocol: Protocol::Tcp,
-                port,
-            }
-    };
-    let mut wanted = probes
-        .iter()
-        .filter_map(|probe| Some((probe, port(&probe.peer).filter(|at| is_of(probe, *at))?)));
-    out.known(
-        host,
-        wanted.try_for_each(|(it, at)| tested(probes, (it.peer.addr, at).into(), &it.outcome)),
-    );
+    for probe in probes.iter() {
+        if let Some(port) = port(&probe.peer)
+            && probe.attempt == tcp_connect(port)
+            && let Err(gap) = tested(probes, (probe.peer.addr, port).into(), &probe.outcome)
+        {
+            out.inconclusive(host, gap);
+            return;
+        }
+    }
 }
 
 /// Whether the engine of a node runs although its gossip port refuses connections: another swarm port is open, or
 /// gossip lists the node and gets its answers.
-///
-/// A worker has no other port, and the peers of networks may lack it while it is in gossip. The log decides then.
 pub fn engine_runs(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> Result<bool, Gap> {
-    if !reach.engine_answers()
-        && (is_suspected(host, reach, ctx) || has_just_booted(host, reach, ctx))
-    {
+    if reach.engine_answers() {
+        return Ok(true);
+    }
+    if is_suspected(host, reach, ctx) || has_just_booted(host, reach, ctx) {
         return Ok(false);
     }
-    if reach.engine_answers() || is_in_gossip(host, reach)? {
+    if is_in_gossip(host, reach)? {
         return Ok(true);
     }
     if reach.manager().is_some() {
         return Ok(false);
     }
+
+    // A worker has no other port to try, and may be in gossip before the networks list it as a peer. So the log has to decide.
     let networks = host.networks.get()?;
     let peers_unknown = networks
         .iter()
         .any(|network| network.ingress && network.peers.is_none());
-    let logged = host.log.get().ok().and_then(|log| {
+    if let Ok(log) = host.log.get() {
         let now = log.now(ctx.snapshot.taken);
-        since_gossip_start(log).iter().rev().find_map(|line| {
-            let event =
-                gossip_members::event(&line.message).filter(|it| it.addr == reach.peer.addr)?;
-            let recent = line
-                .at
-                .is_some_and(|at| now.duration_since(at).as_secs() <= SYNC_GRACE.as_secs());
-            Some(event.joined && (recent || peers_unknown))
-        })
-    });
-    if logged.is_none() && peers_unknown {
+        for line in since_gossip_start(log).iter().rev() {
+            if let Some(event) = gossip_members::event(&line.message)
+                && event.addr == reach.peer.addr
+            {
+                let is_recent = line
+                    .at
+                    .is_some_and(|at| now.duration_since(at).as_secs() <= SYNC_GRACE.as_secs());
+                return Ok(event.joined && (is_recent || peers_unknown));
+            }
+        }
+    }
+
+    if peers_unknown {
         return Err(
             networks.undecidable("the engine did not list the peers of the ingress network")
         );
     }
-    Ok(logged == Some(true))
+    Ok(false)
 }
 
 /// Whether the peer has only just stopped answering. Gossip goes on listing it for about 10 s.
@@ -206,6 +200,7 @@ fn is_suspected(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool 
     let Ok(log) = host.log.get() else {
         return false;
     };
+
     let gone = gossip_since_start(log)
         .get(&reach.peer.addr)
         .and_then(GossipHistory::gone_since);
@@ -221,6 +216,7 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bo
     let (Ok(overlays), Ok(log)) = (host.overlays.get(), host.log.get()) else {
         return false;
     };
+
     let probed = overlays
         .iter()
         .flat_map(|overlay| &overlay.data_plane)
@@ -232,6 +228,7 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bo
     if echoes.is_empty() || echoes.iter().any(|echo| **echo != Echo::Lost) {
         return false;
     }
+
     let gossip_port = SocketAddr::new(reach.peer.addr, GOSSIP_PORT);
     let Some(joined) = gossip_since_start(log)
         .get(&reach.peer.addr)
@@ -247,7 +244,7 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bo
     !was_refused_earlier
 }
 
-/// Whether gossip still lists the peer. Some seconds after a node went down it does not.
+/// Whether gossip still lists the peer. It drops a node some seconds after the node goes down.
 pub fn is_in_gossip(host: &Host, reach: &Reach<'_>) -> Result<bool, Gap> {
     let networks = host.networks.get()?;
     let mut peers = networks
@@ -257,7 +254,7 @@ pub fn is_in_gossip(host: &Host, reach: &Reach<'_>) -> Result<bool, Gap> {
     Ok(peers.any(|peer| peer.addr == reach.peer.addr))
 }
 
-/// The outcome of a connection as a predicate of the port: `... is {text}`.
+/// Describes an outcome so that it completes the sentence "the port is ...".
 pub fn describe_outcome(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Open => "open",

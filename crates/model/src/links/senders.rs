@@ -1,4 +1,4 @@
-//! Who may send to a port that a remedy opens. VXLAN has no authentication, so it is never everyone.
+//! The source addresses for the firewall rules in remedies. VXLAN has no authentication, so a port is never opened to everyone.
 
 use crate::Flow;
 use crate::links::local_addresses::{is_docker_bridge, is_public, is_routable, uplink_address};
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 use swarm_facts::Host;
-use swarm_facts::host::{Address, Interface, Protocol};
+use swarm_facts::host::{Interface, Protocol};
 use swarm_facts::join::Resolution;
 
 /// The source in a firewall rule.
@@ -31,73 +31,64 @@ impl fmt::Display for Sender {
 }
 
 impl Sender {
-    /// The private subnet in which one of these interfaces reaches the node, else the node alone.
+    /// The narrowest private subnet that these interfaces share with the node, or else the node's address alone.
     pub fn of(node: IpAddr, interfaces: &[Interface]) -> Self {
-        let uplinks = interfaces
-            .iter()
-            .filter(|interface| !is_docker_bridge(interface));
-        let subnets = uplinks
-            .flat_map(|interface| &interface.addresses)
-            .filter(|own| own.covers(node));
+        if is_public(node) {
+            return Self::Node(node);
+        }
+
         // The widest private ranges are 10.0.0.0/8 and fd00::/8.
-        let prefixes = 8..if node.is_ipv4() { 32 } else { 128 };
-        let is_private = |own: &&Address| {
-            prefixes.contains(&own.prefix) && !is_public(node) && !is_public(own.network())
-        };
-        let narrowest = subnets.filter(is_private).max_by_key(|own| own.prefix);
-        narrowest.map_or(Self::Node(node), |own| {
-            Self::Subnet(own.network(), own.prefix)
-        })
+        let host_prefix = if node.is_ipv4() { 32 } else { 128 };
+        let subnet_prefixes = 8..host_prefix;
+        let narrowest = interfaces
+            .iter()
+            .filter(|interface| !is_docker_bridge(interface))
+            .flat_map(|interface| &interface.addresses)
+            .filter(|subnet| subnet.covers(node) && subnet_prefixes.contains(&subnet.prefix))
+            .filter(|subnet| !is_public(subnet.network()))
+            .max_by_key(|subnet| subnet.prefix);
+
+        match narrowest {
+            Some(subnet) => Self::Subnet(subnet.network(), subnet.prefix),
+            None => Self::Node(node),
+        }
     }
 
-    /// A host and the nodes that it knows. Only a remedy depends on these facts, so they are no needs of a check.
+    /// The senders that cover a host and all the nodes that it knows.
+    ///
+    /// Only remedies use this, so it reads facts with `peek`, and a check need not declare them.
     pub fn known_to(host: &Host) -> BTreeSet<Self> {
         let interfaces = host.interfaces.peek().map_or(&[][..], Vec::as_slice);
-        let mut nodes: Vec<IpAddr> = host
-            .probes
-            .peek()
+        let mut senders: BTreeSet<Self> = peer_addresses(host)
             .into_iter()
-            .flatten()
-            .map(|probe| probe.peer.addr)
+            .filter(|peer| is_routable(*peer))
+            .map(|peer| Self::of(peer, interfaces))
             .collect();
-        let planes = host
-            .overlays
-            .peek()
-            .into_iter()
-            .flatten()
-            .filter_map(|overlay| overlay.data_plane.as_ref().ok());
-        nodes.extend(planes.flat_map(|plane| &plane.peers).map(|peer| peer.node));
-        if let Some(Resolution::Resolved(manager)) = host.join.peek().map(|join| &join.found) {
-            nodes.push(manager.addr.ip());
+
+        let mut own_addr = host.info.peek().and_then(|info| info.swarm.node_addr);
+        if own_addr.is_none() && !senders.iter().any(Self::is_subnet) {
+            own_addr = uplink_address(interfaces).map(|(_, address)| address.addr);
         }
-        let sender = |node: IpAddr| is_routable(node).then(|| Self::of(node, interfaces));
-        let mut senders: BTreeSet<Self> = nodes.into_iter().filter_map(sender).collect();
-        let has_subnet = |senders: &BTreeSet<Self>| senders.iter().any(Self::is_subnet);
-        let uplink = if has_subnet(&senders) {
-            None
+        if let Some(addr) = own_addr
+            && is_routable(addr)
+        {
+            senders.insert(Self::of(addr, interfaces));
+        }
+
+        // A single address is only one end of a connection, so the user has to fill in the other.
+        let covers_both_ends = senders.len() >= 2 || senders.iter().any(Self::is_subnet);
+        if covers_both_ends {
+            senders
         } else {
-            uplink_address(interfaces).map(|(_, own)| own.addr)
-        };
-        senders.extend(
-            host.info
-                .peek()
-                .and_then(|info| info.swarm.node_addr)
-                .or(uplink)
-                .and_then(sender),
-        );
-        // A single address is only one end of a connection.
-        if senders.len() < 2 && !has_subnet(&senders) {
-            return BTreeSet::from([Self::Unknown]);
+            BTreeSet::from([Self::Unknown])
         }
-        senders
     }
 
-    /// Whether it includes nodes that join later.
+    /// Whether this is a subnet, which also covers nodes that join later.
     pub fn is_subnet(&self) -> bool {
         matches!(self, Self::Subnet(..))
     }
 
-    /// Whether a rule for it belongs to IPv6.
     pub fn is_ipv6(self) -> bool {
         matches!(
             self,
@@ -105,7 +96,7 @@ impl Sender {
         )
     }
 
-    /// The rich rule of firewalld that accepts its packets; with `first`, before all rules that deny.
+    /// The firewalld rich rule that accepts the sender's packets. With `first`, it precedes all rules that deny.
     pub fn rich_rule(self, flow: Flow, first: bool) -> String {
         let priority = if first { " priority=-32768" } else { "" };
         let family = if self.is_ipv6() { "ipv6" } else { "ipv4" };
@@ -123,6 +114,24 @@ impl Sender {
             protocol => format!("from {self} to any port {} proto {protocol}", flow.port),
         }
     }
+}
+
+fn peer_addresses(host: &Host) -> Vec<IpAddr> {
+    let mut addresses = Vec::new();
+    if let Some(probes) = host.probes.peek() {
+        addresses.extend(probes.iter().map(|probe| probe.peer.addr));
+    }
+    for overlay in host.overlays.peek().into_iter().flatten() {
+        if let Ok(plane) = &overlay.data_plane {
+            addresses.extend(plane.peers.iter().map(|peer| peer.node));
+        }
+    }
+    if let Some(join) = host.join.peek()
+        && let Resolution::Resolved(manager) = &join.found
+    {
+        addresses.push(manager.addr.ip());
+    }
+    addresses
 }
 
 /// The rule of iptables that accepts a flow, without its addresses.

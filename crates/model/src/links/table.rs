@@ -1,4 +1,4 @@
-//! All that one node has observed on its paths to the others. Checks, `matrix`, the table of peers and the picture read it.
+//! Joins the underlay probes and the overlay echoes of each peer. The checks, `matrix` and the reports all read these paths.
 
 use super::overlay_echo::{NodeEchoes, by_node};
 use super::reachability::{Reach, by_peer};
@@ -14,33 +14,37 @@ pub struct Path<'a> {
 }
 
 /// The paths to all nodes that were probed.
-pub fn paths<'a>(host: &'a Host) -> Result<Vec<Path<'a>>, Gap> {
+pub fn paths(host: &Host) -> Result<Vec<Path<'_>>, Gap> {
     let nodes = host
         .overlays
         .get()
         .map(|overlays| by_node(overlays))
         .unwrap_or_default();
-    let path = |reach: Reach<'a>| {
+
+    let mut paths = Vec::new();
+    for reach in by_peer(host.probes.get()?) {
         let node = reach.peer.addr;
-        let at = nodes.binary_search_by_key(&node, |it| it.node);
-        let echoes = at.map(|at| nodes[at].echoes.clone()).unwrap_or_default();
-        Path {
+        let echoes = match nodes.binary_search_by_key(&node, |echoes| echoes.node) {
+            Ok(index) => nodes[index].echoes.clone(),
+            Err(_) => Vec::new(),
+        };
+        paths.push(Path {
             reach,
             echoes: NodeEchoes { node, echoes },
-        }
-    };
-    Ok(by_peer(host.probes.get()?).into_iter().map(path).collect())
+        });
+    }
+    Ok(paths)
 }
 
 impl Path<'_> {
-    /// The burst over the first overlay that has one, with the name of that overlay, and the one on the underlay.
+    /// Up to two bursts: the first one over an overlay, with the overlay's name, and then the one on the underlay, without a name.
     pub fn bursts(&self) -> impl Iterator<Item = (Option<&str>, Burst)> {
-        let over = self
+        let on_overlay = self
             .echoes
             .echoes
             .iter()
             .find_map(|echo| Some((Some(&*echo.overlay.name), echo.peer.burst?)));
-        over.into_iter()
-            .chain(self.reach.burst().map(|burst| (None, burst)))
+        let on_underlay = self.reach.burst().map(|burst| (None, burst));
+        on_overlay.into_iter().chain(on_underlay)
     }
 }

@@ -1,4 +1,4 @@
-//! The result of each test of the path to another node. `matrix` and the pictures show these, and conditions rest on them.
+//! The rows and cells of the connectivity matrix, which `matrix` prints and conditions are derived from.
 
 use serde::Serialize;
 use std::fmt;
@@ -6,20 +6,17 @@ use std::fmt;
 /// The paths to one other node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
-    /// Its hostname, else its address.
+    /// The node's hostname, or its address if that is unknown.
     pub name: String,
-    /// Its address.
     pub addr: String,
-    /// One for each layer, in their order.
+    /// One entry for each of [`Layer::ALL`].
     pub paths: Vec<Path>,
 }
 
 /// The path to one other node on one layer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Path {
-    /// The layer.
     pub layer: Layer,
-    /// Its state.
     pub state: State,
     /// The state in a word or two, such as `refused`.
     pub says: String,
@@ -57,18 +54,18 @@ pub enum Layer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {
-    /// It works.
+    /// The path was seen to work.
     Proven,
-    /// It does not work.
+    /// The path was seen to fail.
     Refuted,
     /// Nothing was observed.
     Unknown,
-    /// It does not exist.
+    /// The layer does not exist on this path.
     None,
 }
 
 impl Layer {
-    /// All of them, from the lowest up.
+    /// All layers, the lowest first.
     pub const ALL: [Self; 9] = {
         use Layer::*;
         [

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use swarm_catalogue::{Kind, match_signature, shows};
 use swarm_facts::SignedDuration;
+use swarm_facts::Timestamp;
 use swarm_facts::log::{Line, Log};
 
 /// A manager drops its sessions at the moment at which it stops.
 const SESSIONS_END_WITHIN: SignedDuration = SignedDuration::from_secs(1);
 
-/// What the log of a host in no swarm says about its end as a manager.
+/// How a former manager left its swarm, according to its log.
 pub struct Departure<'a> {
     /// The line with which its swarm component ended.
     pub line: &'a Line,
@@ -19,44 +20,55 @@ pub struct Departure<'a> {
 }
 
 impl<'a> Departure<'a> {
-    /// `None` if it was a worker, if its engine only stopped, or if it was alone.
+    /// Returns `None` if the host was a worker, if its engine only stopped, or if no other node depended on it.
     pub fn find(log: &'a Log) -> Option<Self> {
         let end = log
             .lines
             .iter()
             .rposition(|line| shows(Kind::AgentEnds, &line.message))?;
         let line = &log.lines[end];
-        let (own_id, left) = (line.fields.get("node.id")?, line.at?);
-        let mut life = log.lines[..end]
+        let own_id = line.fields.get("node.id")?;
+        let left_at = line.at?;
+
+        // The lines from the departure back to the start of that engine.
+        let mut earlier = log.lines[..end]
             .iter()
             .rev()
             .take_while(|line| !line.is_engine_start());
-        if line.fields.get("node.role")? != "swarm-manager"
-            || life.clone().any(Line::is_stop_signal)
-        {
+        let was_manager = line.fields.get("node.role")? == "swarm-manager";
+        if !was_manager || earlier.clone().any(Line::is_stop_signal) {
             return None;
         }
-        let mut abandoned = BTreeSet::new();
-        for other in &log.lines {
-            if other
-                .at
-                .is_some_and(|at| at.duration_since(left).abs() <= SESSIONS_END_WITHIN)
-                && let Some(dropped) = match_signature(Kind::SessionDropped, &other.message)
-            {
-                abandoned.extend(
-                    dropped
-                        .value("node")
-                        .filter(|id| id != own_id)
-                        .map(str::to_owned),
-                );
-            }
+
+        let abandoned = count_dropped_sessions(log, own_id, left_at);
+        if abandoned == 0 {
+            return None;
         }
-        let raft = life.find_map(|line| match_signature(Kind::Voters, &line.message));
+
+        let raft = earlier.find_map(|line| match_signature(Kind::Voters, &line.message));
         let managers = raft.and_then(|raft| Some(raft.value("voters")?.split(' ').count()));
-        (!abandoned.is_empty()).then_some(Self {
+        Some(Self {
             line,
-            abandoned: abandoned.len(),
+            abandoned,
             managers,
         })
     }
+}
+
+/// Counts the other nodes whose session ended when the manager left.
+fn count_dropped_sessions(log: &Log, own_id: &str, left_at: Timestamp) -> usize {
+    let mut nodes = BTreeSet::new();
+    for line in &log.lines {
+        let is_simultaneous = line
+            .at
+            .is_some_and(|at| at.duration_since(left_at).abs() <= SESSIONS_END_WITHIN);
+        if is_simultaneous
+            && let Some(dropped) = match_signature(Kind::SessionDropped, &line.message)
+            && let Some(id) = dropped.value("node")
+            && id != own_id
+        {
+            nodes.insert(id.to_owned());
+        }
+    }
+    nodes.len()
 }

@@ -4,24 +4,24 @@
 //! its ID, with the address that the swarm has for it and the one that it has now.
 
 use crate::links::local_addresses::{is_docker_bridge, uplink_address};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::host::Address;
-use swarm_facts::swarm::{LocalState, saved_ip};
+use swarm_facts::swarm::{LocalState, Node, saved_ip};
 use swarm_facts::{Host, NodeId, NodeName, Snapshot};
 
-/// One node, or one examined host that is no node.
+/// A node of the swarm, or an examined host that is not in a swarm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub name: NodeName,
     pub id: Option<NodeId>,
-    /// The ID of its swarm, on an examined host.
+    /// The ID of the node's swarm. Known only for an examined host.
     pub swarm: Option<String>,
     /// The address that it joined with, which the others dial.
     pub joined: Option<IpAddr>,
-    /// The address at which it was found, if it was.
+    /// The address that the node has now, if known.
     pub present: Option<IpAddr>,
-    /// The interface with that address, on an examined host.
+    /// The interface with the present address. Known only for an examined host.
     pub uplink: Option<Uplink>,
     pub is_manager: bool,
     pub membership: Membership,
@@ -37,16 +37,16 @@ pub struct Uplink {
 /// Whether a node is still in the swarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Membership {
-    /// It was examined, and has the state of a member.
+    /// The node was examined, and has the state of a member.
     Member,
-    /// It was examined: its engine runs, is in no swarm or still tries to join one, and has no node certificate.
+    /// The host was examined. Its engine is in no swarm or still tries to join one, and has no node certificate.
     Outside,
     /// Others list it, or its own state could not be read.
     Unconfirmed,
 }
 
 impl Identity {
-    /// What a host knows about itself, also while its engine is down.
+    /// Reads a host's own identity. This also works while its engine is down.
     pub fn of_host(host: &Host) -> Self {
         let swarm = host.info.peek().map(|info| &info.swarm);
         let certificate = host.certificate.peek();
@@ -54,7 +54,9 @@ impl Identity {
         let saved_addr =
             saved.and_then(|state| saved_ip(&state.advertise_addr).or(saved_ip(&state.local_addr)));
         let joined = swarm.and_then(|swarm| swarm.node_addr).or(saved_addr);
-        let (id, uplink) = (host.own_id(), uplink(host, joined));
+        let id = host.own_id();
+        let uplink = find_uplink(host, joined);
+
         let membership = match swarm.map(|swarm| &swarm.state) {
             Some(LocalState::Inactive | LocalState::Pending) if certificate == Some(&None) => {
                 Membership::Outside
@@ -62,6 +64,7 @@ impl Identity {
             _ if id.is_some() => Membership::Member,
             _ => Membership::Unconfirmed,
         };
+
         Self {
             name: host.name.clone(),
             id,
@@ -91,19 +94,21 @@ impl Identity {
             .zip(self.present)
             .filter(|(joined, present)| joined != present)
     }
+
+    fn took_address_of(&self, other: &Self) -> bool {
+        self.id != other.id && self.present == other.joined
+    }
 }
 
 /// The interface that has the address with which the host joined, or else its first uplink.
-fn uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
+fn find_uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
     let interfaces = host.interfaces.peek()?;
-    for interface in interfaces
-        .iter()
-        .filter(|interface| !is_docker_bridge(interface))
-    {
-        if let Some(address) = interface
-            .addresses
-            .iter()
-            .find(|own| Some(own.addr) == joined)
+    for interface in interfaces {
+        if !is_docker_bridge(interface)
+            && let Some(address) = interface
+                .addresses
+                .iter()
+                .find(|address| Some(address.addr) == joined)
         {
             return Some(Uplink {
                 device: interface.name.clone(),
@@ -111,6 +116,7 @@ fn uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
             });
         }
     }
+
     uplink_address(interfaces).map(|(device, address)| Uplink {
         device: device.to_owned(),
         address: *address,
@@ -122,65 +128,78 @@ pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
     let Some(host) = snapshot.hosts.first() else {
         return Vec::new();
     };
-    let probes = host.probes.peek().into_iter().flatten();
-    // A manager shows its certificate at whatever address it has now.
-    let certified: Vec<_> = probes
-        .filter_map(|probe| Some((probe.answered_by.as_ref()?, probe.peer.addr)))
-        .collect();
-    let mut known = Vec::new();
-    let mut add = |name: Option<NodeName>, id: &NodeId, joined: Option<IpAddr>, is_manager| {
-        let present = certified
+    let present = certified_addresses(host);
+
+    match snapshot.nodes.peek() {
+        Some(nodes) => nodes
             .iter()
-            .find(|(shown, _)| *shown == id)
-            .map(|(_, addr)| *addr);
-        let Some(name) = name.or_else(|| Some(NodeName(present.or(joined)?.to_string()))) else {
-            return;
-        };
-        let membership = Membership::Unconfirmed;
-        known.push(Identity {
-            name,
-            id: Some(id.clone()),
-            swarm: None,
-            joined,
-            present,
-            uplink: None,
-            is_manager,
-            membership,
-        });
-    };
-    if let Some(nodes) = snapshot.nodes.peek() {
-        for node in nodes {
-            let raft_addr = node
-                .manager
-                .as_ref()
-                .and_then(|manager| manager.addr)
-                .map(|addr| addr.ip());
-            add(
-                Some(node.name.clone()),
-                &node.id,
-                raft_addr.or(node.addr),
-                node.manager.is_some(),
-            );
-        }
-    } else {
-        let reported = host
-            .info
-            .peek()
-            .into_iter()
-            .flat_map(|info| &info.swarm.managers);
-        for manager in reported.chain(host.remembered_managers.peek().into_iter().flatten()) {
-            let addr = manager.addr.ip();
-            let line = host
-                .hosts_file
-                .peek()
-                .and_then(|file| file.0.iter().find(|line| line.addr == addr));
-            let name = line
-                .and_then(|line| line.names.first())
-                .map(|name| NodeName(name.to_string()));
-            add(name, &manager.node_id, Some(addr), true);
+            .map(|node| listed_node(node, &present))
+            .collect(),
+        None => remembered_managers(host, &present),
+    }
+}
+
+/// Where probes have found each manager. A manager shows its certificate at whatever address it has now.
+fn certified_addresses(host: &Host) -> BTreeMap<&NodeId, IpAddr> {
+    let mut addresses = BTreeMap::new();
+    for probe in host.probes.peek().into_iter().flatten() {
+        if let Some(id) = &probe.answered_by {
+            addresses.entry(id).or_insert(probe.peer.addr);
         }
     }
-    known
+    addresses
+}
+
+fn listed_node(node: &Node, present: &BTreeMap<&NodeId, IpAddr>) -> Identity {
+    let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr);
+    Identity {
+        name: node.name.clone(),
+        id: Some(node.id.clone()),
+        swarm: None,
+        joined: raft_addr.map(|addr| addr.ip()).or(node.addr),
+        present: present.get(&node.id).copied(),
+        uplink: None,
+        is_manager: node.manager.is_some(),
+        membership: Membership::Unconfirmed,
+    }
+}
+
+fn remembered_managers(host: &Host, present: &BTreeMap<&NodeId, IpAddr>) -> Vec<Identity> {
+    let reported = host
+        .info
+        .peek()
+        .into_iter()
+        .flat_map(|info| &info.swarm.managers);
+    let saved = host.remembered_managers.peek().into_iter().flatten();
+
+    let mut managers = Vec::new();
+    for manager in reported.chain(saved) {
+        let joined = manager.addr.ip();
+        let present = present.get(&manager.node_id).copied();
+        let name = name_in_hosts_file(host, joined)
+            .unwrap_or_else(|| present.unwrap_or(joined).to_string());
+        managers.push(Identity {
+            name: NodeName(name),
+            id: Some(manager.node_id.clone()),
+            swarm: None,
+            joined: Some(joined),
+            present,
+            uplink: None,
+            is_manager: true,
+            membership: Membership::Unconfirmed,
+        });
+    }
+    managers
+}
+
+fn name_in_hosts_file(host: &Host, addr: IpAddr) -> Option<String> {
+    let line = host
+        .hosts_file
+        .peek()?
+        .0
+        .iter()
+        .find(|line| line.addr == addr)?;
+    Some(line.names.first()?.to_string())
 }
 
 /// The nodes of one swarm.
@@ -193,12 +212,13 @@ pub struct Roster {
 }
 
 impl Roster {
-    /// What examined hosts say about themselves, and what they know of the rest. A host knows itself best.
+    /// Merges what `examined` hosts say about themselves with the nodes that are `known` to them. A host's own account wins.
     pub fn new(examined: Vec<Identity>, mut known: Vec<Identity>) -> Self {
         let mut ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).collect();
-        // Of several accounts of one node, one that has found it counts.
+        // If several hosts know a node, keep an account that has its present address.
         known.sort_by_key(|node| node.present.is_none());
         known.retain(|node| ids.insert(node.id.clone()));
+
         let mut nodes = [examined, known].concat();
         nodes.sort_by(|one, other| {
             (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name))
@@ -230,26 +250,31 @@ impl Roster {
         &self.nodes
     }
 
-    /// The nodes that have the address of a manager or of a moved node, or whose own address such a node has.
+    /// The moved nodes that took the address of a manager or of another moved node, or lost their address to a moved node.
     pub fn swapped(&self) -> Vec<&Identity> {
         let moved: Vec<&Identity> = self
             .nodes
             .iter()
             .filter(|node| node.moved().is_some())
             .collect();
-        let took = |taker: &Identity, owner: &Identity| {
-            taker.id != owner.id && taker.present == owner.joined
-        };
-        let is_involved = |node: &&Identity| {
-            // A manager that is found at its own address has lost nothing.
-            let displaced =
-                |other: &Identity| other.is_manager && other.present.is_none() && took(node, other);
-            moved
+
+        let mut swapped = Vec::new();
+        for &node in &moved {
+            let has_swapped = moved
                 .iter()
-                .any(|other| took(node, other) || took(other, node))
-                || self.nodes.iter().any(displaced)
-        };
-        moved.iter().copied().filter(is_involved).collect()
+                .any(|other| node.took_address_of(other) || other.took_address_of(node));
+            if has_swapped || self.has_displaced_manager(node) {
+                swapped.push(node);
+            }
+        }
+        swapped
+    }
+
+    fn has_displaced_manager(&self, node: &Identity) -> bool {
+        // A manager that is found at its own address has lost nothing, so only those that were not found count.
+        self.nodes
+            .iter()
+            .any(|other| other.is_manager && other.present.is_none() && node.took_address_of(other))
     }
 
     /// The host at this address, if it was examined and is no member of `swarm`.
@@ -268,28 +293,33 @@ impl Roster {
         outsider
     }
 
-    /// Of several examined hosts with this ID, one that lacks the address of the node while another has it.
+    /// Finds the clone among examined hosts that share this ID. The original is the one that still has the address it joined with.
     pub fn clone_of(&self, id: &str) -> Option<&Identity> {
         let mut twins = self
             .nodes
             .iter()
             .filter(|node| node.id.as_ref().is_some_and(|own| own.as_str() == id));
-        twins
+        let has_original = twins
             .clone()
-            .find(|node| node.present.is_some() && node.present == node.joined)?;
+            .any(|node| node.present.is_some() && node.present == node.joined);
+        if !has_original {
+            return None;
+        }
         twins.find(|node| node.moved().is_some())
     }
 
-    /// The network in which the nodes joined, if there are several and none that was found is still in it.
+    /// The IPv4 network in which two or more nodes joined, if all examined nodes have since moved to the same other network.
     pub fn lost_network(&self) -> Option<Address> {
         /// Swarm does not record the prefix length, so these are tried, the most common first.
         const PREFIXES: [u8; 5] = [24, 23, 22, 20, 16];
+
         let joined: Vec<IpAddr> = self.nodes.iter().filter_map(|node| node.joined).collect();
         let [addr @ IpAddr::V4(_), _, ..] = joined[..] else {
             return None;
         };
         let mut networks = PREFIXES.into_iter().map(|prefix| Address { addr, prefix });
         let network = networks.find(|network| joined.iter().all(|addr| network.covers(*addr)))?;
+
         let uplinks: Vec<&Uplink> = self
             .nodes
             .iter()

@@ -7,7 +7,9 @@ use swarm_facts::log::{Line, Log};
 
 /// Adds the log lines that show the progress, and the line that is missing.
 pub fn add_evidence(join: &JoinProgress<'_>, log: &Sourced<Log>, finding: &mut Finding) {
-    if let (Some(_), Some((_, line))) = (join.error, join.reached) {
+    if join.error.is_some()
+        && let Some((_, line)) = join.reached
+    {
         finding.with(Evidence::log(log, line));
     }
     if let Some(line) = join.response {
@@ -27,8 +29,10 @@ pub fn progress(join: &JoinProgress<'_>) -> &'static str {
         AgentStarted, CertificateReceived, CertificateRequested, GossipStarted, ManagerSelected,
         Started, VxlanConfigured,
     };
+
     let reached = join.reached.map(|(step, _)| step);
-    match (reached, join.missing.map(|(step, _)| step)) {
+    let missing = join.missing.map(|(step, _)| step);
+    match (reached, missing) {
         (None | Some(Started), Some(_)) => "the node started to join but received no certificate",
         (Some(CertificateRequested), Some(_)) => {
             "the node requested its certificate and no manager answered"

@@ -11,9 +11,9 @@ pub struct JoinFailure {
     pub error: ErrorMatch,
     /// What happened, as a clause.
     pub story: String,
-    /// The manager's address, where the error names it.
+    /// The manager's address, if the error names it.
     pub addr: Option<String>,
-    /// Whether it tried to join raft, which only a manager does.
+    /// Whether the node tried to join raft, which only a manager does.
     pub as_manager: bool,
     /// The address of this host that the leader did not reach.
     pub unreached: Option<SocketAddr>,
@@ -30,39 +30,42 @@ impl JoinFailure {
         }
     }
 
-    /// What it means in a circumstance, if that holds. Through a proxy the address that was dialled is not that of the manager.
+    /// Switches to the catalogue's explanation for a special circumstance, if that circumstance `holds`.
     pub fn when(self, when: When, holds: bool) -> Self {
         let error = self.error.clone().when(when, holds);
-        if error.row.when == Some(when) {
-            Self::new(error, if when != When::Proxy { self.addr } else { None })
-        } else {
-            self
+        if error.row.when != Some(when) {
+            return self;
         }
+
+        // With a proxy, the address that was dialled is not the manager's.
+        let addr = if when == When::Proxy { None } else { self.addr };
+        Self::new(error, addr)
     }
 }
 
 /// Whether a node has its certificate and could not join raft: it joined as a manager, or was promoted.
 pub fn is_about_raft(reason: &str) -> bool {
-    // An error about a raft log on disk begins like this one.
+    // The error about a damaged raft log (WAL) begins with the same words.
     reason.contains("can't initialize raft node") && !reason.contains("WAL")
 }
 
 /// Why a manager does not answer, if it has the address of Docker Desktop.
 pub fn desktop_manager(addr: SocketAddr) -> Option<JoinFailure> {
-    let row = ErrorSource::Join
-        .rows()
-        .iter()
-        .find(|row| row.when == Some(When::DockerDesktop));
     if addr.ip() != DESKTOP {
         return None;
     }
+
+    let row = ErrorSource::Join
+        .rows()
+        .iter()
+        .find(|row| row.when == Some(When::DockerDesktop))?;
     Some(JoinFailure::new(
-        ErrorMatch::of(row?, ""),
+        ErrorMatch::of(row, ""),
         Some(addr.to_string()),
     ))
 }
 
-/// The failure of a request to join with an error that is not known.
+/// The generic failure for a join error that the catalogue does not know.
 pub fn unknown_failure(reason: &str, errors: KnownErrors) -> Option<JoinFailure> {
     let error = errors.find(
         ErrorSource::Join,
@@ -71,54 +74,55 @@ pub fn unknown_failure(reason: &str, errors: KnownErrors) -> Option<JoinFailure>
     Some(JoinFailure::new(error, None))
 }
 
-/// What an error means; `None` where it does not come from a join or is not known. `manager` is the saved address of the
-/// manager: a timeout does not name it.
+/// Explains the error of a join. Returns `None` if the error is unknown, or does not come from a join.
+///
+/// `manager` is the manager's saved address, which is needed because a timeout does not name it.
 pub fn join_failure(
     reason: &str,
     manager: Option<&str>,
     errors: KnownErrors,
 ) -> Option<JoinFailure> {
-    // A node that joins raft shows its certificate: that a manager rejects it says nothing about the port.
-    if reason.contains("WAL") || is_about_raft(reason) && reason.contains("remote error: tls: ") {
+    let as_manager = is_about_raft(reason);
+    // A node that joins raft shows its certificate. If a manager rejects that, it says nothing about the port.
+    let is_certificate_rejected = as_manager && reason.contains("remote error: tls: ");
+    if reason.contains("WAL") || is_certificate_rejected {
         return None;
     }
-    let is_addr = |addr: &&str| {
-        addr.rsplit_once(':')
-            .is_some_and(|(_, port)| port.parse::<u16>().is_ok())
-    };
-    let dialled = reason
-        .split("dial tcp ")
-        .skip(1)
-        .filter_map(|rest| Some(rest.split_once(": ")?.0));
-    let addr = dialled.filter(|addr| !addr.contains(' ')).find(is_addr);
+
+    let addr = dialled_address(reason);
     let target = addr.or(manager);
     let is_desktop = target
-        .and_then(|it| it.parse::<SocketAddr>().ok())
-        .is_some_and(|it| it.ip() == DESKTOP);
+        .and_then(|target| target.parse::<SocketAddr>().ok())
+        .is_some_and(|target| target.ip() == DESKTOP);
     let error = errors
         .find(ErrorSource::Join, reason)?
         .when(When::DockerDesktop, is_desktop);
     if error.row.when.is_some() {
         return Some(JoinFailure::new(error, target.map(str::to_owned)));
     }
-    let mut failure = JoinFailure {
-        as_manager: is_about_raft(reason),
-        ..JoinFailure::new(error, addr.map(str::to_owned))
-    };
-    // The leader dials back to the joining host: that address is this host's own.
-    if let Some(own) = failure
-        .addr
-        .take_if(|_| reason.contains("using its advertised address"))
-    {
-        failure.story += &format!(", {own}");
-        failure.unreached = own.parse().ok();
-    } else if reason.contains("connection refused")
-        && !is_about_raft(reason)
-        && addr.is_some_and(|addr| !addr.ends_with(":2377"))
-    {
-        failure.story += "; the default manager port is 2377";
+
+    let mut failure = JoinFailure::new(error, addr.map(str::to_owned));
+    failure.as_manager = as_manager;
+    if let Some(addr) = addr {
+        if reason.contains("using its advertised address") {
+            // The leader dials back to the joining host, so the address is this host's and not the manager's.
+            failure.addr = None;
+            failure.unreached = addr.parse().ok();
+            failure.story += &format!(", {addr}");
+        } else if reason.contains("connection refused") && !as_manager && !addr.ends_with(":2377") {
+            failure.story += "; the default manager port is 2377";
+        }
     }
     Some(failure)
+}
+
+/// Extracts `HOST:PORT` from Go's `dial tcp HOST:PORT: ...`.
+fn dialled_address(reason: &str) -> Option<&str> {
+    reason.split("dial tcp ").skip(1).find_map(|rest| {
+        let (addr, _) = rest.split_once(": ")?;
+        let (_, port) = addr.rsplit_once(':')?;
+        (!addr.contains(' ') && port.parse::<u16>().is_ok()).then_some(addr)
+    })
 }
 
 #[cfg(test)]

@@ -1,13 +1,12 @@
 //! The managers as one node sees them: which of them answer, and what is wrong with the others.
 
-use crate::links::reachability::tested;
+use crate::links::reachability::{tcp_connect, tested};
 use crate::phrase::join_names;
 use crate::{Command, Effect, Step, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use swarm_facts::engine::EngineAction;
-use swarm_facts::host::Protocol;
-use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::link::{Outcome, Probe};
 use swarm_facts::swarm::GOSSIP_PORT;
 use swarm_facts::{Gap, Host, NodeId};
 
@@ -17,18 +16,16 @@ pub struct Managers {
     pub others: Vec<Manager>,
     /// The addresses that have a second ID in raft. A manager that was reinstalled leaves such an entry, which counts and never votes.
     pub old_entries: Vec<IpAddr>,
-    /// 1 where this node is itself a manager, else 0.
+    /// 1 if this node is itself a manager, otherwise 0.
     own: usize,
 }
 
 /// Another manager.
 pub struct Manager {
-    /// Its hostname, else its address.
+    /// The hostname, or the address if that is unknown.
     pub label: String,
     pub addr: IpAddr,
-    /// Its node id, where it is known.
     pub id: Option<NodeId>,
-    /// What the probes of it showed.
     pub standing: Standing,
 }
 
@@ -37,7 +34,7 @@ pub struct Manager {
 pub enum Standing {
     /// Its manager port accepts connections.
     Answers,
-    /// Its ports accept connections, as the kernel does for a hanging program, and gossip has lost it.
+    /// Its ports accept connections, but gossip has lost it. The kernel also accepts them for a program that hangs.
     Hangs,
     /// Its manager port shows the certificate of another swarm, as after `docker swarm leave --force` and `init`.
     OtherSwarm,
@@ -67,7 +64,7 @@ impl Standing {
         }
     }
 
-    /// What to do on that node after `swarm-doctor run` there.
+    /// The step that examines a manager in this state, and brings it back.
     pub fn advice(self, node: impl Into<Target>) -> Step {
         let (effect, text, commands): (_, _, Vec<Command>) = match self {
             Self::Answers => (
@@ -114,53 +111,27 @@ impl Standing {
 }
 
 impl Managers {
-    /// The other managers by their probes; `own` is 1 where this node is a manager.
+    /// Assesses the other managers from their probes. `own` is 1 if this node is a manager.
     ///
-    /// Fails if a manager port was not tested: a manager that counts as lost is a reason to force a new cluster.
+    /// Fails if a manager port was not tested, because counting a manager as lost can lead to forcing a new cluster.
     pub fn seen_from(host: &Host, own: usize) -> Result<Self, Gap> {
         let probes = host.probes.get()?;
+
         let mut others = Vec::new();
-        let tcp = |port| Attempt::Connect {
-            protocol: Protocol::Tcp,
-            port,
-        };
         for probe in probes.iter() {
-            let Some(port) = probe
-                .peer
-                .manager_port
-                .filter(|&port| tcp(port) == probe.attempt)
-            else {
-                continue;
-            };
-            tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
-            let of_peer: Vec<_> = probes
-                .iter()
-                .filter(|other| other.peer == probe.peer)
-                .collect();
-            let gossip = of_peer
-                .iter()
-                .find(|other| other.attempt == tcp(GOSSIP_PORT));
-            let gossips = gossip.is_some_and(|gossip| gossip.outcome == Outcome::Open);
-            let host_answers = of_peer
-                .iter()
-                .any(|p| matches!(p.outcome, Outcome::Open | Outcome::Refused { .. }));
-            let standing = match &probe.outcome {
-                Outcome::Open if probe.shows_other_swarm(host.swarm_id()) => Standing::OtherSwarm,
-                Outcome::Open if gossips && lost_from_gossip(host, probe.peer.addr) => {
-                    Standing::Hangs
-                }
-                Outcome::Open => Standing::Answers,
-                _ if gossips => Standing::PortShut,
-                _ if host_answers => Standing::EngineOff,
-                _ => Standing::Silent,
-            };
-            others.push(Manager {
-                label: probe.peer.label(),
-                addr: probe.peer.addr,
-                id: probe.peer.node_id.clone(),
-                standing,
-            });
+            if let Some(port) = probe.peer.manager_port
+                && probe.attempt == tcp_connect(port)
+            {
+                tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
+                others.push(Manager {
+                    label: probe.peer.label(),
+                    addr: probe.peer.addr,
+                    id: probe.peer.node_id.clone(),
+                    standing: assess_manager(probe, probes, host),
+                });
+            }
         }
+
         Ok(Self {
             others,
             old_entries: old_entries(host),
@@ -178,7 +149,7 @@ impl Managers {
         self.known() / 2 + 1
     }
 
-    /// The number of managers that answer, this node included where it is one.
+    /// The number of managers that answer, including this node if it is one.
     pub fn present(&self) -> usize {
         self.own
             + self
@@ -202,7 +173,7 @@ impl Managers {
             .count()
     }
 
-    /// `1 of 3 managers answer and 2 are needed, with no answer from node2, node3`.
+    /// Describes the quorum, as in `1 of 3 managers answer and 2 are needed, with no answer from node2, node3`.
     pub fn count(&self) -> String {
         let silent: Vec<_> = self.silent().map(|other| other.label.as_str()).collect();
         let mut count = format!(
@@ -225,15 +196,41 @@ impl Managers {
 
     /// Each of the other managers with its state.
     pub fn states(&self) -> String {
-        let one = |other: &Manager| format!("{}: {}", other.label, other.standing.story());
         if self.others.is_empty() {
-            "this node knows no other manager".to_owned()
-        } else {
-            self.others.iter().map(one).collect::<Vec<_>>().join("; ")
+            return "this node knows no other manager".to_owned();
         }
+
+        let states: Vec<String> = self
+            .others
+            .iter()
+            .map(|other| format!("{}: {}", other.label, other.standing.story()))
+            .collect();
+        states.join("; ")
     }
 }
 
+fn assess_manager(manager_probe: &Probe, probes: &[Probe], host: &Host) -> Standing {
+    let peer = &manager_probe.peer;
+    let peer_probes: Vec<_> = probes.iter().filter(|probe| probe.peer == *peer).collect();
+    let is_gossip_open = peer_probes
+        .iter()
+        .find(|probe| probe.attempt == tcp_connect(GOSSIP_PORT))
+        .is_some_and(|probe| probe.outcome == Outcome::Open);
+    let host_answers = peer_probes
+        .iter()
+        .any(|probe| matches!(probe.outcome, Outcome::Open | Outcome::Refused { .. }));
+
+    match manager_probe.outcome {
+        Outcome::Open if manager_probe.shows_other_swarm(host.swarm_id()) => Standing::OtherSwarm,
+        Outcome::Open if is_gossip_open && lost_from_gossip(host, peer.addr) => Standing::Hangs,
+        Outcome::Open => Standing::Answers,
+        _ if is_gossip_open => Standing::PortShut,
+        _ if host_answers => Standing::EngineOff,
+        _ => Standing::Silent,
+    }
+}
+
+/// The addresses that raft lists under more than one ID, once for each extra ID.
 pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
     let listed = host
         .info
@@ -244,6 +241,7 @@ pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
         !manager.node_id.as_str().is_empty() && !manager.addr.ip().is_unspecified()
     });
     let members = BTreeMap::from_iter(known.map(|manager| (&manager.node_id, manager.addr)));
+
     let mut seen = BTreeSet::new();
     members
         .into_values()
@@ -252,7 +250,7 @@ pub(crate) fn old_entries(host: &Host) -> Vec<IpAddr> {
         .collect()
 }
 
-/// Whether the gossip cluster, which works otherwise, no longer lists an address among its peers.
+/// Whether the ingress network has gossip peers, but this address is not among them.
 fn lost_from_gossip(host: &Host, addr: IpAddr) -> bool {
     let Ok(networks) = host.networks.get() else {
         return false;

@@ -4,13 +4,13 @@ use crate::CheckContext;
 use crate::links::local_addresses::{is_docker_bridge, is_routable};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::host::Interface;
 use swarm_facts::link::Outcome;
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Gap, Host, Sourced};
 
 /// A manager that raft does not reach at the address it dials, while the manager itself has a session from elsewhere.
 pub struct MovedManager<'a> {
-    /// Its entry.
     pub node: &'a Node,
     /// The address that raft dials.
     pub raft: SocketAddr,
@@ -18,38 +18,50 @@ pub struct MovedManager<'a> {
     pub session: IpAddr,
 }
 
-/// Both facts are needed: raft does not reach the old address, and the node is ready by a session from the new one. A
-/// manager that is down shows the source address of its last session, which NAT or a second network may have given it.
 pub fn moved_managers<'a>(host: &Host, nodes: &'a [Node]) -> Vec<MovedManager<'a>> {
-    let moved = |node: &'a Node| {
-        let raft = unreachable_at(node)?;
-        let session = session_address(node).filter(|addr| *addr != raft.ip())?;
-        let ready = node.state == NodeState::Ready;
-        (ready && !answers(host, raft.ip())).then_some(MovedManager {
-            node,
-            raft,
-            session,
-        })
-    };
-    nodes.iter().filter_map(moved).collect()
+    nodes
+        .iter()
+        .filter_map(|node| detect_move(host, node))
+        .collect()
 }
 
-/// The manager whose address one of the interfaces has, although the host advertises an address that it does not have.
+fn detect_move<'a>(host: &Host, node: &'a Node) -> Option<MovedManager<'a>> {
+    // A manager that is down still shows the source of its last session, which may differ only because of NAT or a second network.
+    // So the node has to be ready.
+    if node.state != NodeState::Ready {
+        return None;
+    }
+
+    let raft = unreachable_at(node)?;
+    let session = session_address(node)?;
+    let has_moved = session != raft.ip() && !host_answers_at(host, raft.ip());
+    has_moved.then_some(MovedManager {
+        node,
+        raft,
+        session,
+    })
+}
+
+/// The address of another manager that this host now has, if it has also lost its own advertised address.
 pub fn supplanted(host: &Host) -> Option<IpAddr> {
-    let (swarm, interfaces) = (&host.info.get().ok()?.swarm, host.interfaces.get().ok()?);
-    let holds = |addr: IpAddr| {
-        interfaces
-            .iter()
-            .any(|interface| interface.holds(addr) && !is_docker_bridge(interface))
-    };
-    swarm.node_addr.filter(|own| !holds(*own))?;
-    let others = swarm
+    let swarm = &host.info.get().ok()?.swarm;
+    let interfaces = host.interfaces.get().ok()?;
+    if is_on_uplink(swarm.node_addr?, interfaces) {
+        return None;
+    }
+
+    swarm
         .managers
         .iter()
-        .filter(|manager| manager.node_id != swarm.node_id);
-    others
-        .map(|it| it.addr.ip())
-        .find(|addr| is_routable(*addr) && holds(*addr))
+        .filter(|manager| manager.node_id != swarm.node_id)
+        .map(|manager| manager.addr.ip())
+        .find(|addr| is_routable(*addr) && is_on_uplink(*addr, interfaces))
+}
+
+fn is_on_uplink(addr: IpAddr, interfaces: &[Interface]) -> bool {
+    interfaces
+        .iter()
+        .any(|interface| interface.holds(addr) && !is_docker_bridge(interface))
 }
 
 /// The address at which raft dials a manager that does not answer.
@@ -68,7 +80,7 @@ fn session_address(node: &Node) -> Option<IpAddr> {
 }
 
 /// Whether a host answers at the address: an open port, a refused connection or an ICMP echo reply.
-fn answers(host: &Host, addr: IpAddr) -> bool {
+fn host_answers_at(host: &Host, addr: IpAddr) -> bool {
     let Ok(probes) = host.probes.get() else {
         return false;
     };
@@ -77,8 +89,8 @@ fn answers(host: &Host, addr: IpAddr) -> bool {
     })
 }
 
-/// The one address that is connected to this host's manager port and belongs to no node of the list, where exactly one
-/// manager is unreachable and nothing answers at its address. A hint and no more: a monitoring program connects as well.
+/// Guesses the new address of the only unreachable manager: the only address that is connected to this host's manager port and
+/// belongs to no listed node. This is just a hint, because a monitoring program may connect as well.
 pub fn unlisted_caller(
     host: &Host,
     ctx: &CheckContext<'_>,
@@ -88,25 +100,28 @@ pub fn unlisted_caller(
     let [raft] = lost.as_slice() else {
         return Ok(None);
     };
-    if answers(host, raft.ip()) {
+    if host_answers_at(host, raft.ip()) {
         return Ok(None);
     }
+
     let callers = match host.manager_connections.get() {
         Err(gap) if !gap.why.is_inconclusive() => return Ok(None),
         callers => callers?,
     };
+
     let interfaces = host.interfaces.get()?;
-    let own = |addr: IpAddr| {
+    let is_local = |addr: IpAddr| {
         addr.is_loopback() || interfaces.iter().any(|interface| interface.holds(addr))
     };
     let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
     let unlisted: Vec<_> = callers
         .iter()
-        .filter(|addr| !listed.contains(addr) && !own(**addr))
+        .filter(|addr| !listed.contains(addr) && !is_local(**addr))
         .collect();
+
     Ok(match unlisted.as_slice() {
-        [one] => Some(Sourced {
-            value: **one,
+        [caller] => Some(Sourced {
+            value: **caller,
             source: callers.source.clone(),
         }),
         _ => None,

@@ -1,11 +1,11 @@
-//! A worker that gossips under another address than the one its connection to the managers comes from.
+//! Finds workers whose address has changed: their session comes from the new address, while gossip knew them by the old one.
 
-use crate::links::gossip::gossip_members::{self, Event};
+use crate::links::gossip::gossip_members;
+use crate::links::reachability::tcp_connect;
 use crate::{CheckContext, Confidence, Evidence, Finding, Subject};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use swarm_facts::host::Protocol;
-use swarm_facts::link::{Attempt, Outcome, Probe};
+use swarm_facts::link::{Outcome, Probe};
 use swarm_facts::log::{Line, Log};
 use swarm_facts::network::Network;
 use swarm_facts::swarm::{GOSSIP_PORT, Node, NodeState};
@@ -33,7 +33,7 @@ impl MovedWorker<'_> {
             .also_affects(address)
     }
 
-    /// Its entry in the node list.
+    /// The worker's entry in the node list, as evidence.
     pub fn entry(&self) -> String {
         format!(
             "{}: Status.State: ready; Status.Addr: {}",
@@ -42,8 +42,9 @@ impl MovedWorker<'_> {
     }
 }
 
-/// The workers whose sessions come from addresses that gossip does not have, while gossip lost an address that no entry of
-/// the node list has. On hosts with two networks the two addresses always differ; gossip answers at the one it knows.
+/// Matches workers that are missing from gossip with an address that gossip has lost, and that no listed node has.
+///
+/// On a host with two networks the two addresses always differ, so the old one must also have stopped accepting gossip.
 pub fn moved_workers<'a>(
     host: &'a Host,
     ctx: &CheckContext<'a>,
@@ -53,11 +54,13 @@ pub fn moved_workers<'a>(
     if lost.is_empty() {
         return Ok(Vec::new());
     }
-    let (probes, log) = (host.probes.get()?, host.log.get()?);
+
+    let probes = host.probes.get()?;
+    let log = host.log.get()?;
     let mut in_use: BTreeSet<IpAddr> = nodes.iter().flat_map(Node::addresses).collect();
     in_use.extend(host.info.get().ok().and_then(|info| info.swarm.node_addr));
 
-    // The log may go back to an earlier swarm.
+    // The log may go back to an earlier swarm, so drop the events from before this one was created.
     let created = ctx
         .snapshot
         .cluster
@@ -66,21 +69,23 @@ pub fn moved_workers<'a>(
         .and_then(|cluster| cluster.created);
     let mut events = last_events(&log.lines);
     events.retain(|event| event.line.at.is_none() || event.line.at >= created);
+
     // The log names every node that was ever removed; the moved one is the last that gossip lost.
-    let is_gone = |event: &&GossipEvent<'_>| {
-        !in_use.contains(&event.addr) && !accepts_gossip(event.addr, probes)
-    };
-    let Some(gone) = events.iter().rfind(is_gone) else {
+    let gone = events
+        .iter()
+        .rfind(|event| !in_use.contains(&event.addr) && !accepts_gossip(event.addr, probes));
+    let Some(gone) = gone else {
         return Ok(Vec::new());
     };
 
     let mut moved = Vec::new();
     for (node, present) in lost {
         // A worker that left under its present address before may have come back under another.
-        let mut own_events = events.iter().filter(|event| event.addr == present);
-        if accepts_gossip(present, probes)
-            && own_events.all(|event| !event.joined && event.at < gone.at)
-        {
+        let had_left_before = events
+            .iter()
+            .filter(|event| event.addr == present)
+            .all(|event| !event.joined && event.position < gone.position);
+        if accepts_gossip(present, probes) && had_left_before {
             moved.push(MovedWorker {
                 node,
                 old: gone.addr,
@@ -90,45 +95,31 @@ pub fn moved_workers<'a>(
             });
         }
     }
-    // With two candidates it is not known which of them moved, unless gossip knew as many members by that one address: all
-    // virtual machines of a hypervisor may have it.
-    Ok(if moved.len() > gone.members.len() {
-        Vec::new()
-    } else {
-        moved
-    })
+
+    // With several candidates it is unclear which one moved, unless gossip knew as many members by the old address. That happens
+    // when all virtual machines of a hypervisor share one.
+    let is_ambiguous = moved.len() > gone.members.len();
+    Ok(if is_ambiguous { Vec::new() } else { moved })
 }
 
 /// The ready workers whose address is no peer of the ingress network.
 fn ready_outside_gossip<'a>(nodes: &'a [Node], networks: &[Network]) -> Vec<(&'a Node, IpAddr)> {
     let ingress = networks.iter().find(|network| network.ingress);
-    let Some(Network {
-        peers: Some(peers), ..
-    }) = ingress
-    else {
+    let Some(peers) = ingress.and_then(|network| network.peers.as_ref()) else {
         return Vec::new();
     };
-    let mut outside = Vec::new();
-    for node in nodes
+
+    nodes
         .iter()
         .filter(|node| node.manager.is_none() && node.state == NodeState::Ready)
-    {
-        let Some(addr) = node.addr else { continue };
-        if !addr.is_loopback()
-            && !addr.is_unspecified()
-            && peers.iter().all(|peer| peer.addr != addr)
-        {
-            outside.push((node, addr));
-        }
-    }
-    outside
+        .filter_map(|node| Some((node, node.addr?)))
+        .filter(|(_, addr)| !addr.is_loopback() && !addr.is_unspecified())
+        .filter(|(_, addr)| peers.iter().all(|peer| peer.addr != *addr))
+        .collect()
 }
 
 fn accepts_gossip(addr: IpAddr, probes: &[Probe]) -> bool {
-    let gossip = Attempt::Connect {
-        protocol: Protocol::Tcp,
-        port: GOSSIP_PORT,
-    };
+    let gossip = tcp_connect(GOSSIP_PORT);
     probes.iter().any(|probe| {
         probe.peer.addr == addr && probe.attempt == gossip && probe.outcome == Outcome::Open
     })
@@ -140,33 +131,29 @@ struct GossipEvent<'a> {
     joined: bool,
     /// The members that gossip has known by the address.
     members: BTreeSet<&'a str>,
-    /// Its position among the lines.
-    at: usize,
+    /// The index of the line in the log.
+    position: usize,
     line: &'a Line,
 }
 
+/// The last event of each address, the oldest first.
 fn last_events(lines: &[Line]) -> Vec<GossipEvent<'_>> {
     let mut events: Vec<GossipEvent<'_>> = Vec::new();
-    for (at, line) in lines.iter().enumerate() {
-        let Some(Event {
-            member,
-            addr,
-            joined,
-        }) = gossip_members::event(&line.message)
-        else {
+    for (position, line) in lines.iter().enumerate() {
+        let Some(event) = gossip_members::event(&line.message) else {
             continue;
         };
-        let known = events
-            .iter()
-            .position(|other| other.addr == addr)
-            .map(|at| events.remove(at));
-        let mut members = known.map(|event| event.members).unwrap_or_default();
-        members.insert(member);
+
+        let mut members = match events.iter().position(|earlier| earlier.addr == event.addr) {
+            Some(index) => events.remove(index).members,
+            None => BTreeSet::new(),
+        };
+        members.insert(event.member);
         events.push(GossipEvent {
-            addr,
-            joined,
+            addr: event.addr,
+            joined: event.joined,
             members,
-            at,
+            position,
             line,
         });
     }

@@ -6,31 +6,35 @@ use swarm_facts::{Gap, Host};
 
 /// The ready entry that replaced a down entry: a node that leaves and joins again gets a new id under the same hostname.
 pub fn replacement<'a>(node: &Node, nodes: &'a [Node]) -> Option<&'a Node> {
-    let is_down = node.state == NodeState::Down;
+    if node.state != NodeState::Down {
+        return None;
+    }
+
     nodes.iter().find(|other| {
-        is_down && other.id != node.id && other.name == node.name && other.state == NodeState::Ready
+        other.id != node.id && other.name == node.name && other.state == NodeState::Ready
     })
 }
 
-/// Whether a node has to become a manager and is none yet. Raft keeps a manager that is down, and one that joined again has another entry.
+/// Whether a node's promotion to manager is still pending. The old entry of a manager that has joined again looks the same,
+/// so it is excluded. A manager that is only down stays in raft.
 pub fn is_promoted(node: &Node, nodes: &[Node]) -> bool {
     node.wants_manager && node.manager.is_none() && replacement(node, nodes).is_none()
 }
 
-/// Whether a manager that this worker knows is the worker's own earlier entry: the manager's address is the address that
-/// the worker advertises, and there is another manager, through which it joined again.
+/// Whether a manager that this worker knows is really the worker's own entry, from before it joined again.
 pub fn is_former_self(manager: &RemoteManager, host: &Host) -> Result<bool, Gap> {
-    let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
-    let swarm = &info.swarm;
+    let swarm = &host.info.get()?.swarm;
+    let interfaces = host.interfaces.get()?;
     let addr = manager.addr.ip();
-    let bridged = interfaces
+
+    let is_on_bridge = interfaces
         .iter()
         .any(|interface| interface.holds(addr) && is_docker_bridge(interface));
-    Ok(swarm.state == LocalState::Active
-        && !swarm.control_available
-        && swarm.node_addr == Some(addr)
-        && manager.node_id != swarm.node_id
-        && swarm.managers.iter().any(|other| other.addr.ip() != addr)
-        && !addr.is_loopback()
-        && !bridged)
+    let is_on_every_host = addr.is_loopback() || is_on_bridge;
+    let is_worker = swarm.state == LocalState::Active && !swarm.control_available;
+    let has_our_address = swarm.node_addr == Some(addr) && manager.node_id != swarm.node_id;
+    // Joining again needs another manager.
+    let has_other_manager = swarm.managers.iter().any(|other| other.addr.ip() != addr);
+
+    Ok(is_worker && has_our_address && has_other_manager && !is_on_every_host)
 }

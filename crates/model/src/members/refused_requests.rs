@@ -5,9 +5,7 @@ use swarm_facts::{SignedDuration, Sourced, Timestamp};
 
 /// A request that the engine refused.
 pub struct RefusedRequest<'a> {
-    /// The log line.
     pub line: &'a Line,
-    /// When it was refused.
     pub at: Timestamp,
     /// The request without the API version, such as `POST /swarm/join`.
     pub request: String,
@@ -41,6 +39,7 @@ pub fn request_and_reason(line: &Line) -> Option<(String, &str)> {
         .strip_prefix("Handler for ")?
         .split_once(" returned error")?;
     let (method, route) = request.split_once(' ')?;
+
     let field = |name: &str| line.fields.get(name).map(String::as_str);
     let path = field("request-url")
         .and_then(|url| url.split('?').next())

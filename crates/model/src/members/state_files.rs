@@ -60,41 +60,36 @@ impl StateFile {
     }
 }
 
-/// The file that made the swarm component exit, by its error, with the problem as a clause.
+/// Finds the file that the swarm component's error is about, and describes the damage.
 pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, String)>, Gap> {
     let innermost = match error.split_once("wal: ") {
         Some((_, why)) => why,
         None => error.rsplit(": ").next().unwrap_or(error),
     };
-    let signs = [
+    let signatures = [
         (Kind::NodeCertificateDamaged, StateFile::Certificate),
         (Kind::RootCertificateDamaged, StateFile::Root),
         (Kind::RaftEndIncomplete, StateFile::RaftEnd),
         (Kind::RaftDamaged, StateFile::Raft),
         (Kind::TaskDatabaseInvalid, StateFile::Tasks),
     ];
-    for (kind, file) in signs {
+    for (kind, file) in signatures {
         if let Some(found) = match_signature(kind, error) {
-            return Ok(Some((
-                file,
-                found
-                    .with("file", file.path())
-                    .with("why", innermost)
-                    .cause(),
-            )));
+            let cause = found
+                .with("file", file.path())
+                .with("why", innermost)
+                .cause();
+            return Ok(Some((file, cause)));
         }
     }
+
     if !shows(Kind::OtherRootCa, error) {
         return Ok(None);
     }
-    // On a first join the error means the wrong manager, and no file is lost.
-    if host
-        .swarm_state
-        .get()?
-        .value
-        .as_ref()
-        .is_none_or(|state| state.join_in_progress)
-    {
+
+    // On a first join this error only means that the wrong manager was contacted, so no file is damaged.
+    let state = host.swarm_state.get()?.value.as_ref();
+    if state.is_none_or(|state| state.join_in_progress) {
         return Ok(None);
     }
     let why = "this node and the managers have different root CAs: its certificate is from another swarm, or was lost and replaced";
@@ -104,37 +99,38 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
 /// The last error about a state file of an engine that does not start.
 pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line)> {
     // The error does not name which of the two files it read.
-    let json = if malformed(&host.remembered_managers) {
+    let json = if is_malformed(&host.remembered_managers) {
         StateFile::Managers
     } else {
         StateFile::DockerState
     };
-    let signs = [
+    let signatures = [
         (Kind::StateJsonInvalid, json),
         (Kind::NetworkDatabaseDamaged, StateFile::Networks),
         (Kind::RaftBehind, StateFile::Raft),
         (Kind::VolumeDatabaseInvalid, StateFile::Volumes),
         (Kind::BuildCacheInvalid, StateFile::BuildCache),
     ];
-    let by_engine = |line: &&Line| {
-        line.program == Program::Engine && !(Level::Trace..=Level::Info).contains(&line.level)
-    };
+
     since_start(log)
         .iter()
         .rev()
-        .filter(by_engine)
+        .filter(|line| line.program == Program::Engine)
+        .filter(|line| !(Level::Trace..=Level::Info).contains(&line.level))
         .find_map(|line| {
-            let (_, file) = signs.iter().find(|(kind, _)| shows(*kind, &line.message))?;
+            let (_, file) = signatures
+                .iter()
+                .find(|(kind, _)| shows(*kind, &line.message))?;
             Some((*file, line))
         })
 }
 
-fn malformed<T>(fact: &Fact<T>) -> bool {
+fn is_malformed<T>(fact: &Fact<T>) -> bool {
     fact.get()
         .is_err_and(|gap| matches!(gap.why, GapReason::Malformed { .. }))
 }
 
-/// Whether the Go runtime ended a program because threads or memory ran out. Its stack traces are those of any of its goroutines.
+/// Whether the Go runtime ended a program because threads or memory ran out. The stack trace then shows an arbitrary goroutine.
 pub fn is_exhaustion(line: &Line) -> bool {
     line.level == Level::Unknown && shows(Kind::Exhaustion, &line.message)
 }
@@ -144,6 +140,7 @@ pub fn is_exhaustion(line: &Line) -> bool {
 /// Source: Go `runtime/mheap.go`; bbolt `freelist.go`, which takes the number of free pages from the file.
 fn asks_impossible_size(line: &Line) -> bool {
     const TEBIBYTE: u64 = 1 << 40;
+
     let rest = line
         .message
         .strip_prefix("runtime: out of memory: cannot allocate ");
@@ -153,47 +150,60 @@ fn asks_impossible_size(line: &Line) -> bool {
 
 /// The file that crashed the engine, by the packages in the first stack trace.
 pub fn crash(log: &Log) -> Option<(StateFile, &Line)> {
-    let life = since_start(log);
-    // A containerd that systemd starts has its own log and its own data.
-    let is_crash = |line: &Line| {
-        let first =
-            line.message.starts_with("panic: ") || line.message.starts_with("fatal error: ");
-        line.program == Program::Engine
-            && (first && !is_exhaustion(line) || asks_impossible_size(line))
-    };
-    let at = life.iter().rposition(is_crash)?;
-    let (first, rest) = life.get(at..)?.split_first()?;
-    let running = |line: &&Line| line.message.starts_with("goroutine ");
-    let stack: Vec<&str> = rest
-        .iter()
-        .skip_while(|line| !running(line))
-        .skip(1)
-        .take_while(|line| !running(line))
-        .map(|line| line.message.as_str())
-        .collect();
-    let through = |package: &str| stack.iter().any(|frame| frame.contains(package));
-    let raft = ["/manager/state/raft.", "/etcd/raft.", "/raft/v3."];
-    let file = if raft.iter().any(|package| through(package)) {
-        StateFile::Raft
-    } else if !through("bbolt.") && !through("boltdb") {
-        return None;
-    } else if through("/moby/buildkit/") {
-        StateFile::BuildCache
-    } else if through("github.com/containerd/containerd") {
-        StateFile::Containerd
-    } else if through("libnetwork") {
-        StateFile::Networks
-    } else if through("swarmkit") {
-        StateFile::Tasks
-    } else if through("volume/") {
-        StateFile::Volumes
-    } else {
-        return None;
-    };
+    let lines = since_start(log);
+    let (before, from_crash) = lines.split_at(lines.iter().rposition(is_engine_crash)?);
+    let (crash_line, after) = from_crash.split_first()?;
+    let file = file_behind_stack(&first_stack_trace(after))?;
+
     // A panic raised through the logger has its message in the line before.
-    let before = at
-        .checked_sub(1)
-        .and_then(|at| life.get(at))
-        .filter(|line| line.level == Level::Panic);
-    Some((file, before.unwrap_or(first)))
+    let logged_panic = before.last().filter(|line| line.level == Level::Panic);
+    Some((file, logged_panic.unwrap_or(crash_line)))
+}
+
+fn is_engine_crash(line: &Line) -> bool {
+    // A containerd that systemd starts has its own log and its own data, so its crashes do not count.
+    if line.program != Program::Engine {
+        return false;
+    }
+
+    let is_panic = line.message.starts_with("panic: ") || line.message.starts_with("fatal error: ");
+    (is_panic && !is_exhaustion(line)) || asks_impossible_size(line)
+}
+
+fn first_stack_trace(lines: &[Line]) -> Vec<&str> {
+    const HEADER: &str = "goroutine ";
+
+    lines
+        .iter()
+        .map(|line| line.message.as_str())
+        .skip_while(|text| !text.starts_with(HEADER))
+        .skip(1)
+        .take_while(|text| !text.starts_with(HEADER))
+        .collect()
+}
+
+fn file_behind_stack(stack: &[&str]) -> Option<StateFile> {
+    const RAFT_PACKAGES: [&str; 3] = ["/manager/state/raft.", "/etcd/raft.", "/raft/v3."];
+    const BOLT_PACKAGES: [&str; 2] = ["bbolt.", "boltdb"];
+    /// The packages that keep a bbolt database. The first match wins.
+    const BOLT_USERS: [(&str, StateFile); 5] = [
+        ("/moby/buildkit/", StateFile::BuildCache),
+        ("github.com/containerd/containerd", StateFile::Containerd),
+        ("libnetwork", StateFile::Networks),
+        ("swarmkit", StateFile::Tasks),
+        ("volume/", StateFile::Volumes),
+    ];
+
+    let is_in_stack = |package: &str| stack.iter().any(|frame| frame.contains(package));
+    if RAFT_PACKAGES.into_iter().any(is_in_stack) {
+        return Some(StateFile::Raft);
+    }
+    if !BOLT_PACKAGES.into_iter().any(is_in_stack) {
+        return None;
+    }
+
+    BOLT_USERS
+        .into_iter()
+        .find(|(package, _)| is_in_stack(package))
+        .map(|(_, file)| file)
 }

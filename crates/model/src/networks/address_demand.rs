@@ -23,15 +23,15 @@ pub struct Demand<'a> {
 impl<'a> Demand<'a> {
     /// `None` if the network has no IPv4 subnet.
     pub fn of(network: &'a Network, services: &'a [Service], nodes: u64) -> Option<Self> {
-        let capacity = network
+        let capacities: Vec<u64> = network
             .subnets
             .iter()
             .filter_map(|subnet| capacity(subnet))
-            .sum();
-        network
-            .subnets
-            .iter()
-            .find_map(|subnet| self::capacity(subnet))?;
+            .collect();
+        if capacities.is_empty() {
+            return None;
+        }
+
         let services: Vec<_> = services
             .iter()
             .filter(|service| uses(service, network))
@@ -47,10 +47,11 @@ impl<'a> Demand<'a> {
         } else {
             nodes.min(tasks)
         };
+
         Some(Self {
             network,
             services,
-            capacity,
+            capacity: capacities.iter().sum(),
             tasks,
             vips,
             nodes: balancers,
@@ -99,17 +100,14 @@ pub fn capacity(subnet: &str) -> Option<u64> {
 
 /// Whether the tasks of a service get an address on the network.
 pub fn uses(service: &Service, network: &Network) -> bool {
-    let asks = service
+    let is_attached = service
         .networks
         .iter()
         .any(|name| *name == network.name || *name == network.id.0);
-    // A service that got no VIP has no assigned ports either.
-    asks || network.ingress
-        && service
-            .ports
-            .iter()
-            .chain(&service.wanted_ports)
-            .any(|port| port.ingress)
+
+    // A service that got no VIP has no assigned ports either, so look at the wanted ones too.
+    let mut ports = service.ports.iter().chain(&service.wanted_ports);
+    is_attached || (network.ingress && ports.any(|port| port.ingress))
 }
 
 #[cfg(test)]

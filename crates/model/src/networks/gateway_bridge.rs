@@ -9,10 +9,10 @@ use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 /// The name of the network and of its bridge.
 pub const GATEWAY: &str = "docker_gwbridge";
 
-/// The engine creates the interfaces of a network first and configures them then; in this much time it has done both.
+/// The engine first creates the interfaces of a network and then configures them. After this long it has done both.
 const SET_UP_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
-/// The bridge with its IPv4 address; `None` where it is missing, down or without one, which other checks report.
+/// The bridge with its IPv4 address. Returns `None` if it is missing, down or has no address, which other checks report.
 pub fn working(host: &Host) -> Result<Option<(&Interface, Address)>, Gap> {
     let bridge = host
         .interfaces
@@ -20,14 +20,15 @@ pub fn working(host: &Host) -> Result<Option<(&Interface, Address)>, Gap> {
         .iter()
         .find(|interface| interface.name == GATEWAY && interface.up);
     Ok(bridge.and_then(|bridge| {
-        Some((
-            bridge,
-            *bridge.addresses.iter().find(|own| own.addr.is_ipv4())?,
-        ))
+        let address = bridge
+            .addresses
+            .iter()
+            .find(|address| address.addr.is_ipv4())?;
+        Some((bridge, *address))
     }))
 }
 
-/// The subnet of its network that contains the address.
+/// The subnet of docker_gwbridge that contains the address.
 pub fn gateway_subnet_of(addr: IpAddr, networks: &[Network]) -> Option<Address> {
     networks
         .iter()
@@ -35,7 +36,7 @@ pub fn gateway_subnet_of(addr: IpAddr, networks: &[Network]) -> Option<Address> 
         .subnet_of(addr)
 }
 
-/// A gap while the engine may still configure a network that it has just created.
+/// Fails while the engine may still be configuring a network that it has just created.
 pub fn ensure_set_up(
     network: &Network,
     networks: &Sourced<Vec<Network>>,
@@ -44,10 +45,11 @@ pub fn ensure_set_up(
     if network.created.is_none() || ctx.age_of(network.created) >= SET_UP_GRACE {
         return Ok(());
     }
-    let what = format!(
+
+    let reason = format!(
         "{} was created less than {} s ago",
         network.name,
         SET_UP_GRACE.as_secs()
     );
-    Err(networks.undecidable(what))
+    Err(networks.undecidable(reason))
 }

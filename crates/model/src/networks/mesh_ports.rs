@@ -8,7 +8,7 @@ use swarm_facts::network::MeshPort;
 use swarm_facts::service::{PublishedPort, Service};
 use swarm_facts::{Gap, Host};
 
-/// The protocols of the ports that are judged. Those for SCTP are left out, because neither its packets nor its sockets are known.
+/// The protocols that are checked. SCTP is left out, because neither its packets nor its sockets are collected.
 pub const PROTOCOLS: [Protocol; 2] = [Protocol::Tcp, Protocol::Udp];
 
 /// A port that a service publishes through the routing mesh, for one protocol.
@@ -32,7 +32,7 @@ pub enum Certainty {
 }
 
 impl PortInMesh<'_> {
-    /// The port as the specification of its service has it.
+    /// Converts to the form that a service's specification uses.
     pub fn specified(&self) -> PublishedPort {
         let protocol = Some(self.protocol);
         PublishedPort {
@@ -43,7 +43,7 @@ impl PortInMesh<'_> {
         }
     }
 
-    /// Whether the load balancer of the node has no rule for it. The engine writes that rule after it has published the port.
+    /// Whether the node's load balancer lacks the rule that the engine writes after it has published the port.
     pub fn is_unpublished(&self, host: &Host) -> bool {
         let Some(sandbox) = ingress_sandbox(host) else {
             return false;
@@ -56,27 +56,39 @@ impl PortInMesh<'_> {
         }
     }
 
-    /// The socket of another program that keeps the engine from publishing it. That may be on any port of its service.
-    pub fn held_by<'h>(&self, host: &'h Host, all: &[PortInMesh<'_>]) -> Option<&'h Listener> {
+    /// The socket of another program that keeps the engine from publishing this port. A conflict on any port of the service does that.
+    pub fn held_by<'h>(
+        &self,
+        host: &'h Host,
+        all_ports: &[PortInMesh<'_>],
+    ) -> Option<&'h Listener> {
         if !self.is_unpublished(host) {
             return None;
         }
-        let is_needed = |listener: &Listener| {
-            all.iter()
-                .filter(|port| port.service == self.service)
-                .any(|port| {
-                    port.published == listener.port
-                        && (port.protocol == listener.protocol
-                            || port.certainty == Certainty::Assumed)
-                })
-        };
-        let mut listeners = host.listeners.peek()?.iter();
-        listeners
-            .find(|listener| PortHolder::of(listener) != PortHolder::Engine && is_needed(listener))
+
+        let service_ports: Vec<_> = all_ports
+            .iter()
+            .filter(|port| port.service == self.service)
+            .collect();
+        host.listeners
+            .peek()?
+            .iter()
+            .filter(|listener| PortHolder::of(listener) != PortHolder::Engine)
+            .find(|listener| {
+                service_ports
+                    .iter()
+                    .any(|port| port.conflicts_with(listener))
+            })
+    }
+
+    fn conflicts_with(&self, listener: &Listener) -> bool {
+        let may_share_protocol =
+            self.protocol == listener.protocol || self.certainty == Certainty::Assumed;
+        self.published == listener.port && may_share_protocol
     }
 }
 
-/// `53/udp`, or only the number where the protocol is not known.
+/// Shows `53/udp`, or only the number if the protocol is not known.
 impl fmt::Display for PortInMesh<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.certainty {
@@ -108,38 +120,46 @@ pub fn mesh_ports<'a>(host: &'a Host, services: &[Service]) -> Result<Vec<PortIn
     for record in ingress.flat_map(|network| &network.ports) {
         by_number.entry(record.published).or_default().push(record);
     }
+
     let mut ports = BTreeSet::new();
     for (published, records) in by_number {
-        let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
-        let has_sctp = rules.is_some_and(|rules| rules.marked_sctp_ports.contains(&published));
-        let on_node = protocols_on_node(host, published, records.len() - usize::from(has_sctp));
-        let is_unambiguous = records.iter().all(|record| *record == records[0]);
+        let seen_on_node = infer_protocols(host, published, &records);
         for record in records {
-            let in_specification = protocols_in_specification(record, services);
-            let (protocols, certainty) = if !in_specification.is_empty() {
-                (
-                    in_specification.into_iter().flatten().collect(),
-                    Certainty::Known,
-                )
-            } else if on_node.is_empty() && !has_sctp {
-                (vec![Protocol::Tcp], Certainty::Assumed)
-            } else if is_unambiguous {
-                (on_node.clone(), Certainty::Known)
-            } else {
-                (on_node.clone(), Certainty::Shared)
+            let (protocols, certainty) = match protocols_in_specification(record, services) {
+                Some(protocols) => (protocols, Certainty::Known),
+                None => seen_on_node.clone(),
             };
-            let (service, target) = (record.service.as_str(), record.target);
-            let port = |protocol| PortInMesh {
-                service,
-                published,
-                target,
-                protocol,
-                certainty,
-            };
-            ports.extend(protocols.into_iter().map(port));
+            for protocol in protocols {
+                ports.insert(PortInMesh {
+                    service: &record.service,
+                    published,
+                    target: record.target,
+                    protocol,
+                    certainty,
+                });
+            }
         }
     }
     Ok(ports.into_iter().collect())
+}
+
+/// Works out the protocols of the `records` for one port number from the node alone.
+fn infer_protocols(
+    host: &Host,
+    published: u16,
+    records: &[&MeshPort],
+) -> (Vec<Protocol>, Certainty) {
+    let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
+    let has_sctp = rules.is_some_and(|rules| rules.marked_sctp_ports.contains(&published));
+    let protocols = protocols_on_node(host, published, records.len() - usize::from(has_sctp));
+
+    if protocols.is_empty() && !has_sctp {
+        (vec![Protocol::Tcp], Certainty::Assumed)
+    } else if records.iter().all(|record| *record == records[0]) {
+        (protocols, Certainty::Known)
+    } else {
+        (protocols, Certainty::Shared)
+    }
 }
 
 /// The load balancer of the routing mesh.
@@ -155,7 +175,7 @@ pub fn ingress_sandbox(host: &Host) -> Option<&Sandbox> {
         .find(|sandbox| sandbox.serves(ingress))
 }
 
-/// What has a socket on a published port.
+/// The program that has a socket on a published port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PortHolder {
     /// dockerd, which only reserves the port and accepts no connection.
@@ -175,40 +195,52 @@ impl PortHolder {
     }
 }
 
-/// `None` stands for SCTP.
-fn protocols_in_specification(record: &MeshPort, services: &[Service]) -> Vec<Option<Protocol>> {
+/// Returns `None` if no known service has this port, and an empty list if it is published only for SCTP.
+fn protocols_in_specification(record: &MeshPort, services: &[Service]) -> Option<Vec<Protocol>> {
     let service = services
         .iter()
-        .find(|service| service.name == record.service);
-    let ports = service.into_iter().flat_map(|service| &service.ports);
-    ports
+        .find(|service| service.name == record.service)?;
+    let ports: Vec<_> = service
+        .ports
+        .iter()
         .filter(|port| {
-            port.ingress && (port.published, port.target) == (record.published, record.target)
+            port.ingress && port.published == record.published && port.target == record.target
         })
-        .map(|port| port.protocol)
+        .collect();
+    if ports.is_empty() {
+        return None;
+    }
+
+    Some(ports.iter().filter_map(|port| port.protocol).collect())
+}
+
+/// The protocols for which the node has set up a port number.
+fn protocols_on_node(host: &Host, published: u16, expected_count: usize) -> Vec<Protocol> {
+    let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
+    let with_rule: Vec<Protocol> = PROTOCOLS
+        .into_iter()
+        .filter(|protocol| {
+            rules.is_some_and(|rules| rules.marked_ports.contains(&(published, *protocol)))
+        })
+        .collect();
+    if with_rule.len() >= expected_count {
+        return with_rule;
+    }
+
+    // A socket may belong to a port in host mode, so sockets count only if rules are missing.
+    PROTOCOLS
+        .into_iter()
+        .filter(|protocol| {
+            with_rule.contains(protocol) || has_docker_socket(host, published, *protocol)
+        })
         .collect()
 }
 
-/// The protocols for which the node has set up a port number that is published `times` times.
-fn protocols_on_node(host: &Host, published: u16, times: usize) -> Vec<Protocol> {
-    let rules = ingress_sandbox(host).and_then(|sandbox| sandbox.rules.as_ref());
-    let is_marked = |protocol: &Protocol| {
-        rules.is_some_and(|rules| rules.marked_ports.contains(&(published, *protocol)))
-    };
-    let marked: Vec<Protocol> = PROTOCOLS.into_iter().filter(is_marked).collect();
-    // A socket is weaker evidence: it may belong to a port in host mode.
-    if marked.len() >= times {
-        return marked;
-    }
-    let is_held = |protocol: &Protocol| {
-        let mut listeners = host.listeners.peek().into_iter().flatten();
-        listeners.any(|listener| {
-            (listener.port, listener.protocol) == (published, *protocol)
-                && PortHolder::of(listener) != PortHolder::Other
-        })
-    };
-    PROTOCOLS
-        .into_iter()
-        .filter(|protocol| is_marked(protocol) || is_held(protocol))
-        .collect()
+fn has_docker_socket(host: &Host, port: u16, protocol: Protocol) -> bool {
+    let mut listeners = host.listeners.peek().into_iter().flatten();
+    listeners.any(|listener| {
+        listener.port == port
+            && listener.protocol == protocol
+            && PortHolder::of(listener) != PortHolder::Other
+    })
 }

@@ -1,9 +1,9 @@
-//! Networks by name, where a specification has ids.
+//! Translates the network IDs in a service's specification into names.
 
 use crate::{CheckContext, CheckResult};
 use swarm_facts::service::Service;
 
-/// The name of a network, or its id where no examined node lists it.
+/// The name of a network, or its ID if no examined node lists it.
 pub fn network_name(id: &str, ctx: &CheckContext<'_>) -> String {
     let lists = ctx
         .snapshot
@@ -16,16 +16,14 @@ pub fn network_name(id: &str, ctx: &CheckContext<'_>) -> String {
     found.map_or_else(|| id.to_owned(), |network| network.name.clone())
 }
 
-/// Whether an examined node lists the networks, so that [`network_name`] returns names; else why none does.
+/// Fails if no examined node lists the networks, so that [`network_name`] could only return IDs.
 pub fn names_are_known(ctx: &CheckContext<'_>) -> CheckResult {
-    let lists = ctx
+    let results = ctx
         .snapshot
         .hosts
         .iter()
-        .map(|host| host.networks.get().map(drop));
-    lists
-        .reduce(|known, other| known.or(other))
-        .unwrap_or(Ok(()))
+        .map(|host| host.networks.get().map(|_| ()));
+    results.reduce(Result::or).unwrap_or(Ok(()))
 }
 
 /// The networks of a service, by name, separated by commas.

@@ -1,4 +1,4 @@
-//! A server outside the swarm whose address is in the subnet of a local bridge, so that the node keeps its packets.
+//! A local bridge can shadow a server outside the swarm: if its subnet covers the server's address, packets never leave the node.
 
 use super::{PathFailure, Trace};
 use crate::networks::free_subnet::free_subnet;
@@ -10,32 +10,27 @@ use swarm_facts::host::{Address, Route};
 use swarm_facts::link::Outcome;
 use swarm_facts::network::Network;
 
-fn host_of<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Host> {
+fn client_host<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Host> {
     ctx.snapshot
         .hosts
         .iter()
         .find(|host| trace.client_service.node().is(&host.name))
 }
 
-/// Returns `None` if the address leads elsewhere, or a container has it.
-pub(super) fn shadowing<'a>(
+/// Finds the bridge that shadows the server. Returns `None` if the address is routed elsewhere, or belongs to a container.
+pub(super) fn find_shadowing_bridge<'a>(
     trace: &Trace<'a, '_>,
     ctx: &CheckContext<'a>,
 ) -> Option<PathFailure<'a>> {
-    let (host, probe) = (host_of(trace, ctx)?, trace.connects().next()?);
-    let is_of_container = host.clients.items().iter().any(|client| {
-        client.outer_address == Some(probe.addr)
-            || client
-                .attachments
-                .iter()
-                .any(|own| own.addr == Some(probe.addr))
-    });
-    if is_of_container
+    let host = client_host(trace, ctx)?;
+    let probe = trace.connects().next()?;
+    if is_container_address(probe.addr, host)
         || trace.dependency.origin == Origin::Output
         || matches!(probe.outcome, Outcome::Refused { .. })
     {
         return None;
     }
+
     let route = Route::to(probe.addr, host.routes.peek()?)?;
     let subnet = format!("{}/{}", route.network, route.prefix);
     let bridge = host
@@ -46,7 +41,17 @@ pub(super) fn shadowing<'a>(
     Some(PathFailure::Shadowed(bridge, probe.addr))
 }
 
-/// Returns `None` for an overlay.
+fn is_container_address(addr: IpAddr, host: &Host) -> bool {
+    host.clients.items().iter().any(|client| {
+        client.outer_address == Some(addr)
+            || client
+                .attachments
+                .iter()
+                .any(|attachment| attachment.addr == Some(addr))
+    })
+}
+
+/// Moves the bridge to a free subnet. Returns `None` if the network is an overlay.
 pub(super) fn move_bridge(
     trace: &Trace<'_, '_>,
     network: &Network,
@@ -56,13 +61,15 @@ pub(super) fn move_bridge(
     if network.driver != "bridge" {
         return None;
     }
-    let host = host_of(trace, ctx)?;
+
+    let host = client_host(trace, ctx)?;
     let routed = host.routes.items().iter().filter(|route| route.prefix > 1);
     let taken = Vec::from_iter(routed.map(|route| Address {
         addr: route.network,
         prefix: route.prefix,
     }));
     let subnet = free_subnet(host.networks.items(), &taken, 24);
+
     if network.name != "bridge" {
         return Some(remedy!(
             "paths/move-bridge",
@@ -72,6 +79,8 @@ pub(super) fn move_bridge(
             addr
         ));
     }
+
+    // The network called "bridge" is docker0, whose address is set by `bip` in daemon.json.
     let bip = subnet.replace(".0/", ".1/");
     let edit = Step::EditJson {
         node: host.into(),

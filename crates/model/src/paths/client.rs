@@ -1,4 +1,4 @@
-//! Who connects: a service or a plain container, with its dependencies.
+//! The client end of a connection: a service or a plain container, with the servers that it depends on.
 
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};
@@ -12,17 +12,20 @@ use swarm_facts::host::Protocol;
 use swarm_facts::service::Service;
 use swarm_facts::{Gap, GapReason, Host, NodeName, SignedDuration, Source, TaskState};
 
-/// A service, seen through one of its containers or only by its specification; or a plain container.
+/// Once a task has run for this long, its service is known to start.
+const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
+
+/// A service or a plain container. A service is seen through one of its containers if possible, or else by its specification.
 pub struct ClientService<'a> {
     pub name: &'a str,
-    /// Its specification, where it is a service and a manager was examined.
+    /// The specification, if this is a service and a manager was examined.
     pub service: Option<&'a Service>,
     /// The container that was examined from inside, with its node.
     pub container: Option<(&'a Client, &'a NodeName)>,
-    /// The same, else a container elsewhere whose output was read.
+    /// The container whose output was read, with its node. This is `container`, or else one on a node that was not examined.
     pub log_source: Option<(&'a Client, &'a NodeName)>,
     pub dependencies: Vec<Dependency>,
-    /// Whether a container of it exited a moment ago.
+    /// Whether one of its containers has just failed.
     pub exits: bool,
     source: Source,
 }
@@ -30,20 +33,20 @@ pub struct ClientService<'a> {
 impl<'a> ClientService<'a> {
     /// Whether its settings or the labels of other services give it backends.
     pub fn is_proxy(&self) -> bool {
-        self.dependencies.iter().any(|known| {
+        self.dependencies.iter().any(|dependency| {
             matches!(
-                known.origin,
+                dependency.origin,
                 Origin::Label | Origin::LoadedRoute | Origin::File { proxy: Some(_), .. }
             )
         })
     }
 
-    /// Its routes, where it is a proxy whose configuration was read.
+    /// The routes, if this is a proxy whose configuration was read.
     pub fn routing(&self) -> Option<&'a RouteTable> {
         self.log_source?.0.routing.as_ref()
     }
 
-    /// The host to which all its routes send paths that begin like this.
+    /// The backend host, if all routes that overlap this path prefix lead to the same one.
     pub fn only_backend(&self, path: &str) -> Option<&'a str> {
         let routes = self
             .routing()?
@@ -53,12 +56,11 @@ impl<'a> ClientService<'a> {
         let mut hosts = routes
             .flat_map(|route| &route.backends)
             .map(|backend| backend.host.as_str());
-        hosts
-            .next()
-            .filter(|first| hosts.all(|other| other == *first))
+        let first = hosts.next()?;
+        hosts.all(|other| other == first).then_some(first)
     }
 
-    /// The TCP ports that it publishes, each with the port inside.
+    /// The published TCP ports, as `(published, target)`.
     pub fn published(&self) -> Vec<(u16, u16)> {
         let of_service = self
             .service
@@ -75,16 +77,17 @@ impl<'a> ClientService<'a> {
             .collect()
     }
 
-    /// The dependency that says most about a host. Where a setting has the address, a remedy can change it.
+    /// The most informative dependency on a host. One from a setting beats one that the user asked about, since a remedy can change it.
     pub fn dependency(&self, host: &str, port: Option<u16>) -> Option<&Dependency> {
-        let same = self.dependencies.iter().filter(|known| {
-            known.host.eq_ignore_ascii_case(host) && (known.port == port || port.is_none())
+        let same = self.dependencies.iter().filter(|dependency| {
+            dependency.host.eq_ignore_ascii_case(host)
+                && (dependency.port == port || port.is_none())
         });
-        same.rev().max_by_key(|known| {
+        same.rev().max_by_key(|dependency| {
             (
-                known.probe.is_some(),
-                known.port.is_some(),
-                known.origin != Origin::Asked,
+                dependency.probe.is_some(),
+                dependency.port.is_some(),
+                dependency.origin != Origin::Asked,
             )
         })
     }
@@ -94,7 +97,6 @@ impl<'a> ClientService<'a> {
         &self.source
     }
 
-    /// Something about it that is not known.
     pub fn gap(&self, why: GapReason) -> Gap {
         Gap {
             source: self.source.clone(),
@@ -111,67 +113,73 @@ impl<'a> ClientService<'a> {
     ) -> Self {
         let task = client.elsewhere.as_ref().and_then(|task| ctx.task(task));
         let node = task.and_then(|task| ctx.node(task.node.as_ref()?).ok()?);
-        let mut client_service = Self {
+        let mut workload = Self {
             name: client.label(),
             service: ctx
                 .services_called(&client.service)
-                .find(|it| it.name == client.service),
+                .find(|service| service.name == client.service),
             container: client.elsewhere.is_none().then_some((client, seen_from)),
             log_source: Some((client, node.map_or(seen_from, |node| &node.name))),
             dependencies: client.dependencies.clone(),
             exits: task.is_some_and(|task| task.state == TaskState::Failed),
             source: source.clone(),
         };
-        // A program that needs no port may have recovered without a word.
-        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !client_service.fails_to_listen(ctx)
-        {
-            client_service
-                .dependencies
-                .retain(|dependency| dependency.origin != Origin::Output);
-            client_service
-                .dependencies
-                .iter_mut()
-                .for_each(|dependency| dependency.failure = None);
+
+        // A program that has been silent for long may have recovered without logging it, unless it still fails to open its port.
+        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !workload.fails_to_listen(ctx) {
+            workload.forget_logged_failures();
         }
-        client_service
+        workload
     }
 
-    /// Whether it listens on no port, although one is published, routed to, or named by another container. Without root the sockets
-    /// of all containers look so.
+    fn forget_logged_failures(&mut self) {
+        self.dependencies
+            .retain(|dependency| dependency.origin != Origin::Output);
+        for dependency in &mut self.dependencies {
+            dependency.failure = None;
+        }
+    }
+
+    /// Whether the container listens on no port, although one is published, routed to, or named by another container.
+    /// Without root, every container appears to have no sockets.
     pub fn fails_to_listen(&self, ctx: &CheckContext<'a>) -> bool {
-        let Some((client, _)) = self
-            .container
-            .filter(|(it, _)| sockets(&it.listeners).next().is_none())
-        else {
+        let Some((container, _)) = self.container else {
             return false;
         };
-        let is_it = |dependency: &Dependency| {
-            let name = dependency.host.trim_start_matches("tasks.");
-            (name == self.name || self.service.is_some_and(|service| service.is_called(name)))
-                && dependency
-                    .port
-                    .is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
-        };
-        let all = ctx
-            .snapshot
+        if sockets(&container.listeners).next().is_some() {
+            return false;
+        }
+        if self.service.is_some_and(exposes_tcp_port) {
+            return true;
+        }
+
+        ctx.snapshot
             .hosts
             .iter()
-            .filter_map(|host| host.clients.get().ok());
-        let mut others = all
-            .flat_map(|it| &it.value)
-            .filter(|it| it.label() != self.name);
-        let is_offered = |service: &Service| {
-            service.traefik_port().is_some()
-                || service
-                    .ports
+            .flat_map(|host| host.clients.items())
+            .filter(|other| other.label() != self.name)
+            .flat_map(|other| &other.dependencies)
+            .filter(|dependency| self.answers_to(&dependency.host))
+            .filter_map(|dependency| dependency.port)
+            .any(|port| {
+                container
+                    .listeners
                     .iter()
-                    .any(|port| port.protocol == Some(Protocol::Tcp))
-        };
-        self.service.is_some_and(is_offered) || others.any(|it| it.dependencies.iter().any(is_it))
+                    .all(|listener| listener.port != port)
+            })
+    }
+
+    fn answers_to(&self, host: &str) -> bool {
+        let name = host.trim_start_matches("tasks.");
+        name == self.name || self.service.is_some_and(|service| service.is_called(name))
     }
 
     /// A service of which no container was examined.
-    fn specified(service: &'a Service, dependencies: Vec<Dependency>, source: &Source) -> Self {
+    fn from_specification(
+        service: &'a Service,
+        dependencies: Vec<Dependency>,
+        source: &Source,
+    ) -> Self {
         Self {
             name: &service.name,
             service: Some(service),
@@ -183,24 +191,26 @@ impl<'a> ClientService<'a> {
         }
     }
 
-    /// A service as well as it was seen.
+    /// The best available view of a service: through a container, or else by its specification.
     pub fn of_service(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
-        let specified = || {
-            Some(Self::specified(
-                service,
-                service.named_servers(),
-                &ctx.snapshot.services.get().ok()?.source,
-            ))
-        };
-        Self::called(&service.name, ctx).or_else(specified)
+        if let Some(workload) = Self::called(&service.name, ctx) {
+            return Some(workload);
+        }
+
+        let source = &ctx.snapshot.services.get().ok()?.source;
+        Some(Self::from_specification(
+            service,
+            service.named_servers(),
+            source,
+        ))
     }
 
-    /// The workload with this name, where the output of one of its containers was read.
+    /// The workload with this name, if the output of one of its containers was read.
     pub fn called(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
         Self::find(|client| client.label() == name, ctx)
     }
 
-    /// The same through a container that has logged an error about the request.
+    /// Like [`Self::called`], through a container that has logged an error about the doctor's request.
     pub fn failing_replica(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
         Self::find(
             |client| client.label() == name && !client.meanwhile.is_empty(),
@@ -208,21 +218,19 @@ impl<'a> ClientService<'a> {
         )
     }
 
-    /// The workload of the first container that fits.
+    /// The workload of the first container that fits, preferring containers that were examined from inside.
     pub fn find(fits: impl Fn(&Client) -> bool, ctx: &CheckContext<'a>) -> Option<Self> {
-        let hosts = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
-        let all = hosts.flat_map(|(node, clients)| {
-            clients
-                .iter()
-                .map(move |client| (client, node, &clients.source))
-        });
-        let (client, node, source) = all
-            .filter(|(client, ..)| fits(client))
-            .min_by_key(|(it, ..)| it.elsewhere.is_some())?;
+        let mut candidates = Vec::new();
+        for host in &ctx.snapshot.hosts {
+            if let Ok(clients) = host.clients.get() {
+                let fitting = clients.iter().filter(|client| fits(client));
+                candidates.extend(fitting.map(|client| (client, &host.name, &clients.source)));
+            }
+        }
+
+        let (client, node, source) = candidates
+            .into_iter()
+            .min_by_key(|(client, ..)| client.elsewhere.is_some())?;
         Some(Self::new(client, node, source, ctx))
     }
 
@@ -232,7 +240,7 @@ impl<'a> ClientService<'a> {
             .is_some_and(|(client, _)| client.service.is_empty())
     }
 
-    /// Where the files of its container are.
+    /// The node that has the container's files.
     pub fn node(&self) -> Target {
         self.log_source
             .map_or(Target::AnyManager, |(_, node)| node.into())
@@ -246,15 +254,12 @@ impl<'a> ClientService<'a> {
                 .iter()
                 .map(|attachment| attachment.network.as_str())
                 .collect(),
-            (None, service) => service
-                .iter()
-                .flat_map(|it| &it.networks)
-                .map(String::as_str)
-                .collect(),
+            (None, Some(service)) => service.networks.iter().map(String::as_str).collect(),
+            (None, None) => Vec::new(),
         }
     }
 
-    /// Whether it has the network of its node, where no service name resolves.
+    /// Whether it uses the host network, on which no service name resolves.
     pub fn is_on_host(&self, ctx: &CheckContext<'_>) -> bool {
         self.networks()
             .iter()
@@ -270,133 +275,153 @@ impl<'a> ClientService<'a> {
     }
 }
 
-/// The examined containers, then the services without one. `unseen` gets what could not be examined.
+fn exposes_tcp_port(service: &Service) -> bool {
+    service.traefik_port().is_some()
+        || service
+            .ports
+            .iter()
+            .any(|port| port.protocol == Some(Protocol::Tcp))
+}
+
+/// All clients: first the examined containers, then the services without one. Calls `report_gap` for what could not be examined.
 pub fn client_services<'a>(
     ctx: &CheckContext<'a>,
-    mut unseen: impl FnMut(Subject, Gap),
+    mut report_gap: impl FnMut(Subject, Gap),
 ) -> Vec<ClientService<'a>> {
-    let mut client_services = from_containers(ctx, &mut unseen);
-    let examined: BTreeSet<&str> = client_services
-        .iter()
-        .map(|client_service| client_service.name)
-        .collect();
-    if let Ok(services) = ctx.snapshot.services.get() {
-        for (service, servers) in ctx.named_servers() {
-            if service.replicas != Some(0)
-                && !service.job
-                && !examined.contains(service.name.as_str())
-            {
-                client_services.push(ClientService::specified(
-                    service,
-                    servers.clone(),
-                    &services.source,
-                ));
-            }
-        }
+    let mut workloads = from_containers(ctx, &mut report_gap);
+    for workload in &workloads {
+        report_unread_parts(workload, &mut report_gap);
     }
-    note_exits(&mut client_services, ctx);
-    if let Some(asked) = &ctx.interest.connection
-        && let Some(name) = client_service_meant(&asked.client, &client_services, ctx)
-            .map(|client_service| client_service.name)
-    {
-        for client_service in client_services
-            .iter_mut()
-            .filter(|client_service| client_service.name == name)
-        {
-            client_service.dependencies.push(Dependency::new(
-                &asked.host,
-                asked.port,
-                Origin::Asked,
-            ));
-        }
-    }
-    client_services
+
+    add_unexamined_services(&mut workloads, ctx);
+    note_exits(&mut workloads, ctx);
+    add_asked_connection(&mut workloads, ctx);
+    workloads
 }
 
 /// The workloads of which a container, or at least its output, was examined.
 fn from_containers<'a>(
     ctx: &CheckContext<'a>,
-    unseen: &mut dyn FnMut(Subject, Gap),
+    report_gap: &mut dyn FnMut(Subject, Gap),
 ) -> Vec<ClientService<'a>> {
-    let mut client_services = Vec::new();
+    let mut workloads = Vec::new();
     for host in &ctx.snapshot.hosts {
-        let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else {
-            continue;
-        };
-        for client in &clients.value {
-            let gap = |why| Gap {
-                source: clients.source.clone(),
-                why,
-            };
-            if let Some(why) = client.unseen.clone() {
-                unseen(host.into(), gap(why));
+        let clients = match host.clients.get() {
+            Ok(clients) => clients,
+            Err(gap) => {
+                report_gap(host.into(), gap);
                 continue;
             }
-            client_services.push(ClientService::new(client, &host.name, &clients.source, ctx));
-        }
-    }
-    // A look from inside shows more than the output alone, and a replica that has just failed more than the others.
-    client_services.sort_by_key(|client_service| {
-        (
-            client_service.container.is_none(),
-            client_service
-                .log_source
-                .is_none_or(|(client, _)| client.meanwhile.is_empty()),
-        )
-    });
-    let mut examined = BTreeSet::new();
-    client_services.retain(|client_service| {
-        examined.insert(client_service.name) || client_service.container.is_some()
-    });
-    for client_service in &client_services {
-        let Some((client, _)) = client_service.log_source else {
-            continue;
         };
-        let of_output = client
-            .unread_output
-            .as_ref()
-            .map(|why| why.for_log_of(client_service.name));
-        for why in of_output.into_iter().chain(client.unread_inside.clone()) {
-            unseen(
-                Subject::Service(client_service.name.to_owned()),
-                Gap {
-                    source: client_service.source.clone(),
-                    why,
-                },
-            );
+        for client in &clients.value {
+            if let Some(why) = client.unseen.clone() {
+                let source = clients.source.clone();
+                report_gap(host.into(), Gap { source, why });
+            } else {
+                workloads.push(ClientService::new(client, &host.name, &clients.source, ctx));
+            }
         }
     }
-    client_services
+
+    // Put the most informative views first: those from inside a container, and then replicas that have just logged an error.
+    workloads.sort_by_key(|workload| {
+        let has_only_output = workload.container.is_none();
+        let is_quiet = workload
+            .log_source
+            .is_none_or(|(client, _)| client.meanwhile.is_empty());
+        (has_only_output, is_quiet)
+    });
+
+    // Keep every view from inside, but output alone only if there is nothing better.
+    let mut names = BTreeSet::new();
+    workloads.retain(|workload| {
+        let is_first = names.insert(workload.name);
+        is_first || workload.container.is_some()
+    });
+    workloads
+}
+
+fn report_unread_parts(workload: &ClientService<'_>, report_gap: &mut dyn FnMut(Subject, Gap)) {
+    let Some((client, _)) = workload.log_source else {
+        return;
+    };
+
+    if let Some(why) = &client.unread_output {
+        report_gap(
+            Subject::workload(workload.name),
+            workload.gap(why.for_log_of(workload.name)),
+        );
+    }
+    if let Some(why) = &client.unread_inside {
+        report_gap(Subject::workload(workload.name), workload.gap(why.clone()));
+    }
+}
+
+fn add_unexamined_services<'a>(workloads: &mut Vec<ClientService<'a>>, ctx: &CheckContext<'a>) {
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return;
+    };
+
+    let examined: BTreeSet<&str> = workloads.iter().map(|workload| workload.name).collect();
+    for (service, servers) in ctx.named_servers() {
+        let should_run = service.replicas != Some(0) && !service.job;
+        if should_run && !examined.contains(service.name.as_str()) {
+            workloads.push(ClientService::from_specification(
+                service,
+                servers.clone(),
+                &services.source,
+            ));
+        }
+    }
+}
+
+/// Adds the connection that the user asks about to the dependencies of its client.
+fn add_asked_connection<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
+    let Some(asked) = &ctx.interest.connection else {
+        return;
+    };
+    let Some(client) = client_service_meant(&asked.client, workloads, ctx) else {
+        return;
+    };
+
+    let name = client.name;
+    for workload in workloads {
+        if workload.name == name {
+            workload
+                .dependencies
+                .push(Dependency::new(&asked.host, asked.port, Origin::Asked));
+        }
+    }
 }
 
 /// Marks the services whose container has just failed, and adds the connections that its last lines complain of.
-fn note_exits<'a>(client_services: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
+fn note_exits<'a>(workloads: &mut [ClientService<'a>], ctx: &CheckContext<'a>) {
     let all_apps = ctx
         .snapshot
         .hosts
         .iter()
         .filter_map(|host| host.apps.get().ok());
     for exited in all_apps.flat_map(|apps| &apps.exited) {
-        // A program that ignores SIGTERM is killed when an update replaces its task.
-        if exited.exit_code == 0
-            || ctx
-                .task(&exited.task)
-                .is_some_and(|task| task.state == TaskState::Shutdown)
-        {
+        // A program that ignores SIGTERM is killed when an update replaces its task, so that exit code is no failure.
+        let was_shut_down = ctx
+            .task(&exited.task)
+            .is_some_and(|task| task.state == TaskState::Shutdown);
+        if exited.exit_code == 0 || was_shut_down {
             continue;
         }
-        for client_service in client_services.iter_mut() {
-            if let Some(service) = client_service.service
+
+        for workload in workloads.iter_mut() {
+            if let Some(service) = workload.service
                 && service.id == exited.service
                 && !has_recovered(service, ctx)
             {
-                client_service.exits = true;
+                workload.exits = true;
                 let lines = exited
                     .lines
                     .iter()
                     .rev()
                     .map(|text| Line { at: None, text });
-                add_failures(&mut client_service.dependencies, lines, |host| {
+                add_failures(&mut workload.dependencies, lines, |host| {
                     addresses_behind(host, ctx)
                 });
             }
@@ -423,35 +448,38 @@ fn addresses_behind(host: &str, ctx: &CheckContext<'_>) -> Vec<IpAddr> {
 /// The service or container with a name that the user typed, possibly without its stack.
 pub fn client_service_meant<'a, 'c>(
     typed: &str,
-    client_services: &'c [ClientService<'a>],
+    workloads: &'c [ClientService<'a>],
     ctx: &CheckContext<'a>,
 ) -> Option<&'c ClientService<'a>> {
-    let called = |name: &str| {
-        client_services.iter().find(|client_service| {
-            client_service.name == name
-                || client_service
-                    .container
-                    .is_some_and(|(client, _)| client.name == name)
-        })
-    };
-    if let Some(client_service) = called(typed) {
-        return Some(client_service);
+    if let Some(workload) = find_by_name(typed, workloads) {
+        return Some(workload);
     }
     if ctx.snapshot.services.peek().is_some() {
-        return called(&ctx.service_meant(typed)?.name);
+        return find_by_name(&ctx.service_meant(typed)?.name, workloads);
     }
-    // A worker has no list of services.
+
+    // A worker has no list of services, so guess the stack from the names of its containers.
     let suffix = format!("_{typed}");
-    let mut possible = client_services.iter().filter(|client_service| {
-        !client_service.is_plain() && client_service.name.ends_with(&suffix)
-    });
-    possible
-        .next()
-        .filter(|first| possible.all(|other| other.name == first.name))
+    let mut candidates = workloads
+        .iter()
+        .filter(|workload| !workload.is_plain() && workload.name.ends_with(&suffix));
+    let first = candidates.next()?;
+    candidates
+        .all(|other| other.name == first.name)
+        .then_some(first)
 }
 
-/// The time after which a running task shows that its service starts.
-const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
+fn find_by_name<'a, 'c>(
+    name: &str,
+    workloads: &'c [ClientService<'a>],
+) -> Option<&'c ClientService<'a>> {
+    workloads.iter().find(|workload| {
+        workload.name == name
+            || workload
+                .container
+                .is_some_and(|(container, _)| container.name == name)
+    })
+}
 
 /// The plain container with this name that has stopped, with its node.
 pub fn stopped_container<'a>(
@@ -459,12 +487,11 @@ pub fn stopped_container<'a>(
     ctx: &CheckContext<'a>,
 ) -> Option<(&'a Host, &'a StoppedContainer)> {
     ctx.snapshot.hosts.iter().find_map(|host| {
-        Some((
-            host,
-            host.stopped
-                .items()
-                .iter()
-                .find(|stopped| stopped.name == name)?,
-        ))
+        let container = host
+            .stopped
+            .items()
+            .iter()
+            .find(|stopped| stopped.name == name)?;
+        Some((host, container))
     })
 }

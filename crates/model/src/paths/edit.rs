@@ -9,110 +9,137 @@ use swarm_facts::connection::FileLine;
 use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
 
-/// The steps that write `new` in place of the address, and start the container with it.
+/// The steps that write `new` in place of the address at `location`, and start the container with the changed file.
 pub fn edit(
     owner: &ClientService<'_>,
-    at: &FileLine,
+    location: &FileLine,
     new: &str,
     ctx: &CheckContext<'_>,
 ) -> Vec<Step> {
-    let FileLine {
-        path,
-        source,
-        line,
-        written,
-    } = at;
-    let edit = LineEdit {
-        line: *line,
-        old: written.clone(),
+    if let Some(source) = &location.source {
+        return edit_mounted_file(owner, location, source, new);
+    }
+
+    let config = owner.service.and_then(|service| {
+        service
+            .configs
+            .iter()
+            .find(|config| config.path == location.path)
+    });
+    match config {
+        Some(config) => vec![replace_config(owner, location, config, new)],
+        None => vec![cover_file_of_image(owner, location, new, ctx)],
+    }
+}
+
+fn line_edit(location: &FileLine, new: &str) -> LineEdit {
+    LineEdit {
+        line: location.line,
+        old: location.written.clone(),
         new: new.to_owned(),
-    };
+    }
+}
+
+fn edit_mounted_file(
+    owner: &ClientService<'_>,
+    location: &FileLine,
+    source: &str,
+    new: &str,
+) -> Vec<Step> {
+    let edit = line_edit(location, new);
     let script = edit.sed_script();
-    if let Some(source) = source {
-        let write = step!(
-            "paths/edit-mounted-file",
-            owner.node(),
-            new,
-            line,
-            source,
-            script
-        );
-        // A platform would overwrite the file.
-        let is_own = Platform::with_proxy(owner.name).is_none() && !Platform::generates(source);
-        let write = write.offering(is_own.then(|| Repair::EditFile {
-            path: source.clone(),
-            edit,
-        }));
-        if owner.routing().is_some_and(RouteTable::watches_folder) {
-            return vec![write];
-        }
-        return vec![
-            write,
-            restart(owner, "restart it with the changed file".into()),
-        ];
+    let write = step!(
+        "paths/edit-mounted-file",
+        owner.node(),
+        new,
+        line = location.line,
+        source,
+        script
+    );
+
+    // A platform such as Dokploy would overwrite the change, so its files get no automatic repair.
+    let is_hand_written =
+        Platform::with_proxy(owner.name).is_none() && !Platform::generates(source);
+    let repair = is_hand_written.then(|| Repair::EditFile {
+        path: source.to_owned(),
+        edit,
+    });
+
+    let mut steps = vec![write.offering(repair)];
+    if !owner.routing().is_some_and(RouteTable::watches_folder) {
+        steps.push(restart_workload(
+            owner,
+            "restart it with the changed file".into(),
+        ));
     }
-    if let Some(config) = owner
-        .service
-        .and_then(|service| service.configs.iter().find(|config| config.path == *path))
-    {
-        let write = step!(
-            "paths/edit-config",
-            Target::AnyManager,
-            new,
-            line,
-            path,
-            config = config.name
-        );
-        let repair = Repair::ReplaceConfig {
-            service: owner.name.to_owned(),
-            config: config.name.clone(),
-            copy: next_name(&config.name),
-            edit,
-        };
-        return vec![
-            write
-                .running(edit_config(owner.name, config, &script))
-                .offering([repair]),
-        ];
-    }
+    steps
+}
+
+/// A swarm config cannot be changed, so the service gets an edited copy.
+fn replace_config(
+    owner: &ClientService<'_>,
+    location: &FileLine,
+    config: &ConfigFile,
+    new: &str,
+) -> Step {
+    let FileLine { path, line, .. } = location;
+    let edit = line_edit(location, new);
+    let commands = edit_config(owner.name, config, &edit.sed_script());
+    let repair = Repair::ReplaceConfig {
+        service: owner.name.to_owned(),
+        config: config.name.clone(),
+        copy: next_name(&config.name),
+        edit,
+    };
+
+    step!(
+        "paths/edit-config",
+        Target::AnyManager,
+        new,
+        line,
+        path,
+        config = config.name
+    )
+    .running(commands)
+    .offering([repair])
+}
+
+/// Mounts an edited copy over a file of the image. The commands need a container on a manager to copy the file from.
+fn cover_file_of_image(
+    owner: &ClientService<'_>,
+    location: &FileLine,
+    new: &str,
+    ctx: &CheckContext<'_>,
+) -> Step {
+    let FileLine { path, line, .. } = location;
     let on_manager = owner
         .container
         .filter(|(_, node)| owner.service.is_some() && ctx.manager().as_ref() == Some(node));
     let Some((container, node)) = on_manager else {
-        return vec![step!(
-            "paths/edit-and-deploy",
-            Target::AnyManager,
-            new,
-            line,
-            path
-        )];
+        return step!("paths/edit-and-deploy", Target::AnyManager, new, line, path);
     };
-    let name = format!(
-        "{}-{}",
-        owner.name,
-        path.rsplit('/').next().unwrap_or_default()
-    );
+
+    let file_name = path.rsplit('/').next().unwrap_or_default();
+    let config_name = format!("{}-{file_name}", owner.name);
     let read = format!(
         "docker cp {} - | tar xO",
         shell_quote(&format!("{}:{path}", container.name))
     );
+    let create = create_config(&read, &line_edit(location, new).sed_script(), &config_name);
+
     let file = ConfigFile {
         path: path.clone(),
         mode: 0o555,
         ..ConfigFile::default()
     };
     let update = update_command(
-        format!("--config-add {}", mounted(&name, &file)),
+        format!("--config-add {}", mounted(&config_name, &file)),
         owner.name,
     );
-    vec![
-        step!("paths/cover-file-of-image", node, new, line, path)
-            .running([create_config(&read, &script, &name), update]),
-    ]
+    step!("paths/cover-file-of-image", node, new, line, path).running([create, update])
 }
 
-/// The step that replaces the container.
-pub(super) fn restart(owner: &ClientService<'_>, text: String) -> Step {
+pub(super) fn restart_workload(owner: &ClientService<'_>, text: String) -> Step {
     let name = shell_quote(owner.name);
     if owner.is_plain() {
         Step::manual(

@@ -1,10 +1,10 @@
-//! A broken path as a finding: its sentence and its evidence.
+//! Turns a broken path into a finding, with its summary, evidence and possible causes.
 
 use super::listening::{self, ListenerMismatch};
 use super::remedy::{
-    copied_network, is_internal, is_scaled_down, network_of, remedy, rests_on_claim,
+    copied_network, is_internal, is_scaled_down, network_to_join, remedy_for, rests_on_claim,
 };
-use super::{PathFailure, Trace};
+use super::{Instance, PathFailure, Trace};
 use crate::remedies::app_naming::name_like_sibling;
 use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
 use swarm_facts::TaskState;
@@ -18,129 +18,171 @@ pub fn report<'f>(
     ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let Trace {
-        client_service,
-        dependency,
-        server,
-        ..
-    } = trace;
-    let here = client_service.log_source.map(|(_, node)| node.clone());
-    let of_client = Subject::Service(client_service.name.to_owned());
-    let subject = match (fault, server, &here) {
-        (PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))), Some(server), _) => {
-            Subject::Service(server.name.to_owned())
+    let client = trace.client_service;
+    let finding = out.report(
+        choose_subject(trace, fault),
+        summary_with_hints(trace, fault, ctx),
+        client.evidence(describe_origin(trace)),
+    );
+    finding.hops = hops_until_failure(trace, fault);
+    finding
+        .also_affects(Subject::workload(client.name))
+        .on_nodes(client.log_source.map(|(_, node)| node.clone()))
+        .with_all(client_evidence(trace));
+    if let PathFailure::Refused(task, _) = fault {
+        finding.with_all(listener_evidence(trace, task));
+    }
+
+    link_to_causes(finding, trace, fault, ctx);
+    if is_uncertain(trace, fault, ctx) || rests_on_claim(trace, fault) {
+        finding.confidence(Confidence::Medium);
+    }
+    finding.remedy(remedy_for(trace, fault, ctx))
+}
+
+fn choose_subject(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Subject {
+    let client = trace.client_service;
+    let server_binds_wrong_address = matches!(
+        fault,
+        PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_)))
+    );
+
+    match (&trace.server, client.log_source) {
+        (Some(server), _) if server_binds_wrong_address || client.is_plain() => {
+            Subject::workload(server.name)
         }
-        (_, Some(server), _) if client_service.is_plain() => {
-            Subject::Service(server.name.to_owned())
-        }
-        (_, None, Some(node))
-            if client_service.is_plain() && client_service.routing().is_none() =>
-        {
+        (None, Some((_, node))) if client.is_plain() && client.routing().is_none() => {
             Subject::Node(node.clone())
         }
-        _ => of_client.clone(),
-    };
-    let finding = out.report(
-        subject,
-        summary(trace, fault, ctx),
-        client_service.evidence(named(trace)),
-    );
-    finding
-        .summary
-        .extend(doubted_setting(trace, fault).map(|setting| format!(" (see {setting})")));
-    if let Origin::Variable { variable, .. } = &dependency.origin
-        && client_service
-            .service
-            .is_some_and(|service| service.duplicate_variables.contains(variable))
-    {
-        finding.summary += &format!("; {variable} is set more than once, and the last value wins");
+        _ => Subject::workload(client.name),
     }
-    finding.hops = hops(trace, fault);
-    finding.also_affects(of_client).on_nodes(here);
-    if let Some(failure) = dependency.failure.as_ref()
+}
+
+fn summary_with_hints(
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    ctx: &CheckContext<'_>,
+) -> String {
+    let mut text = summary(trace, fault, ctx);
+    if let Some(setting) = doubted_setting(trace, fault) {
+        text += &format!(" (see {setting})");
+    }
+    if let Origin::Variable { variable, .. } = &trace.dependency.origin
+        && let Some(service) = trace.client_service.service
+        && service.duplicate_variables.contains(variable)
+    {
+        text += &format!("; {variable} is set more than once, and the last value wins");
+    }
+    text
+}
+
+/// Quotes the client's own error, and the results of the lookup and the probes from inside it.
+fn client_evidence(trace: &Trace<'_, '_>) -> Vec<Evidence> {
+    let client = trace.client_service;
+    let dependency = trace.dependency;
+
+    let mut lines = Vec::new();
+    if let Some(failure) = &dependency.failure
         && trace.is_tried()
     {
-        finding.with(client_service.evidence(format!("{}: {}", client_service.name, failure.line)));
+        lines.push(format!("{}: {}", client.name, failure.line));
     }
-    if let Some(Err(error)) = dependency.probe.as_ref().map(|probe| &probe.resolved) {
-        finding.with(client_service.evidence(format!(
+    if let Some(probe) = &dependency.probe
+        && let Err(error) = &probe.resolved
+    {
+        lines.push(format!(
             "lookup of {} in {}: {error}",
-            dependency.host, client_service.name
-        )));
+            dependency.host, client.name
+        ));
     }
     for connect in trace.connects().take(3) {
-        finding.with(client_service.evidence(format!(
+        lines.push(format!(
             "probe from {} to {}:{}: {}",
-            client_service.name, connect.addr, connect.port, connect.outcome
-        )));
+            client.name, connect.addr, connect.port, connect.outcome
+        ));
     }
-    let name = server
+    lines
+        .into_iter()
+        .map(|line| client.evidence(line))
+        .collect()
+}
+
+/// Shows where the server listens, from its sockets if they were read, or else from what it announced.
+fn listener_evidence(trace: &Trace<'_, '_>, task: &Instance<'_>) -> Option<Evidence> {
+    let name = trace.server_name();
+    if let Some(netns) = task.netns {
+        let sockets = listening::shown(&netns.listeners);
+        return Some(Evidence::value(
+            netns,
+            format!("listening in {name}: {sockets}"),
+        ));
+    }
+
+    let server = trace
+        .server
         .as_ref()
-        .map(|server| server.name)
-        .unwrap_or_default();
+        .filter(|server| !server.announced.is_empty())?;
+    let sockets = listening::shown(server.announced);
+    Some(trace.client_service.evidence(match server.service {
+        Some(_) => format!("the output of {name} says that it listens on {sockets}"),
+        None => format!("listening in {name}: {sockets}"),
+    }))
+}
+
+/// Names the conditions and services in which the root cause may lie.
+fn link_to_causes(
+    finding: &mut Finding,
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    ctx: &CheckContext<'_>,
+) {
+    let server = Subject::workload(trace.server_name());
     match fault {
-        PathFailure::NoSharedNetwork => finding.rests_on(Condition::Name),
-        PathFailure::Stray(_) => finding.also_affects(Subject::Service(name.to_owned())),
-        PathFailure::NoTask => finding.needs_service(name),
+        PathFailure::NoSharedNetwork => {
+            finding.rests_on(Condition::Name);
+        }
+        PathFailure::Stray(_) => {
+            finding.also_affects(server);
+        }
+        PathFailure::NoTask | PathFailure::Refused(_, None | Some(ListenerMismatch::Silent)) => {
+            finding.needs_service(trace.server_name());
+        }
         // The client has the right name, and the server lacks it.
         PathFailure::NoSuchName(Some(meant))
-            if name_like_sibling(meant, ctx).as_ref() == Some(&dependency.host) =>
+            if name_like_sibling(meant, ctx).as_ref() == Some(&trace.dependency.host) =>
         {
-            finding.needs_service(&meant.name)
+            finding.needs_service(&meant.name);
         }
-        PathFailure::NoRecord => finding
-            .also_affects(Subject::Service(name.to_owned()))
-            .rests_on(Condition::Records),
+        PathFailure::NoRecord => {
+            finding.also_affects(server).rests_on(Condition::Records);
+        }
         PathFailure::Unanswered(task) => {
             finding
-                .also_affects(Subject::Service(name.to_owned()))
-                .on_nodes(task.node.clone());
-            finding
+                .also_affects(server)
+                .on_nodes(task.node.clone())
                 .rests_on(Condition::Overlay)
-                .rests_on(Condition::Payload)
+                .rests_on(Condition::Payload);
         }
-        PathFailure::Vip => finding
-            .also_affects(Subject::Service(name.to_owned()))
-            .rests_on(Condition::Backends)
-            .rests_on(Condition::Vip),
-        PathFailure::Refused(task, why) => {
-            if let Some(netns) = task.netns {
-                finding.with(Evidence::value(
-                    netns,
-                    format!(
-                        "listening in {name}: {}",
-                        listening::shown(&netns.listeners)
-                    ),
-                ));
-            }
-            if let Some(server) = server
-                .as_ref()
-                .filter(|server| task.netns.is_none() && !server.announced.is_empty())
-            {
-                let sockets = listening::shown(server.announced);
-                finding.with(client_service.evidence(match server.service {
-                    Some(_) => format!("the output of {name} says that it listens on {sockets}"),
-                    None => format!("listening in {name}: {sockets}"),
-                }));
-            }
-            match why {
-                Some(ListenerMismatch::Elsewhere(_)) => finding.rests_on(Condition::Published),
-                Some(ListenerMismatch::OtherPorts(_)) => finding,
-                _ => finding.needs_service(name).confidence(Confidence::Medium),
-            }
+        PathFailure::Vip => {
+            finding
+                .also_affects(server)
+                .rests_on(Condition::Backends)
+                .rests_on(Condition::Vip);
         }
-        PathFailure::GaveUp(_) => finding.confidence(Confidence::Medium),
-        PathFailure::Outside(_) if is_internal(trace, ctx) => finding,
-        PathFailure::Outside(None) => finding
-            .rests_on(Condition::Upstream)
-            .confidence(Confidence::Medium),
-        PathFailure::Outside(Some(Outcome::Refused { .. })) => {
-            finding.confidence(Confidence::Medium)
+        PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
+            finding.rests_on(Condition::Published);
         }
-        PathFailure::Outside(_) => finding
-            .rests_on(Condition::Egress)
-            .confidence(Confidence::Medium),
-        PathFailure::Itself(_)
+        PathFailure::Outside(_) if is_internal(trace, ctx) => {}
+        PathFailure::Outside(Some(Outcome::Refused { .. })) => {}
+        PathFailure::Outside(Some(_)) => {
+            finding.rests_on(Condition::Egress);
+        }
+        PathFailure::Outside(None) => {
+            finding.rests_on(Condition::Upstream);
+        }
+        PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_)))
+        | PathFailure::GaveUp(_)
+        | PathFailure::Itself(_)
         | PathFailure::OfNode(_)
         | PathFailure::OnlyInHosts(_)
         | PathFailure::DesktopName
@@ -148,26 +190,33 @@ pub fn report<'f>(
         | PathFailure::OwnHostname
         | PathFailure::Overridden(_)
         | PathFailure::Gone(..)
-        | PathFailure::Shadowed(..) => finding,
-    };
-    if rests_on_claim(trace, fault) {
-        finding.confidence(Confidence::Medium);
+        | PathFailure::Shadowed(..) => {}
     }
-    finding.remedy(remedy(trace, fault, ctx))
 }
 
-/// The setting with the address, where that may be wrong and the path right.
+fn is_uncertain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> bool {
+    match fault {
+        PathFailure::Refused(_, None | Some(ListenerMismatch::Silent)) | PathFailure::GaveUp(_) => {
+            true
+        }
+        PathFailure::Outside(_) => !is_internal(trace, ctx),
+        _ => false,
+    }
+}
+
+/// Names the setting with the address, if the address may be what is wrong.
 fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<String> {
-    let is_of_port = match fault {
+    let doubts_port = match fault {
         PathFailure::Refused(_, None | Some(ListenerMismatch::OtherPorts(_))) => true,
         PathFailure::Itself(_) | PathFailure::NoSuchName(_) | PathFailure::Outside(_) => false,
         _ => return None,
     };
+
     match &trace.dependency.origin {
         Origin::Variable {
             port_variable: Some(variable),
             ..
-        } if is_of_port => Some(variable.clone()),
+        } if doubts_port => Some(variable.clone()),
         Origin::Variable { variable, .. } => Some(variable.clone()),
         // The finding about a proxy names its route.
         Origin::File {
@@ -177,40 +226,42 @@ fn doubted_setting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Option<Str
     }
 }
 
-/// What the connection passes, up to where it fails.
-fn hops(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
-    let (to, server) = (
-        trace.dependency,
-        trace.server.as_ref().map(|server| server.name),
-    );
+/// The hops of the connection, up to the one that fails.
+fn hops_until_failure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> Vec<String> {
+    let to = trace.dependency;
     let port = to
         .port
         .map_or_else(|| "its port".to_owned(), |port| format!("port {port}"));
-    let mut all = vec![
+    let mut hops = vec![
         trace.client_service.name.to_owned(),
         format!("name {}", to.host),
     ];
-    all.extend(server.map(|server| format!("tasks of {server}")));
-    all.extend(["network".to_owned(), port]);
-    all.truncate(match fault {
+    if let Some(server) = &trace.server {
+        hops.push(format!("tasks of {}", server.name));
+    }
+    hops.extend(["network".to_owned(), port]);
+
+    let reached = match fault {
         PathFailure::Refused(..)
         | PathFailure::OfNode(_)
-        | PathFailure::Outside(Some(Outcome::Refused { .. })) => all.len(),
+        | PathFailure::Outside(Some(Outcome::Refused { .. })) => hops.len(),
         PathFailure::GaveUp(_) => 1,
         PathFailure::Unanswered(_)
         | PathFailure::Stray(_)
         | PathFailure::Vip
         | PathFailure::Shadowed(..)
-        | PathFailure::Outside(Some(_)) => all.len() - 1,
+        | PathFailure::Outside(Some(_)) => hops.len() - 1,
         PathFailure::NoTask => 3,
         _ => 2,
-    });
-    all
+    };
+    hops.truncate(reached);
+    hops
 }
 
-/// Where the client names the dependency.
-fn named(trace: &Trace<'_, '_>) -> String {
-    let (client, dependency) = (trace.client_service.name, trace.dependency);
+/// Says where the client names the dependency.
+fn describe_origin(trace: &Trace<'_, '_>) -> String {
+    let client = trace.client_service.name;
+    let dependency = trace.dependency;
     match &dependency.origin {
         Origin::Variable { variable, .. } => format!("{client}: {variable} names {dependency}"),
         Origin::Argument => format!("{client}: its command names {dependency}"),
@@ -226,23 +277,12 @@ fn named(trace: &Trace<'_, '_>) -> String {
 
 /// The fault of a trace as a sentence.
 pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> String {
-    let (client, to, host) = (
-        trace.client_service.name,
-        trace.dependency,
-        &trace.dependency.host,
-    );
-    let server = trace
-        .server
-        .as_ref()
-        .map(|server| server.name)
-        .unwrap_or_default();
+    let client = trace.client_service.name;
+    let server = trace.server_name();
+    let to = trace.dependency;
+    let host = &to.host;
     let port = to.port.unwrap_or_default();
-    let on = |task: &super::Instance<'_>| {
-        task.node
-            .as_ref()
-            .map(|node| format!(" on {node}"))
-            .unwrap_or_default()
-    };
+
     match fault {
         PathFailure::Itself(Some(meant)) => format!(
             "{client} connects to {to}, which is its own container and not the service {}",
@@ -268,7 +308,7 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
             format!("{client} cannot resolve {host}: only Docker Desktop defines that name")
         }
         PathFailure::NoSharedNetwork => {
-            match (copied_network(trace, ctx), network_of(trace, ctx)) {
+            match (copied_network(trace, ctx), network_to_join(trace, ctx)) {
                 (Some((copy, meant)), _) => format!(
                     "{client} cannot reach {server}, whose stack created the network {copy} instead of joining {meant}"
                 ),
@@ -285,16 +325,7 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
             format!("{client} cannot reach {to} because {server} is scaled to 0")
         }
         PathFailure::NoTask => {
-            let tasks = ctx
-                .service_meant(server)
-                .into_iter()
-                .flat_map(|service| ctx.tasks_of(service));
-            let last = tasks
-                .max_by_key(|task| task.created)
-                .filter(|task| task.state == TaskState::Pending && !task.error.is_empty());
-            let reason = last
-                .map(|task| format!(": {}", task.error))
-                .unwrap_or_default();
+            let reason = pending_reason(server, ctx).unwrap_or_default();
             format!("{client} cannot reach {to} because no task of {server} runs{reason}")
         }
         PathFailure::NoRecord => {
@@ -317,7 +348,7 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::Unanswered(task) => {
             format!(
                 "{client} gets no answer from {to} because the task of {server}{} is unreachable",
-                on(task)
+                on_node_suffix(task)
             )
         }
         PathFailure::Vip => {
@@ -334,7 +365,7 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::Refused(task, None) => {
             format!(
                 "{client} connects to {to}, but the task of {server}{} does not listen there",
-                on(task)
+                on_node_suffix(task)
             )
         }
         PathFailure::Shadowed(network, _) if network.driver == "bridge" => format!(
@@ -378,5 +409,21 @@ pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContex
         PathFailure::Outside(Some(outcome)) => {
             format!("{client} cannot connect to {to}, outside the swarm: {outcome}")
         }
+    }
+}
+
+/// The scheduler's error, as a suffix for a summary, if the newest task of a service is pending.
+fn pending_reason(service: &str, ctx: &CheckContext<'_>) -> Option<String> {
+    let newest = ctx
+        .tasks_of(ctx.service_meant(service)?)
+        .max_by_key(|task| task.created)?;
+    let is_stuck = newest.state == TaskState::Pending && !newest.error.is_empty();
+    is_stuck.then(|| format!(": {}", newest.error))
+}
+
+fn on_node_suffix(task: &Instance<'_>) -> String {
+    match &task.node {
+        Some(node) => format!(" on {node}"),
+        None => String::new(),
     }
 }

@@ -1,4 +1,4 @@
-//! Whether the sockets of a container accept a connection to an address and port, and how to make them.
+//! Explains why a container's sockets refuse a connection, and how to make its program listen on all addresses.
 
 use super::ClientService;
 use super::edit::edit;
@@ -16,6 +16,8 @@ use swarm_facts::host::{Listener, Owner};
 use swarm_facts::only;
 use swarm_facts::service::Service;
 
+const LOOPBACK_HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
+
 /// Why a container refuses a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ListenerMismatch {
@@ -27,37 +29,46 @@ pub enum ListenerMismatch {
     Silent,
 }
 
-/// Why no socket accepts a connection to one of the addresses; `None` if one does. A UDP socket on the port is taken to be meant.
+/// Says why no socket accepts a connection to any of `addrs`, or returns `None` if one does.
+/// A UDP socket on the port also counts, since the client may mean that one.
 pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<ListenerMismatch> {
-    // A socket at `::` accepts IPv4, too; one at 0.0.0.0 accepts no IPv6.
-    let takes = |own: IpAddr| {
-        addrs.iter().any(|addr| {
-            own.to_canonical() == *addr
-                || (own.is_unspecified() && (own.is_ipv6() || addr.is_ipv4()))
-        })
-    };
+    let is_reachable = |listener: &Listener| addrs.iter().any(|addr| accepts(listener.addr, *addr));
     if listeners
         .iter()
-        .any(|listener| listener.port == port && takes(listener.addr))
+        .any(|listener| listener.port == port && is_reachable(listener))
     {
         return None;
     }
-    let at: BTreeSet<IpAddr> = sockets(listeners)
-        .filter(|it| it.port == port)
-        .map(|it| it.addr.to_canonical())
+
+    let other_addrs: BTreeSet<IpAddr> = sockets(listeners)
+        .filter(|socket| socket.port == port)
+        .map(|socket| socket.addr.to_canonical())
         .collect();
-    let ports: BTreeSet<u16> = sockets(listeners)
-        .filter(|it| takes(it.addr))
-        .map(|it| it.port)
+    if !other_addrs.is_empty() {
+        return Some(ListenerMismatch::Elsewhere(
+            other_addrs.into_iter().collect(),
+        ));
+    }
+
+    let other_ports: BTreeSet<u16> = sockets(listeners)
+        .filter(|socket| is_reachable(socket))
+        .map(|socket| socket.port)
         .collect();
-    Some(match (at.is_empty(), ports.is_empty()) {
-        (false, _) => ListenerMismatch::Elsewhere(at.into_iter().collect()),
-        (true, false) => ListenerMismatch::OtherPorts(ports.into_iter().collect()),
-        (true, true) => ListenerMismatch::Silent,
-    })
+    if !other_ports.is_empty() {
+        return Some(ListenerMismatch::OtherPorts(
+            other_ports.into_iter().collect(),
+        ));
+    }
+    Some(ListenerMismatch::Silent)
 }
 
-/// As it follows "listens".
+fn accepts(bound: IpAddr, destination: IpAddr) -> bool {
+    // A socket at `::` accepts IPv4 too, but one at 0.0.0.0 accepts no IPv6.
+    let covers_family = bound.is_ipv6() || destination.is_ipv4();
+    bound.to_canonical() == destination || (bound.is_unspecified() && covers_family)
+}
+
+/// Completes the sentence "the server listens ...".
 impl fmt::Display for ListenerMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -68,51 +79,47 @@ impl fmt::Display for ListenerMismatch {
     }
 }
 
-/// The sockets, for evidence.
+/// Lists the TCP sockets, for evidence.
 pub fn shown(listeners: &[Listener]) -> String {
-    let all: Vec<String> = sockets(listeners)
-        .map(|it| SocketAddr::new(it.addr, it.port).to_string())
+    let addresses: Vec<String> = sockets(listeners)
+        .map(|socket| SocketAddr::new(socket.addr, socket.port).to_string())
         .collect();
-    if all.is_empty() {
+    if addresses.is_empty() {
         "no TCP socket".to_owned()
     } else {
-        all.join(", ")
+        addresses.join(", ")
     }
 }
 
-/// The name of the process that listens on the port.
+/// The name of the process that listens on the port, or an empty string if it is unknown.
 pub fn owner(listeners: &[Listener], port: u16) -> &str {
     let named = sockets(listeners)
-        .filter(|it| it.port == port)
-        .find_map(|it| match &it.owner {
+        .filter(|socket| socket.port == port)
+        .find_map(|socket| match &socket.owner {
             Owner::Process { name, .. } => Some(name.as_str()),
             _ => None,
         });
     named.unwrap_or_default()
 }
 
-/// Whether the server is Next.js, by its process, or by a word in the image, the command or the variables of a service that runs
-/// Node.js. It binds the address in `HOSTNAME`, which the engine sets to the hostname of the container; other servers ignore that.
+/// Unlike other servers, Next.js binds the address in `HOSTNAME`, which the engine sets to the container's hostname.
 fn is_next_js(program: &str, service: Option<&Service>) -> bool {
-    let names_it = |service: &Service| {
-        let texts = std::iter::once(&service.image)
-            .chain(&service.command)
-            .chain(&service.args)
-            .chain(service.env.keys());
-        let mut words =
-            texts.flat_map(|text| text.split(|char: char| !char.is_ascii_alphanumeric()));
-        words.any(|word| {
-            ["next", "nextjs", "nextauth"]
-                .iter()
-                .any(|name| word.eq_ignore_ascii_case(name))
-        })
-    };
-    program.starts_with("next-")
-        || (["node", "bun"].iter().any(|name| program.starts_with(name))
-            && service.is_some_and(names_it))
+    let runs_javascript = program.starts_with("node") || program.starts_with("bun");
+    program.starts_with("next-") || (runs_javascript && service.is_some_and(mentions_next_js))
 }
 
-/// Makes a service listen on all addresses, with a command where its specification has the address.
+fn mentions_next_js(service: &Service) -> bool {
+    const NAMES: [&str; 3] = ["next", "nextjs", "nextauth"];
+
+    std::iter::once(&service.image)
+        .chain(&service.command)
+        .chain(&service.args)
+        .chain(service.env.keys())
+        .flat_map(|text| text.split(|char: char| !char.is_ascii_alphanumeric()))
+        .any(|word| NAMES.iter().any(|name| word.eq_ignore_ascii_case(name)))
+}
+
+/// Makes a service listen on all addresses. The remedy has a command if the loopback address is found in a setting or a file.
 pub fn listen_everywhere(
     name: &str,
     service: Option<&Service>,
@@ -120,132 +127,157 @@ pub fn listen_everywhere(
     port: u16,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let change = service.and_then(|service| unbound(service, port));
-    if let Some(owner) = ClientService::called(name, ctx)
-        && change.is_none()
-        && let Some(line) = owner
-            .log_source
-            .and_then(|(client, _)| client.loopback.as_ref())
-    {
-        let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
-        let opening = steps
-            .next()
-            .map(|step| step.with_effect(Effect::GrantsAccess));
-        return remedy!(
-            "paths/listen-on-all-addresses",
-            Target::AnyManager,
-            name,
-            port
-        )
-        .then(opening.into_iter().chain(steps));
-    }
-    let setting = PROGRAMS
-        .bind_settings
-        .iter()
-        .find(|(of, _)| program.starts_with(*of))
-        .map(|(_, it)| it.as_str());
-    let by_command = service.and_then(|service| {
-        let words: Vec<String> = service
-            .command
-            .iter()
-            .chain(&service.args)
-            .cloned()
-            .collect();
-        Some(loopback_server(&words, service.env.keys().map(String::as_str))?.fix)
-    });
-    let of_node = program.starts_with("node") && !is_next_js(program, service);
-    let by_command = by_command
-        .or(of_node.then_some("listen(PORT, '0.0.0.0'); for Next.js set HOSTNAME=0.0.0.0"));
-    let setting = setting
-        .or(by_command)
-        .map(|it| format!(" ({})", it.replace("PORT", &port.to_string())));
-    let of_next_js = || ServiceChange::Environment {
-        name: "HOSTNAME".into(),
-        value: "0.0.0.0".into(),
-    };
-    let change = change.or_else(|| is_next_js(program, service).then(of_next_js));
-    let text = format!(
-        "make the program listen on all addresses{}, and update the stack file too",
-        setting.unwrap_or_default()
-    );
-    remedy!(
+    let remedy = remedy!(
         "paths/listen-on-all-addresses",
         Target::AnyManager,
         name,
         port
-    )
-    .then([Step::update(name, text, Vec::from_iter(change)).with_effect(Effect::GrantsAccess)])
+    );
+    let mut change = service.and_then(|service| replace_loopback_setting(service, port));
+
+    if let Some(owner) = ClientService::called(name, ctx)
+        && change.is_none()
+        && let Some((container, _)) = owner.log_source
+        && let Some(line) = &container.loopback
+    {
+        let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
+        let write = steps
+            .next()
+            .map(|step| step.with_effect(Effect::GrantsAccess));
+        return remedy.then(write).then(steps);
+    }
+
+    if change.is_none() && is_next_js(program, service) {
+        change = Some(ServiceChange::Environment {
+            name: "HOSTNAME".into(),
+            value: "0.0.0.0".into(),
+        });
+    }
+    let text = format!(
+        "make the program listen on all addresses{}, and update the stack file too",
+        format_bind_hint(suggest_bind_setting(program, service), port)
+    );
+    remedy
+        .then([Step::update(name, text, Vec::from_iter(change)).with_effect(Effect::GrantsAccess)])
 }
 
-/// Whether the settings of a service have the loopback address where a program takes the address that it binds.
+/// The setting with which a well-known program listens on all addresses.
+pub(super) fn known_bind_setting(program: &str) -> Option<&'static str> {
+    let (_, setting) = PROGRAMS
+        .bind_settings
+        .iter()
+        .find(|(name, _)| program.starts_with(*name))?;
+    Some(setting)
+}
+
+fn suggest_bind_setting(program: &str, service: Option<&Service>) -> Option<&'static str> {
+    if let Some(setting) = known_bind_setting(program) {
+        return Some(setting);
+    }
+
+    if let Some(service) = service {
+        let words = [service.command.as_slice(), &service.args].concat();
+        if let Some(server) = loopback_server(&words, service.env.keys().map(String::as_str)) {
+            return Some(server.fix);
+        }
+    }
+
+    let is_plain_node_js = program.starts_with("node") && !is_next_js(program, service);
+    is_plain_node_js.then_some("listen(PORT, '0.0.0.0'); for Next.js set HOSTNAME=0.0.0.0")
+}
+
+/// Formats a setting as a remark in parentheses, with the real port.
+pub(super) fn format_bind_hint(setting: Option<&str>, port: u16) -> String {
+    match setting {
+        Some(setting) => format!(" ({})", setting.replace("PORT", &port.to_string())),
+        None => String::new(),
+    }
+}
+
+/// Whether the variables or arguments of a service tell its program to bind the loopback address.
 pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
     let variables = service
         .env
         .iter()
-        .filter(|(name, _)| binds(name))
+        .filter(|(name, _)| is_bind_variable(name))
         .map(|(_, value)| value);
-    let is_local = |text: &String| {
-        ["127.0.0.1", "localhost"]
-            .iter()
-            .any(|it| text.ends_with(&format!("{it}:{port}")))
-    };
-    // The port may be in a setting of its own.
-    let is_bare = |text: &String| {
-        ["127.0.0.1", "localhost"]
-            .iter()
-            .any(|local| text.rsplit('=').next() == Some(local))
-    };
-    let mut options = service.args.windows(2).filter(|pair| {
-        pair.iter().any(|word| {
-            ["--host", "--bind"]
-                .iter()
-                .any(|flag| word.starts_with(flag))
-        })
-    });
-    variables.clone().any(is_bare)
-        || options.any(|pair| is_bare(&pair[1]))
+    let options = service
+        .args
+        .windows(2)
+        .filter(|pair| pair.iter().any(|word| is_bind_option(word)))
+        .map(|pair| &pair[1]);
+
+    // The port may be in a setting of its own, so a host alone counts too.
+    let has_host = variables
+        .clone()
+        .chain(options)
+        .any(|text| is_bare_loopback(text));
+    has_host
         || variables
             .chain(&service.command)
             .chain(&service.args)
-            .any(is_local)
+            .any(|text| ends_with_loopback_port(text, port))
 }
 
-/// The change that replaces the only loopback address in the settings that may be the one it binds.
-fn unbound(service: &Service, port: u16) -> Option<ServiceChange> {
-    let opened = |text: &str| {
-        let (at, local) = ["127.0.0.1", "localhost"]
-            .iter()
-            .find_map(|local| Some((text.find(local)?, local.len())))?;
-        let (before, after) = (&text[..at], &text[at + local..]);
-        let other_port = after.starts_with(':') && !after.starts_with(&format!(":{port}"));
-        let is_only = !other_port && !after.contains("127.0.0.1") && !after.contains("localhost");
-        (is_only && !text.contains("***")).then(|| format!("{before}0.0.0.0{after}"))
-    };
-    let of_words = [
-        (ServiceValue::Arguments, &service.args),
-        (ServiceValue::Entrypoint, &service.command),
-    ]
-    .into_iter()
-    .filter_map(|(place, words)| place.change(service, &opened(&shell_line(words))?));
-    let variables = service.env.iter().filter(|(name, _)| binds(name));
-    let of_env = variables
-        .filter_map(|(name, value)| ServiceValue::Variable(name).change(service, &opened(value)?));
-    let changes = of_words.chain(of_env);
+fn is_bind_option(word: &str) -> bool {
+    word.starts_with("--host") || word.starts_with("--bind")
+}
+
+fn is_bare_loopback(text: &str) -> bool {
+    let value = text.rsplit('=').next().unwrap_or(text);
+    LOOPBACK_HOSTS.contains(&value)
+}
+
+fn ends_with_loopback_port(text: &str, port: u16) -> bool {
+    LOOPBACK_HOSTS
+        .iter()
+        .any(|host| text.ends_with(&format!("{host}:{port}")))
+}
+
+/// The change from loopback to 0.0.0.0, if exactly one setting can hold the address that the program binds.
+fn replace_loopback_setting(service: &Service, port: u16) -> Option<ServiceChange> {
+    let mut settings = vec![
+        (ServiceValue::Arguments, shell_line(&service.args)),
+        (ServiceValue::Entrypoint, shell_line(&service.command)),
+    ];
+    for (name, value) in &service.env {
+        if is_bind_variable(name) {
+            settings.push((ServiceValue::Variable(name), value.clone()));
+        }
+    }
+
+    let changes = settings
+        .into_iter()
+        .filter_map(|(setting, text)| setting.change(service, &replace_loopback(&text, port)?));
     only(changes)
 }
 
-/// Whether a variable of this name may hold the address at which a program listens.
-fn binds(name: &str) -> bool {
-    ["HOST", "HOSTNAME", "ASPNETCORE_URLS"].contains(&name)
-        || [
-            "BIND",
-            "LISTEN",
-            "HTTP_HOST",
-            "HTTP_ADDR",
-            "SERVER_ADDRESS",
-            "SERVER_HOST",
-            "RUN_HOST",
-        ]
+fn replace_loopback(text: &str, port: u16) -> Option<String> {
+    let (before, after) = LOOPBACK_HOSTS
         .iter()
-        .any(|it| name.contains(it))
+        .find_map(|host| text.split_once(host))?;
+
+    let has_other_port = after.starts_with(':') && !after.starts_with(&format!(":{port}"));
+    let is_ambiguous = LOOPBACK_HOSTS.iter().any(|host| after.contains(host));
+    let is_redacted = text.contains("***");
+    if has_other_port || is_ambiguous || is_redacted {
+        return None;
+    }
+    Some(format!("{before}0.0.0.0{after}"))
+}
+
+/// Whether a variable of this name may hold the address at which a program listens.
+fn is_bind_variable(name: &str) -> bool {
+    const NAMES: [&str; 3] = ["HOST", "HOSTNAME", "ASPNETCORE_URLS"];
+    const PARTS: [&str; 7] = [
+        "BIND",
+        "LISTEN",
+        "HTTP_HOST",
+        "HTTP_ADDR",
+        "SERVER_ADDRESS",
+        "SERVER_HOST",
+        "RUN_HOST",
+    ];
+
+    NAMES.contains(&name) || PARTS.iter().any(|part| name.contains(part))
 }

@@ -1,16 +1,15 @@
-//! A dependency on the node of the client itself: at its address, or at the gateway of a bridge.
+//! A failed connection from a container to its own node, at the node's address or at the gateway of a bridge.
 
 use super::Trace;
-use super::listening::{ListenerMismatch, deaf, owner};
+use super::listening::{ListenerMismatch, deaf, format_bind_hint, known_bind_setting, owner};
 use crate::links::open_port::Frontend;
 use crate::{CheckContext, Remedy, Step};
 use std::net::IpAddr;
-use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 
-/// The port that Docker's documentation gives the metrics of the engine.
-const METRICS: u16 = 9323;
+/// The port that Docker's documentation uses for the engine's metrics.
+const METRICS_PORT: u16 = 9323;
 
 /// A port of the client's node that takes no connection from containers.
 pub struct NodePort<'a> {
@@ -19,58 +18,66 @@ pub struct NodePort<'a> {
     port: u16,
     /// The process with a socket on the port; empty if it is not known.
     program: &'a str,
-    /// Why no socket accepts the connection. If one does, only the firewall of the node is between.
-    deaf: Option<ListenerMismatch>,
+    /// Why no socket accepts the connection. `None` means that one does, so only the node's firewall can be in the way.
+    mismatch: Option<ListenerMismatch>,
 }
 
 impl<'a> NodePort<'a> {
-    /// For a connection that failed. A port that a service publishes has another path.
+    /// Explains a failed connection, if it goes to the client's own node.
     pub(super) fn find(trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> Option<Self> {
-        let (connect, (_, node)) = (trace.connects().next()?, trace.client_service.container?);
-        let (addr, port) = (connect.addr, connect.port);
+        let connect = trace.connects().next()?;
+        let (_, node) = trace.client_service.container?;
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
-        host.interfaces
-            .get()
-            .ok()?
+        let is_node_address = host
+            .interfaces
+            .items()
             .iter()
-            .flat_map(|it| &it.addresses)
-            .find(|it| it.addr == addr)?;
+            .flat_map(|interface| &interface.addresses)
+            .any(|address| address.addr == connect.addr);
+        if !is_node_address {
+            return None;
+        }
+
         let listeners = &host.listeners.get().ok()?.value;
-        let (program, deaf) = (owner(listeners, port), deaf(listeners, &[addr], port));
-        let services = ctx.snapshot.services.get();
-        let is_published = (["dockerd", "docker-proxy"].contains(&program) && port != METRICS)
-            || services
-                .iter()
-                .flat_map(|all| all.iter())
-                .flat_map(|it| &it.ports)
-                .any(|it| it.published == port);
-        let is_explained = deaf.is_some() || !matches!(connect.outcome, Outcome::Refused { .. });
-        let is_loopback = matches!(deaf, Some(ListenerMismatch::Elsewhere(_)));
-        (is_explained && (is_loopback || !is_published)).then_some(Self {
+        let program = owner(listeners, connect.port);
+        let mismatch = deaf(listeners, &[connect.addr], connect.port);
+        // A published port is reached by another path, so the node's sockets say little about it.
+        let is_published = is_published(connect.port, program, ctx);
+
+        let is_explained = match mismatch {
+            Some(ListenerMismatch::Elsewhere(_)) => true,
+            Some(_) => !is_published,
+            None => !is_published && !matches!(connect.outcome, Outcome::Refused { .. }),
+        };
+        is_explained.then_some(Self {
             host,
-            addr,
-            port,
+            addr: connect.addr,
+            port: connect.port,
             program,
-            deaf,
+            mismatch,
         })
     }
 
     /// What stops the connection, as a clause.
     pub(super) fn why(&self) -> String {
-        let (node, port) = (&self.host.name, self.port);
+        let node = &self.host.name;
+        let port = self.port;
         let program = if self.program.is_empty() {
             "a program"
         } else {
             self.program
         };
-        match &self.deaf {
+
+        match &self.mismatch {
             None => format!(
                 "{program} listens there, and the firewall of {node} keeps containers from it"
             ),
             Some(why @ ListenerMismatch::Elsewhere(_)) => {
                 format!("{program} on {node} listens on port {port} {why}")
             }
-            Some(_) if port == METRICS => format!("the engine of {node} serves no metrics there"),
+            Some(_) if port == METRICS_PORT => {
+                format!("the engine of {node} serves no metrics there")
+            }
             Some(_) => format!("nothing listens on port {port} of {node}"),
         }
     }
@@ -83,43 +90,29 @@ impl<'a> NodePort<'a> {
             program,
             ..
         } = *self;
-        match &self.deaf {
-            None => remedy!("paths/admit-containers", host, port).running([self.allow()]),
-            Some(_) if port == METRICS => {
-                let (file, to) = (
-                    host.daemon_json_path(),
-                    Some(format!("\"0.0.0.0:{METRICS}\"")),
-                );
+
+        match &self.mismatch {
+            None => remedy!("paths/admit-containers", host, port).running([self.allow_command()]),
+            Some(_) if port == METRICS_PORT => {
                 let edit = Step::EditJson {
                     node: host.into(),
-                    file,
+                    file: host.daemon_json_path(),
                     pointer: "/metrics-addr".into(),
-                    to,
+                    to: Some(format!("\"0.0.0.0:{METRICS_PORT}\"")),
                     rejected: false,
                 };
                 remedy!("paths/serve-metrics", host).then([edit, Step::restart_engine(host)])
             }
             Some(ListenerMismatch::Elsewhere(_)) => {
-                let setting = PROGRAMS
-                    .bind_settings
-                    .iter()
-                    .find(|(of, _)| program.starts_with(*of));
-                let setting =
-                    setting.map(|(_, it)| format!(" ({})", it.replace("PORT", &port.to_string())));
-                remedy!(
-                    "paths/listen-on-node",
-                    host,
-                    addr,
-                    port,
-                    setting = setting.unwrap_or_default()
-                )
+                let setting = format_bind_hint(known_bind_setting(program), port);
+                remedy!("paths/listen-on-node", host, addr, port, setting)
             }
             Some(_) => remedy!("paths/start-on-node", host, client, port),
         }
     }
 
     /// The command that lets the containers of tasks connect to the port.
-    fn allow(&self) -> String {
+    fn allow_command(&self) -> String {
         let port = self.port;
         match Frontend::find(self.host) {
             Some(Frontend::Ufw) => {
@@ -134,4 +127,15 @@ impl<'a> NodePort<'a> {
             None => format!("iptables -I INPUT -i docker_gwbridge -p tcp --dport {port} -j ACCEPT"),
         }
     }
+}
+
+fn is_published(port: u16, program: &str, ctx: &CheckContext<'_>) -> bool {
+    let is_held_by_docker = ["dockerd", "docker-proxy"].contains(&program) && port != METRICS_PORT;
+    let mut service_ports = ctx
+        .snapshot
+        .services
+        .items()
+        .iter()
+        .flat_map(|service| &service.ports);
+    is_held_by_docker || service_ports.any(|service_port| service_port.published == port)
 }

@@ -1,7 +1,7 @@
-//! The connections that a proxy makes for its routes. Each request needs one, so it matters without any traffic.
+//! The connections that a proxy makes for its routes. Every request needs one, so a fault matters even before there is traffic.
 
 use super::listening::ListenerMismatch;
-use super::target::networks;
+use super::target::known_networks;
 use super::trace::unseen_reason;
 use super::{ClientService, PathFailure, Server, Trace};
 use crate::CheckContext;
@@ -25,7 +25,7 @@ impl Platform {
             || path.contains("data/compose/")
     }
 
-    /// The one whose proxy has this name.
+    /// Recognises a platform by the name of its proxy.
     pub fn with_proxy(name: &str) -> Option<Self> {
         match name {
             "dokploy-traefik" => Some(Self::Dokploy),
@@ -35,7 +35,7 @@ impl Platform {
     }
 }
 
-/// Where a route is declared, as it follows "in".
+/// Says where a route is declared, worded to follow "in".
 pub fn place_of(route: &Route) -> String {
     match (&route.owner, &route.file) {
         (Some(owner), _) => format!("the labels of {owner}"),
@@ -57,11 +57,17 @@ pub fn workload_of<'a>(
     proxy: &ClientService<'a>,
     ctx: &CheckContext<'a>,
 ) -> &'a str {
-    let behind = || {
-        let host = route.backends.first()?.host.as_str();
-        Some(Server::behind(host, proxy, ctx).map_or(host, |server| server.name))
+    if let Some(owner) = &route.owner {
+        return owner;
+    }
+    let Some(backend) = route.backends.first() else {
+        return proxy.name;
     };
-    route.owner.as_deref().or_else(behind).unwrap_or(proxy.name)
+
+    match Server::behind(&backend.host, proxy, ctx) {
+        Some(server) => server.name,
+        None => &backend.host,
+    }
 }
 
 impl<'a> Trace<'a, '_> {
@@ -75,7 +81,7 @@ impl<'a> Trace<'a, '_> {
         leading.filter(|route| route.is_loaded != Some(false))
     }
 
-    /// The name of the server, or else the host.
+    /// The name of the server, or the host that the client uses if no server is known.
     pub fn target(&self) -> &str {
         match (&self.server, &self.fault) {
             (Some(server), _) => server.name,
@@ -105,7 +111,8 @@ impl<'a> Trace<'a, '_> {
         }
     }
 
-    /// Whether a plain Traefik has to join the network of a plain container. It would not notice a new address of that container.
+    /// Whether a plain Traefik container has to join the network of a plain backend container.
+    /// The backend cannot join Traefik's network instead, because Traefik would not notice its new address.
     pub fn joins_labelled_container(&self) -> bool {
         let is_container = self
             .server
@@ -114,61 +121,82 @@ impl<'a> Trace<'a, '_> {
         self.dependency.origin == Origin::Label && self.client_service.is_plain() && is_container
     }
 
-    /// What the managers know to be wrong with a route, and no probe shows.
+    /// Finds a fault of a route that no probe shows, from what the managers know.
     pub(super) fn fault_of_route(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         self.routes().next()?;
         if self.dependency.probe.is_some() {
             return self.stale_address(ctx);
         }
         let Some(server) = &self.server else {
-            let (host, own) = (&self.dependency.host, self.client_service.networks());
-            // A plain container on another node, or an entry in the hosts file, may have any name.
-            let is_closed = |id: &&str| {
-                networks(ctx).any(|network| network.id.as_str() == *id && !network.attachable)
-            };
-            let has_only_services =
-                self.client_service.service?.hosts.is_empty() && own.iter().all(is_closed);
-            let is_name = !host.trim_start_matches("tasks.").contains(['.', ':'])
-                && !self.dependency.is_loopback();
-            return (is_name && has_only_services && self.client_service.container.is_none())
-                .then(|| PathFailure::NoSuchName(self.similar(ctx)));
+            return self
+                .is_undefined_name(ctx)
+                .then(|| PathFailure::NoSuchName(self.guess_meant_service(ctx)));
         };
+
         let task = server.instances.iter().find(|task| task.netns.is_none())?;
         let reason = unseen_reason(server, task, self.dependency.port?)
             .filter(|reason| *reason != ListenerMismatch::Silent)?;
         Some(PathFailure::Refused(task.clone(), Some(reason)))
     }
 
-    /// The address that nginx got for the name when it read its files, if no task of that time is left.
-    fn stale_address(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
-        let (server, loaded) = (
-            self.server.as_ref()?,
-            self.client_service.routing()?.loaded_at?,
-        );
-        let service = server
+    /// Whether a host that is no service's name cannot be anything else either, for a proxy that was not examined.
+    fn is_undefined_name(&self, ctx: &CheckContext<'a>) -> bool {
+        let proxy = self.client_service;
+        // An entry in the hosts file, or a plain container on an attachable network, may have any name.
+        let sees_only_services = proxy
             .service
-            .filter(|service| service.dnsrr || self.dependency.host.starts_with("tasks."))?;
-        let is_name = self.dependency.host.parse::<std::net::IpAddr>().is_err();
-        if !is_name || !self.routes().any(|route| route.resolves_once) {
+            .is_some_and(|service| service.hosts.is_empty())
+            && proxy
+                .networks()
+                .iter()
+                .all(|id| admits_only_services(id, ctx));
+        let is_short_name =
+            !self.wanted_name().contains(['.', ':']) && !self.dependency.is_loopback();
+
+        is_short_name && sees_only_services && proxy.container.is_none()
+    }
+
+    /// nginx resolves a name once, when it reads its files. Finds the address that it got, if every task of that time has ended.
+    fn stale_address(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
+        let server = self.server.as_ref()?;
+        let service = server.service?;
+        let loaded_at = self.client_service.routing()?.loaded_at?;
+        let host = &self.dependency.host;
+
+        let is_name = host.parse::<std::net::IpAddr>().is_err();
+        let resolves_to_tasks = is_name && (service.dnsrr || host.starts_with("tasks."));
+        if !resolves_to_tasks || !self.routes().any(|route| route.resolves_once) {
             return None;
         }
-        let mut former = Vec::new();
-        for task in ctx
+
+        let old_tasks = ctx
             .tasks_of(service)
-            .filter(|task| task.created <= Some(loaded))
+            .filter(|task| task.created <= Some(loaded_at));
+        if old_tasks
+            .clone()
+            .any(|task| task.state == TaskState::Running)
         {
-            if task.state == TaskState::Running {
-                return None;
-            }
-            if task.since > Some(loaded) {
-                let shared = task
-                    .attachments
-                    .iter()
-                    .filter(|own| Some(own.network.as_str()) == server.network);
-                former.extend(shared.flat_map(|own| &own.addresses));
-            }
+            return None;
         }
-        let is_reused = self.resolved()?.iter().any(|addr| former.contains(addr));
-        (!is_reused).then_some(PathFailure::Gone(service, *former.first()?))
+
+        let old_addresses: Vec<_> = old_tasks
+            .filter(|task| task.since > Some(loaded_at))
+            .flat_map(|task| &task.attachments)
+            .filter(|attachment| Some(attachment.network.as_str()) == server.network)
+            .flat_map(|attachment| &attachment.addresses)
+            .copied()
+            .collect();
+        let is_reused = self
+            .resolved()?
+            .iter()
+            .any(|addr| old_addresses.contains(addr));
+        if is_reused {
+            return None;
+        }
+        Some(PathFailure::Gone(service, *old_addresses.first()?))
     }
+}
+
+fn admits_only_services(network_id: &str, ctx: &CheckContext<'_>) -> bool {
+    known_networks(ctx).any(|network| network.id.as_str() == network_id && !network.attachable)
 }

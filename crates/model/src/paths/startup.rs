@@ -7,7 +7,7 @@ use swarm_facts::SignedDuration;
 use swarm_facts::connection::REDIS_PORT;
 use swarm_facts::service::base_name;
 
-/// How long swarm takes to lead names, VIPs and published ports to a new task.
+/// How long swarm takes to point names, VIPs and published ports at a new task.
 pub const SET_UP_TIME: SignedDuration = SignedDuration::from_secs(8);
 
 const START_TIME: SignedDuration = SignedDuration::from_mins(1);
@@ -27,15 +27,22 @@ pub fn start_time(image: &str) -> SignedDuration {
 ///
 /// A program that already listens somewhere else has started. A well-known one may open its ports one after the other, though.
 pub fn time_to_open(image: &str, port: u16, mismatch: Option<&ListenerMismatch>) -> SignedDuration {
-    // Redis opens all its ports at once.
-    let is_expected = || {
-        port != REDIS_PORT
-            && usual_port(image).map_or(start_time(image) > START_TIME, |usual| usual == port)
-    };
     match mismatch {
         None | Some(ListenerMismatch::Silent) => start_time(image),
-        Some(ListenerMismatch::OtherPorts(_)) if is_expected() => start_time(image),
+        Some(ListenerMismatch::OtherPorts(_)) if may_open_later(image, port) => start_time(image),
         Some(ListenerMismatch::OtherPorts(_) | ListenerMismatch::Elsewhere(_)) => SET_UP_TIME,
+    }
+}
+
+fn may_open_later(image: &str, port: u16) -> bool {
+    // Redis opens all its ports at once.
+    if port == REDIS_PORT {
+        return false;
+    }
+
+    match usual_port(image) {
+        Some(usual) => usual == port,
+        None => start_time(image) > START_TIME,
     }
 }
 

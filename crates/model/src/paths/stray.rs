@@ -1,15 +1,16 @@
-//! An address that Traefik has loaded for a route from labels, and at which it does not reach the workload.
+//! Traefik picks the address of a backend itself. This module finds routes for which it has picked a wrong or outdated one.
 
-use super::edit::restart;
-use super::target::networks;
+use super::edit::restart_workload;
+use super::target::known_networks;
 use super::{PathFailure, Server, Trace, place_of};
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
 use std::net::IpAddr;
+use swarm_facts::connection::routes::Route;
 use swarm_facts::connection::{Origin, host_and_port};
 use swarm_facts::container::Attachment;
 use swarm_facts::service::Service;
-use swarm_facts::{SignedDuration, TaskState};
+use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
 /// Traefik reads the services every 15 s by default, and a task takes some time to end.
 const REFRESH_GRACE: SignedDuration = SignedDuration::from_mins(1);
@@ -17,11 +18,11 @@ const REFRESH_GRACE: SignedDuration = SignedDuration::from_mins(1);
 /// What is wrong with the address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum StrayAddress<'a> {
-    /// The workload has it on the network with this id, over which the proxy does not reach it.
+    /// The address is on the network with this ID, which the proxy cannot use.
     OnOtherNetwork(&'a str),
-    /// The workload no longer has it, and the proxy may still notice that by itself.
+    /// The workload no longer has the address, but the proxy may still notice that by itself.
     JustVacated,
-    /// The workload no longer has it, and the proxy has had the time to notice.
+    /// The workload no longer has the address, and the proxy has had time to notice.
     Vacated,
 }
 
@@ -38,56 +39,33 @@ impl<'a> Trace<'a, '_> {
         {
             return None;
         }
+
         let addr: IpAddr = self.dependency.host.parse().ok()?;
         let route = self.routes().find(|route| route.owner.is_some())?;
         let server = Server::behind(route.owner.as_deref()?, self.client_service, ctx)?;
-        // A label may also give the address itself, and the proxy then has what it was told.
-        let mut labels = server
+        // If a label gives the address itself, the proxy only uses what it was told to.
+        if server
             .service
-            .iter()
-            .flat_map(|service| service.labels.values());
-        if labels
-            .any(|value| host_and_port(value).is_some_and(|(host, _)| host == self.dependency.host))
+            .is_some_and(|service| has_host_in_label(service, &self.dependency.host))
         {
             return None;
         }
-        let (holding, changed) = match server.service {
-            Some(service) => {
-                let of_tasks = ctx
-                    .tasks_of(service)
-                    .map(|task| task.since.max(task.created));
-                (
-                    network_with(addr, service, ctx),
-                    of_tasks.max().flatten().max(service.updated),
-                )
-            }
-            None => (
-                self.container_network_with(addr, server.name, ctx),
-                route.changed,
-            ),
+
+        let current_network = match server.service {
+            Some(service) => network_with(addr, service, ctx),
+            None => self.container_network_with(addr, server.name, ctx),
         };
-        let is_shared =
-            |id: &str| self.client_service.networks().contains(&id) && !is_ingress(id, ctx);
-        // Traefik can also be given an address of the node, or any other, which no network of the engine has.
-        let is_of_engine = networks(ctx).any(|network| {
-            network.subnet_of(addr).is_some()
-                && (network.driver == "overlay" || server.service.is_none())
-        }) && ctx
-            .snapshot
-            .hosts
-            .iter()
-            .all(|host| host.interfaces.lacks(|link| link.holds(addr)));
-        let is_of_ended_task = server.service.is_some_and(|service| {
-            ctx.tasks_of(service)
-                .any(|task| task.addresses.contains(&addr))
-        });
-        let stray = match holding {
-            Some(id) if is_shared(id) => return None,
-            Some(id) => StrayAddress::OnOtherNetwork(id),
-            None if !is_of_engine && !is_of_ended_task => return None,
-            None if ctx.age_of(changed) <= REFRESH_GRACE || !server.are_tasks_known(ctx) => {
-                StrayAddress::JustVacated
+        let may_have_had_it =
+            is_assigned_by_engine(addr, &server, ctx) || is_task_address(addr, &server, ctx);
+        let has_just_changed = ctx.age_of(last_change(&server, route, ctx)) <= REFRESH_GRACE;
+
+        let stray = match current_network {
+            Some(id) if self.client_service.networks().contains(&id) && !is_ingress(id, ctx) => {
+                return None;
             }
+            Some(id) => StrayAddress::OnOtherNetwork(id),
+            None if !may_have_had_it => return None,
+            None if has_just_changed || !server.are_tasks_known(ctx) => StrayAddress::JustVacated,
             None => StrayAddress::Vacated,
         };
         Some((server, PathFailure::Stray(stray)))
@@ -106,7 +84,7 @@ impl<'a> Trace<'a, '_> {
             .filter(|client| client.label() == name);
         named
             .flat_map(|client| &client.attachments)
-            .filter(|own| own.addr.is_some())
+            .filter(|attachment| attachment.addr.is_some())
             .collect()
     }
 
@@ -119,17 +97,59 @@ impl<'a> Trace<'a, '_> {
     ) -> Option<&'a str> {
         let (_, node) = self.client_service.container?;
         let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
-        let all = host
-            .clients
+        let attachments = self.attachments_of(name, ctx);
+
+        host.clients
             .items()
             .iter()
-            .flat_map(|client| &client.attachments);
-        let own = self.attachments_of(name, ctx);
-        let mut holding = all.filter(|attachment| attachment.addr == Some(addr));
-        let found =
-            holding.find(|attachment| own.iter().any(|own| own.network == attachment.network))?;
-        Some(found.network.as_str())
+            .flat_map(|client| &client.attachments)
+            .filter(|holder| holder.addr == Some(addr))
+            .find(|holder| {
+                attachments
+                    .iter()
+                    .any(|attachment| attachment.network == holder.network)
+            })
+            .map(|holder| holder.network.as_str())
     }
+}
+
+fn has_host_in_label(service: &Service, host: &str) -> bool {
+    service
+        .labels
+        .values()
+        .filter_map(|value| host_and_port(value))
+        .any(|(labelled, _)| labelled == host)
+}
+
+/// Traefik can also be given an address of a node, or any other that is in none of the engine's networks.
+fn is_assigned_by_engine(addr: IpAddr, server: &Server<'_>, ctx: &CheckContext<'_>) -> bool {
+    let is_in_network = known_networks(ctx)
+        .filter(|network| network.driver == "overlay" || server.service.is_none())
+        .any(|network| network.subnet_of(addr).is_some());
+    is_in_network
+        && ctx
+            .snapshot
+            .hosts
+            .iter()
+            .all(|host| host.interfaces.lacks(|link| link.holds(addr)))
+}
+
+fn is_task_address(addr: IpAddr, server: &Server<'_>, ctx: &CheckContext<'_>) -> bool {
+    server.service.is_some_and(|service| {
+        ctx.tasks_of(service)
+            .any(|task| task.addresses.contains(&addr))
+    })
+}
+
+fn last_change(server: &Server<'_>, route: &Route, ctx: &CheckContext<'_>) -> Option<Timestamp> {
+    let Some(service) = server.service else {
+        return route.changed;
+    };
+    let last_task_change = ctx
+        .tasks_of(service)
+        .filter_map(|task| task.since.max(task.created))
+        .max();
+    last_task_change.max(service.updated)
 }
 
 /// The id of the network on which the address is the VIP of the service, or that of a running task.
@@ -139,30 +159,25 @@ fn network_with<'a>(addr: IpAddr, service: &'a Service, ctx: &CheckContext<'a>) 
         .filter(|task| task.state == TaskState::Running);
     let of_task = running
         .flat_map(|task| &task.attachments)
-        .find(|own| own.addresses.contains(&addr));
-    let of_vip = || {
-        service
-            .vips
-            .iter()
-            .find(|(_, vip)| *vip == addr)
-            .map(|(id, _)| id.as_str())
-    };
-    of_task
-        .map(|attachment| attachment.network.as_str())
-        .or_else(of_vip)
+        .find(|attachment| attachment.addresses.contains(&addr));
+    if let Some(attachment) = of_task {
+        return Some(attachment.network.as_str());
+    }
+
+    let (network, _) = service.vips.iter().find(|(_, vip)| *vip == addr)?;
+    Some(network.as_str())
 }
 
 fn is_ingress(id: &str, ctx: &CheckContext<'_>) -> bool {
-    networks(ctx).any(|network| network.id.as_str() == id && network.ingress)
+    known_networks(ctx).any(|network| network.id.as_str() == id && network.ingress)
 }
 
 impl StrayAddress<'_> {
     pub(super) fn summary(self, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> String {
-        let (proxy, server, addr) = (
-            trace.client_service.name,
-            trace.target(),
-            &trace.dependency.host,
-        );
+        let proxy = trace.client_service.name;
+        let server = trace.target();
+        let addr = &trace.dependency.host;
+
         match self {
             Self::OnOtherNetwork(id) if is_ingress(id, ctx) => {
                 format!(
@@ -182,71 +197,85 @@ impl StrayAddress<'_> {
     }
 
     pub(super) fn remedy(self, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
-        let (client_service, client) = (trace.client_service, trace.client_service.name);
-        let Self::OnOtherNetwork(id) = self else {
-            let text = format!(
-                "restart it, so that it reads the addresses of {} again",
-                trace.target()
-            );
-            return remedy!("paths/restart-proxy", client_service.node(), client)
-                .then([restart(client_service, text)]);
-        };
-        let (service, shared) = trace
-            .server
-            .as_ref()
-            .map_or((None, None), |own| (own.service, own.network));
-        // A label gives nobody more access, and restarts no task.
-        if let Some((service, shared)) = service.zip(shared) {
-            return choose_network(service, shared, trace, ctx);
+        match self {
+            Self::OnOtherNetwork(id) => use_common_network(id, trace, ctx),
+            Self::JustVacated | Self::Vacated => restart_proxy(trace),
         }
-        let network = network_name(id, ctx);
-        let known = networks(ctx).find(|known| known.id.as_str() == id && !known.ingress);
-        if client_service.is_plain()
-            && (service.is_none() || known.is_some_and(|known| known.attachable))
-        {
-            let attach = step!(
-                "paths/attach-container",
-                client_service.node(),
-                client,
-                network
-            );
-            return remedy!(
-                "paths/attach-running-client",
-                client_service.node(),
-                client,
-                network
-            )
-            .then([attach]);
-        }
-        if !client_service.is_plain() && known.is_some_and(|known| known.driver == "overlay") {
-            let attach = Step::update(
-                client,
-                "attach the service",
-                [ServiceChange::Network(network.clone())],
-            );
-            return remedy!("paths/attach-client", Target::AnyManager, client, network)
-                .then([attach]);
-        }
-        let own = client_service.networks();
-        let overlay = networks(ctx).find(|known| {
-            known.driver == "overlay" && !known.ingress && own.contains(&known.id.as_str())
-        });
-        if let Some((service, overlay)) = service.zip(overlay) {
-            return choose_network(service, overlay.id.as_str(), trace, ctx);
-        }
-        let advice = format!(
-            "put {} on an attachable overlay of {client}, and name that network with traefik.docker.network",
-            trace.target()
-        );
-        let route = trace.routes().next().cloned().unwrap_or_default();
-        remedy!(
-            "paths/correct-route",
-            client_service.node(),
-            route,
-            advice,
-            place = place_of(&route)
-        )
     }
+}
+
+fn restart_proxy(trace: &Trace<'_, '_>) -> Remedy {
+    let proxy = trace.client_service;
+    let text = format!(
+        "restart it, so that it reads the addresses of {} again",
+        trace.target()
+    );
+    remedy!("paths/restart-proxy", proxy.node(), client = proxy.name)
+        .then([restart_workload(proxy, text)])
+}
+
+fn use_common_network(picked_id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
+    // Prefer a label, because it grants no further access and restarts no task.
+    if let Some(server) = &trace.server
+        && let Some(service) = server.service
+        && let Some(shared) = server.network
+    {
+        return choose_network(service, shared, trace, ctx);
+    }
+    if let Some(remedy) = attach_proxy(picked_id, trace, ctx) {
+        return remedy;
+    }
+
+    let proxy = trace.client_service;
+    let proxy_networks = proxy.networks();
+    let overlay = known_networks(ctx)
+        .filter(|network| network.driver == "overlay" && !network.ingress)
+        .find(|network| proxy_networks.contains(&network.id.as_str()));
+    if let Some((service, overlay)) = trace.server_service().zip(overlay) {
+        return choose_network(service, overlay.id.as_str(), trace, ctx);
+    }
+
+    let client = proxy.name;
+    let advice = format!(
+        "put {} on an attachable overlay of {client}, and name that network with traefik.docker.network",
+        trace.target()
+    );
+    let route = trace.routes().next().cloned().unwrap_or_default();
+    remedy!(
+        "paths/correct-route",
+        proxy.node(),
+        route,
+        advice,
+        place = place_of(&route)
+    )
+}
+
+/// Attaches the proxy to a network, if it can join that kind of network.
+fn attach_proxy(id: &str, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Remedy> {
+    let proxy = trace.client_service;
+    let client = proxy.name;
+    let network = network_name(id, ctx);
+    let details = known_networks(ctx).find(|network| network.id.as_str() == id && !network.ingress);
+
+    if proxy.is_plain() {
+        if trace.server_service().is_some() && !details?.attachable {
+            return None;
+        }
+        let attach = step!("paths/attach-container", proxy.node(), client, network);
+        return Some(
+            remedy!("paths/attach-running-client", proxy.node(), client, network).then([attach]),
+        );
+    }
+
+    if details?.driver != "overlay" {
+        return None;
+    }
+    let attach = Step::update(
+        client,
+        "attach the service",
+        [ServiceChange::Network(network.clone())],
+    );
+    Some(remedy!("paths/attach-client", Target::AnyManager, client, network).then([attach]))
 }
 
 /// Tells Traefik on which network it reaches a service, and attaches the service if it is not there yet.
@@ -257,30 +286,24 @@ fn choose_network(
     ctx: &CheckContext<'_>,
 ) -> Remedy {
     const NEWER_LABEL: &str = "traefik.swarm.network";
+
     // Traefik ignores a service that has both labels, and only the older one works in each version.
     let label = if service.labels.contains_key(NEWER_LABEL) {
         NEWER_LABEL
     } else {
         "traefik.docker.network"
     };
-    let (client, server, network) = (
-        trace.client_service.name,
-        &service.name,
-        network_name(id, ctx),
-    );
-    let attach = service
-        .networks
-        .iter()
-        .all(|own| own != id)
-        .then(|| ServiceChange::Network(network.clone()));
-    let changes = attach
-        .into_iter()
-        .chain([ServiceChange::Label(label.to_owned(), network.clone())]);
-    let step = Step::update(
-        server,
-        "name the network in a label",
-        Vec::from_iter(changes),
-    );
+    let client = trace.client_service.name;
+    let server = &service.name;
+    let network = network_name(id, ctx);
+
+    let mut changes = Vec::new();
+    if service.networks.iter().all(|joined| joined != id) {
+        changes.push(ServiceChange::Network(network.clone()));
+    }
+    changes.push(ServiceChange::Label(label.to_owned(), network.clone()));
+
+    let step = Step::update(server, "name the network in a label", changes);
     remedy!(
         "paths/choose-network",
         Target::AnyManager,

@@ -1,25 +1,27 @@
-//! What a name or an address stands for: a service, and its tasks with their sockets.
+//! The server end of a connection: the service or container behind a name or an address, with its tasks and their sockets.
 
 use super::ClientService;
 use crate::CheckContext;
 use crate::tasks::task_slots::{is_on_down_node, seconds_since};
 use std::net::IpAddr;
+use swarm_facts::connection::Client;
 use swarm_facts::container::{Container, Netns};
 use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::network::{EndpointRecord, Network};
-use swarm_facts::service::Service;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::Node;
 use swarm_facts::{NodeName, Sourced, TaskId, TaskState};
 
 /// The service or plain container that a client connects to.
 pub struct Server<'a> {
     pub name: &'a str,
-    /// Its specification, where a manager was examined.
+    /// The specification, if this is a service and a manager was examined.
     pub service: Option<&'a Service>,
     /// The id of a network that it shares with the client.
     pub network: Option<&'a str>,
     /// Its running tasks.
     pub instances: Vec<Instance<'a>>,
-    /// Where it says that it listens, for tasks whose sockets were not seen; or the sockets of a plain container.
+    /// For a service, the sockets that its log announces. For a plain container, its real sockets.
     pub announced: &'a [Listener],
 }
 
@@ -29,146 +31,124 @@ pub struct Instance<'a> {
     /// Its addresses on the networks of the client.
     pub addrs: Vec<IpAddr>,
     pub node: Option<NodeName>,
-    /// For how many seconds it has been running, where that is known.
+    /// For how many seconds the task has been running.
     pub age: Option<i64>,
-    /// Its network namespace, where its node was examined.
+    /// The task's network namespace, if its node was examined.
     pub netns: Option<&'a Sourced<Netns>>,
 }
 
-impl<'a> Server<'a> {
-    /// The service behind a host: on a network of the client, else on any.
-    pub fn behind(
-        host: &str,
-        client_service: &ClientService<'a>,
-        ctx: &CheckContext<'a>,
-    ) -> Option<Self> {
-        let own = client_service.networks();
-        let name = host.strip_prefix("tasks.").unwrap_or(host);
-        let addr = host.parse::<IpAddr>().ok();
-        if let Some(plain) = Self::plain(host, client_service, ctx) {
-            return Some(plain);
+impl<'a> Instance<'a> {
+    fn from_task(task: &Task, networks: &[&str], nodes: &[Node], ctx: &CheckContext<'a>) -> Self {
+        let addrs = task
+            .attachments
+            .iter()
+            .filter(|attachment| {
+                !attachment.ingress && networks.contains(&attachment.network.as_str())
+            })
+            .flat_map(|attachment| attachment.addresses.iter().copied());
+        let node = nodes
+            .iter()
+            .find(|node| Some(&node.id) == task.node.as_ref());
+
+        Self {
+            addrs: addrs.collect(),
+            node: node.map(|node| node.name.clone()),
+            age: Some(seconds_since(task.since, ctx)),
+            netns: container_of_task(&task.id, ctx)
+                .and_then(|container| container.netns.get().ok()),
         }
+    }
+
+    fn from_record(record: &EndpointRecord, ctx: &CheckContext<'a>) -> Self {
+        let container = record.task().and_then(|task| container_of_task(&task, ctx));
+        Self {
+            addrs: vec![record.addr],
+            node: record.host.map(|addr| ctx.name_of(addr)),
+            age: container.map(|container| seconds_since(container.created, ctx)),
+            netns: container.and_then(|container| container.netns.get().ok()),
+        }
+    }
+}
+
+impl<'a> Server<'a> {
+    /// Finds the server that a client means by `host`, even if they share no network.
+    pub fn behind(host: &str, client: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+        if let Some(container) = Self::find_plain_container(host, client, ctx) {
+            return Some(container);
+        }
+
+        let client_networks = client.networks();
+        let name = without_tasks_prefix(host);
+        let addr = host.parse::<IpAddr>().ok();
         let Ok(services) = ctx.snapshot.services.get() else {
-            return Self::recorded(name, addr, &own, ctx);
+            return Self::find_in_records(name, addr, &client_networks, ctx);
         };
-        let found = match addr {
-            Some(addr) => services.iter().find(|service| {
-                let mut running = ctx
-                    .tasks_of(service)
-                    .filter(|task| task.state == TaskState::Running);
-                service.vips.iter().any(|(_, vip)| *vip == addr)
-                    || running.any(|task| task.addresses.contains(&addr))
-            }),
-            None => {
-                let mut called = ctx.services_called(name);
-                let shared = called
-                    .clone()
-                    .find(|service| own.iter().any(|id| service.goes_by(name, id)));
-                // Many stacks have a db.
-                let stack = client_service.service.and_then(Service::stack);
-                let of_stack = called
-                    .clone()
-                    .find(|service| stack.is_some() && service.stack() == stack);
-                let is_near = |service: &Service| {
-                    service.networks.iter().any(|id| own.contains(&id.as_str()))
-                };
-                let by_hostname = || {
-                    services
-                        .iter()
-                        .find(|service| service.has_hostname(host) && is_near(service))
-                };
-                shared
-                    .or_else(by_hostname)
-                    .or(of_stack)
-                    .or_else(|| called.next())
-            }
+        let service = match addr {
+            Some(addr) => services
+                .iter()
+                .find(|service| has_address(service, addr, ctx))?,
+            None => find_service_by_name(host, client, services, ctx)?,
         };
-        let service = found?;
-        let shares = |id: &&str| {
-            if addr.is_some() || service.has_hostname(host) {
+
+        // An address or a hostname works on any shared network, but an alias only on its own.
+        let works_on_any_network = addr.is_some() || service.has_hostname(host);
+        let network = client_networks.iter().copied().find(|id| {
+            if works_on_any_network {
                 service.networks.iter().any(|network| network == id)
             } else {
                 service.goes_by(name, id)
             }
-        };
+        });
         Some(Self {
-            network: own.iter().copied().find(shares),
-            ..Self::of(service, &own, ctx)
+            network,
+            ..Self::of(service, &client_networks, ctx)
         })
     }
 
-    /// The plain container that has this name or address, or to which the client resolves it.
-    fn plain(
+    /// Finds the plain container that has this name or address, or to which the client resolves it.
+    fn find_plain_container(
         host: &str,
-        client_service: &ClientService<'a>,
+        client: &ClientService<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
-        let own = client_service.networks();
         if ctx.services_called(host).next().is_some() {
             return None;
         }
-        let resolved = || {
-            client_service
-                .dependency(host, None)?
-                .probe
-                .as_ref()?
-                .resolved
-                .as_ref()
-                .ok()?
-                .first()
-                .copied()
-        };
+
+        let client_networks = client.networks();
         for node in &ctx.snapshot.hosts {
-            for client in node
-                .clients
-                .peek()
-                .into_iter()
-                .flatten()
-                .filter(|client| client.service.is_empty() && client.started.is_some())
+            let containers = node.clients.peek().into_iter().flatten();
+            for container in containers
+                .filter(|container| container.service.is_empty() && container.started.is_some())
             {
-                let shared = client
+                let shared: Vec<_> = container
                     .attachments
                     .iter()
-                    .filter(|attachment| own.contains(&attachment.network.as_str()));
+                    .filter(|attachment| client_networks.contains(&attachment.network.as_str()))
+                    .collect();
                 let addrs: Vec<IpAddr> = shared
-                    .clone()
+                    .iter()
                     .filter_map(|attachment| attachment.addr)
                     .collect();
-                let has_address = host
-                    .parse()
-                    .ok()
-                    .or_else(resolved)
-                    .is_some_and(|addr| addrs.contains(&addr));
-                // A neighbour of a proxy that lacks its network is still the one that a route means.
-                let is_neighbour = client_service.routing().is_some()
-                    && client_service
-                        .container
-                        .is_some_and(|(_, here)| *here == node.name)
-                    && client
-                        .attachments
-                        .iter()
-                        .any(|attachment| attachment.addr.is_some())
-                    && client_service.log_source.is_some_and(|(own, _)| {
-                        own.attachments
-                            .iter()
-                            .all(|attachment| attachment.name != "host")
-                    });
-                if addrs.is_empty() && !is_neighbour || client.name != host && !has_address {
-                    continue;
-                }
-                let age = Some(seconds_since(client.started, ctx));
-                return Some(Self {
-                    name: &client.name,
-                    service: None,
-                    network: shared.map(|attachment| attachment.network.as_str()).next(),
-                    instances: vec![Instance {
+
+                let is_near = !addrs.is_empty() || is_beside_proxy(container, &node.name, client);
+                let is_meant = container.name == host
+                    || resolve(host, client).is_some_and(|addr| addrs.contains(&addr));
+                if is_near && is_meant {
+                    let instance = Instance {
                         addrs,
                         node: Some(node.name.clone()),
-                        age,
+                        age: Some(seconds_since(container.started, ctx)),
                         netns: None,
-                    }],
-                    announced: &client.listeners,
-                });
+                    };
+                    return Some(Self {
+                        name: &container.name,
+                        service: None,
+                        network: shared.first().map(|attachment| attachment.network.as_str()),
+                        instances: vec![instance],
+                        announced: &container.listeners,
+                    });
+                }
             }
         }
         None
@@ -176,39 +156,21 @@ impl<'a> Server<'a> {
 
     /// A service with the addresses of its tasks on these networks.
     pub fn of(service: &'a Service, networks: &[&str], ctx: &CheckContext<'a>) -> Self {
-        let nodes = ctx
-            .snapshot
-            .nodes
-            .get()
-            .map(|nodes| nodes.as_slice())
-            .unwrap_or_default();
-        let running = ctx
+        let nodes = ctx.snapshot.nodes.items();
+        let instances = ctx
             .tasks_of(service)
-            .filter(|it| it.state == TaskState::Running && it.desired == TaskState::Running);
-        let instances = running
+            .filter(|task| task.state == TaskState::Running && task.desired == TaskState::Running)
             .filter(|task| !is_on_down_node(task, nodes))
-            .map(|task| {
-                let shared = task.attachments.iter().filter(|attachment| {
-                    !attachment.ingress && networks.contains(&attachment.network.as_str())
-                });
-                Instance {
-                    addrs: shared.flat_map(|it| it.addresses.iter().copied()).collect(),
-                    node: nodes
-                        .iter()
-                        .find(|node| Some(&node.id) == task.node.as_ref())
-                        .map(|node| node.name.clone()),
-                    age: Some(seconds_since(task.since, ctx)),
-                    netns: container(&task.id, ctx).and_then(|it| it.netns.get().ok()),
-                }
-            });
-        let read = ClientService::called(&service.name, ctx).and_then(|it| it.log_source);
-        let announced = read.map_or(&[][..], |(client, _)| &client.announced);
+            .map(|task| Instance::from_task(task, networks, nodes, ctx));
+        let log_source =
+            ClientService::called(&service.name, ctx).and_then(|workload| workload.log_source);
+
         Self {
             name: &service.name,
             service: Some(service),
             network: None,
             instances: instances.collect(),
-            announced,
+            announced: log_source.map_or(&[], |(container, _)| &container.announced),
         }
     }
 
@@ -217,93 +179,158 @@ impl<'a> Server<'a> {
         self.service.is_none() || ctx.snapshot.tasks.peek().is_some()
     }
 
-    /// The port on which it serves: by its sockets, its output, its published ports or its image. Of several, a usual one of HTTP.
+    /// Guesses the server's port from its sockets and its log, then from its published ports, and then from its image.
     pub fn likely_port(&self) -> Option<u16> {
-        const OF_HTTP: [u16; 6] = [8080, 80, 3000, 8000, 5000, 9000];
-        let seen = self
+        let open: Vec<u16> = self
             .instances
             .iter()
-            .filter_map(|it| it.netns)
-            .flat_map(|it| &it.listeners)
-            .chain(self.announced);
-        let open = seen
-            .filter(|it| it.protocol == Protocol::Tcp && !it.addr.is_loopback())
-            .map(|it| it.port);
-        let published = self.service.into_iter().flat_map(|it| &it.ports);
-        let published = published
-            .filter(|it| it.protocol == Some(Protocol::Tcp))
-            .map(|it| it.target);
-        let ports = [open.collect::<Vec<u16>>(), published.collect()]
-            .into_iter()
-            .find(|it| !it.is_empty());
-        let best = ports.and_then(|all| {
-            OF_HTTP
-                .into_iter()
-                .find(|it| all.contains(it))
-                .or(all.first().copied())
-        });
-        best.or_else(|| usual_port(&self.service?.image))
+            .filter_map(|task| task.netns)
+            .flat_map(|netns| &netns.listeners)
+            .chain(self.announced)
+            .filter(|socket| socket.protocol == Protocol::Tcp && !socket.addr.is_loopback())
+            .map(|socket| socket.port)
+            .collect();
+        if let Some(port) = prefer_http_port(&open) {
+            return Some(port);
+        }
+
+        let service = self.service?;
+        let targets: Vec<u16> = service
+            .ports
+            .iter()
+            .filter(|port| port.protocol == Some(Protocol::Tcp))
+            .map(|port| port.target)
+            .collect();
+        prefer_http_port(&targets).or_else(|| usual_port(&service.image))
     }
 
-    /// The same from service discovery, which is all that a worker knows.
-    fn recorded(
+    /// Finds the server in the records of service discovery, which are all that a worker has.
+    fn find_in_records(
         name: &str,
         addr: Option<IpAddr>,
-        own: &[&str],
+        client_networks: &[&str],
         ctx: &CheckContext<'a>,
     ) -> Option<Self> {
-        let networks = ctx
-            .snapshot
-            .hosts
-            .iter()
-            .filter_map(|host| host.networks.get().ok());
-        let is_it = |endpoint_record: &&EndpointRecord| {
-            !endpoint_record.service.is_empty()
-                && (Some(endpoint_record.addr) == addr || endpoint_record.may_go_by(name))
-        };
-        let has =
-            |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
-        let shared = networks
-            .flat_map(|network| &network.value)
-            .filter(|it| !it.ingress && own.contains(&it.id.as_str()));
-        let (network, first) = shared.into_iter().find_map(has)?;
-        let records = network
-            .records
-            .iter()
-            .flatten()
-            .filter(|it| it.service == first.service);
-        let instances = records.map(|record| {
-            let container = record.task().and_then(|task| container(&task, ctx));
-            Instance {
-                addrs: vec![record.addr],
-                node: record.host.map(|addr| ctx.name_of(addr)),
-                age: container.map(|container| seconds_since(container.created, ctx)),
-                netns: container.and_then(|container| container.netns.get().ok()),
-            }
-        });
-        let network = Some(network.id.as_str());
-        Some(Self {
-            name: &first.service,
-            service: None,
-            network,
-            instances: instances.collect(),
-            announced: &[],
+        let mut shared = known_networks(ctx)
+            .filter(|network| !network.ingress && client_networks.contains(&network.id.as_str()));
+        shared.find_map(|network| {
+            let records = network.records.as_ref()?;
+            let found = records
+                .iter()
+                .filter(|record| !record.service.is_empty())
+                .find(|record| Some(record.addr) == addr || record.may_go_by(name))?;
+            let instances = records
+                .iter()
+                .filter(|record| record.service == found.service)
+                .map(|record| Instance::from_record(record, ctx));
+
+            Some(Self {
+                name: &found.service,
+                service: None,
+                network: Some(network.id.as_str()),
+                instances: instances.collect(),
+                announced: &[],
+            })
         })
     }
 }
 
-fn container<'a>(task: &TaskId, ctx: &CheckContext<'a>) -> Option<&'a Container> {
-    let all = ctx
-        .snapshot
+fn without_tasks_prefix(host: &str) -> &str {
+    host.strip_prefix("tasks.").unwrap_or(host)
+}
+
+fn has_address(service: &Service, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
+    service.vips.iter().any(|(_, vip)| *vip == addr)
+        || ctx
+            .tasks_of(service)
+            .any(|task| task.state == TaskState::Running && task.addresses.contains(&addr))
+}
+
+fn find_service_by_name<'a>(
+    host: &str,
+    client: &ClientService<'a>,
+    services: &'a [Service],
+    ctx: &CheckContext<'a>,
+) -> Option<&'a Service> {
+    let client_networks = client.networks();
+    let name = without_tasks_prefix(host);
+    let mut with_name = ctx.services_called(name);
+
+    let by_alias = with_name
+        .clone()
+        .find(|service| client_networks.iter().any(|id| service.goes_by(name, id)));
+    if by_alias.is_some() {
+        return by_alias;
+    }
+
+    let by_hostname = services
+        .iter()
+        .filter(|service| service.has_hostname(host))
+        .find(|service| {
+            service
+                .networks
+                .iter()
+                .any(|id| client_networks.contains(&id.as_str()))
+        });
+    if by_hostname.is_some() {
+        return by_hostname;
+    }
+
+    // The client reaches no service by this name. Many stacks have a `db`, so prefer the one in the client's own stack.
+    let stack = client.service.and_then(Service::stack);
+    let in_stack = with_name
+        .clone()
+        .find(|service| stack.is_some() && service.stack() == stack);
+    in_stack.or_else(|| with_name.next())
+}
+
+/// The host itself if it is an address, or else the first address that the client resolved it to.
+fn resolve(host: &str, client: &ClientService<'_>) -> Option<IpAddr> {
+    if let Ok(addr) = host.parse() {
+        return Some(addr);
+    }
+    let probe = client.dependency(host, None)?.probe.as_ref()?;
+    probe.resolved.as_ref().ok()?.first().copied()
+}
+
+/// A route of a proxy may mean a container on the same node, even if the two share no network.
+fn is_beside_proxy(container: &Client, node: &NodeName, proxy: &ClientService<'_>) -> bool {
+    let is_on_same_node = proxy
+        .container
+        .is_some_and(|(_, proxy_node)| proxy_node == node);
+    let has_address = container
+        .attachments
+        .iter()
+        .any(|attachment| attachment.addr.is_some());
+    let proxy_uses_host_network = proxy
+        .log_source
+        .iter()
+        .flat_map(|(proxy, _)| &proxy.attachments)
+        .any(|attachment| attachment.name == "host");
+
+    proxy.routing().is_some() && is_on_same_node && has_address && !proxy_uses_host_network
+}
+
+fn prefer_http_port(ports: &[u16]) -> Option<u16> {
+    const HTTP_PORTS: [u16; 6] = [8080, 80, 3000, 8000, 5000, 9000];
+    HTTP_PORTS
+        .into_iter()
+        .find(|port| ports.contains(port))
+        .or(ports.first().copied())
+}
+
+fn container_of_task<'a>(task: &TaskId, ctx: &CheckContext<'a>) -> Option<&'a Container> {
+    ctx.snapshot
         .hosts
         .iter()
-        .filter_map(|host| host.containers.get().ok());
-    all.flat_map(|containers| &containers.value)
+        .flat_map(|host| host.containers.items())
         .find(|container| container.task == *task)
 }
 
 /// The networks that the examined nodes know.
-pub(super) fn networks<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Network> + use<'a> {
+pub(super) fn known_networks<'a>(
+    ctx: &CheckContext<'a>,
+) -> impl Iterator<Item = &'a Network> + use<'a> {
     ctx.snapshot
         .hosts
         .iter()
@@ -311,7 +338,7 @@ pub(super) fn networks<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a N
         .flat_map(|list| &list.value)
 }
 
-/// The usual ports of the servers that the words of a name, joined by `_`, stand for.
+/// The ports that a name such as `shop_db` or `redis` suggests.
 pub(super) fn implied_ports(name: &str) -> Vec<u16> {
     let images = name.split('_').flat_map(|word| match word {
         "db" | "database" | "sql" => vec!["postgres", "mysql", "mongo"],

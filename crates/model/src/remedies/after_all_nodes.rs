@@ -9,27 +9,29 @@ pub fn replace_hint(finding: &mut Finding, unreached: &[NodeName]) {
     let Some(remedy) = &mut finding.remedy else {
         return;
     };
-    let Some(at) = remedy.steps.iter().position(examines_all_nodes) else {
+    let Some(index) = remedy.steps.iter().position(examines_all_nodes) else {
         return;
     };
+
     let node = unreached
         .iter()
         .find(|node| finding.on_nodes.contains(node))
         .or(unreached.first());
-    let step = match node {
-        Some(node) => step!("shared/examine-unreached-node", node),
-        None if at == 0 => step!("shared/read-timeline", crate::Target::AnyManager),
-        None => {
-            remedy.steps.remove(at);
-            remedy.risk = remedy.risk();
-            return;
-        }
+    let replacement = match node {
+        Some(node) => Some(step!("shared/examine-unreached-node", node)),
+        None if index == 0 => Some(step!("shared/read-timeline", crate::Target::AnyManager)),
+        None => None,
     };
-    remedy.steps[at] = if remedy.steps[at].is_alternative() {
-        step.instead()
-    } else {
-        step
-    };
+
+    let hint = remedy.steps.remove(index);
+    if let Some(step) = replacement {
+        let step = if hint.is_alternative() {
+            step.instead()
+        } else {
+            step
+        };
+        remedy.steps.insert(index, step);
+    }
     remedy.risk = remedy.risk();
 }
 

@@ -5,30 +5,31 @@ use crate::remedy::shell_quote;
 use crate::{CheckContext, Effect, LineEdit, Remedy, Repair, ServiceChange, Step, Target};
 use swarm_facts::app::{Origin, Setting};
 
-/// The remedy: `fix` is the setting with its value, and `verb` what the application does with the address. In the `variables` that
-/// set it, `NAME` is the service.
+/// Corrects the address in an application's settings.
+///
+/// `verb` says what the application does with the address, and `fix` is the setting with its new value. If environment `variables`
+/// can set it, the remedy is a service update. `NAME` in their values stands for the service.
 pub fn configure(service: &str, verb: &str, fix: &str, variables: &[(&str, &str)]) -> Remedy {
-    let set = |(name, value): &(&str, &str)| ServiceChange::Environment {
-        name: (*name).to_owned(),
-        value: value.replace("NAME", service),
-    };
-    let step = match variables {
-        [] => step!(
+    let step = if variables.is_empty() {
+        step!(
             "shared/configure-app-address",
             Target::AnyManager,
             service,
             fix
-        ),
-        _ => Step::update(
-            service,
-            format!("set {fix}"),
-            Vec::from_iter(variables.iter().map(set)),
-        ),
+        )
+    } else {
+        let changes = variables
+            .iter()
+            .map(|&(name, value)| ServiceChange::Environment {
+                name: name.to_owned(),
+                value: value.replace("NAME", service),
+            });
+        Step::update(service, format!("set {fix}"), Vec::from_iter(changes))
     };
     remedy!("shared/set-app-address", Target::AnyManager, service, verb).then([step])
 }
 
-/// The step that gives a line a host as its value, where the file of properties is mounted from the node.
+/// The step that sets a property to `host`, if its `.properties` file is mounted from the node.
 pub fn edit_mounted(
     member: &Member<'_>,
     setting: &Setting,
@@ -43,9 +44,14 @@ pub fn edit_mounted(
         .mounts
         .iter()
         .find(|mount| mount.kind == "bind" && mount.target == *path)?;
-    let is_plain = host
+    let node = member.host(ctx)?.name.clone();
+    let is_safe_for_sed = host
         .chars()
         .all(|char| char.is_ascii_alphanumeric() || "-.".contains(char));
+    if !is_safe_for_sed || !path.ends_with(".properties") {
+        return None;
+    }
+
     let command = format!(
         "sed -i.bak '{line}s/=.*/={host}/' {}",
         shell_quote(&mount.source)
@@ -54,22 +60,18 @@ pub fn edit_mounted(
         "in {}, line {line}, set {}={host}",
         mount.source, setting.name
     );
-    let node = member.host(ctx)?.name.clone();
-    let [old, new] =
-        [setting.value.as_str(), host].map(|value| format!("{}={value}", setting.name));
     let repair = Repair::EditFile {
         path: mount.source.clone(),
         edit: LineEdit {
             line: *line,
-            old,
-            new,
+            old: format!("{}={}", setting.name, setting.value),
+            new: format!("{}={host}", setting.name),
         },
     };
-    (is_plain && path.ends_with(".properties"))
-        .then(|| Step::manual(node, Effect::Configures, text, [command]).offering([repair]))
+    Some(Step::manual(node, Effect::Configures, text, [command]).offering([repair]))
 }
 
-/// The step after which the tasks have read their files again.
+/// Restarts the tasks, so that they read their files again.
 pub fn restart(service: &str) -> Step {
     Step::update(service, "restart its tasks", [ServiceChange::Force])
 }

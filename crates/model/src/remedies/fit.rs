@@ -1,4 +1,4 @@
-//! Fits the remedies that checks write to the nodes that were examined.
+//! Adapts the remedies that checks write to the examined nodes, and adds warnings about their side effects.
 
 use crate::engine_history::has_unit_failed;
 use crate::shell_quote;
@@ -12,26 +12,30 @@ use swarm_facts::engine::EngineService;
 use swarm_facts::engine::ServiceManager;
 use swarm_facts::log::Program;
 
-/// Gives each step its manager, and the commands of the service manager of its node.
+/// Chooses the manager for each step, adapts its commands to the node's init system and package manager, and states its impact.
 pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
     let ctx = &CheckContext::new(snapshot);
-    let on_workers = ctx
+    let examined_only_workers = ctx
         .snapshot
         .hosts
         .iter()
         .all(|host| host.is_manager() == Ok(false));
+
     for finding in found {
         super::roll_back::put_way_back_first(finding, ctx);
         let Some(remedy) = &mut finding.remedy else {
             continue;
         };
-        // A worker does not know the settings of services, from which most commands for them are made.
+
+        // Most commands for a service are built from its settings, which a worker does not know. So refer the user to a manager.
         let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
-        if on_workers && lacks_command && matches!(finding.subject, Subject::Service(_)) {
+        if examined_only_workers && lacks_command && matches!(finding.subject, Subject::Service(_))
+        {
             remedy
                 .steps
                 .push(step!("shared/ask-manager", Target::AnyManager));
         }
+
         for step in &mut remedy.steps {
             step.fit_update(ctx);
             fit_service_manager(step, ctx);
@@ -42,7 +46,7 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
     }
 }
 
-/// Says what the steps break or expose, where the check has not.
+/// Adds warnings about what the steps break or expose.
 fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     let effect = remedy.effect();
     if remedy.impact.is_empty() && effect != Effect::GrantsAccess {
@@ -54,57 +58,33 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
                 .unwrap_or("The effect depends on what you change."),
         });
     }
+
     let mut warnings = Vec::new();
     for step in &mut remedy.steps {
-        let Step::UpdateService {
-            service, changes, ..
-        } = step
-        else {
-            continue;
-        };
-        let mut opens_internal = false;
-        for change in changes {
-            if let ServiceChange::Network(network) = change {
-                opens_internal |= is_internal(network, ctx);
-                let kind = if opens_internal {
-                    "internal network"
-                } else {
-                    "network"
-                };
-                warnings.push(format!(
-                    "{service} can then reach everything on the {kind} {network}."
-                ));
-            }
-        }
-        // Someone closed that network on purpose, so a person has to open it.
-        if opens_internal {
-            *step = step.by_hand();
-        }
+        warnings.extend(review_new_networks(step, ctx));
     }
-    if warnings.is_empty()
-        && remedy
-            .steps
-            .iter()
-            .any(|step| step.effect() == Effect::GrantsAccess)
-    {
+    let grants_access = remedy
+        .steps
+        .iter()
+        .any(|step| step.effect() == Effect::GrantsAccess);
+    if grants_access && warnings.is_empty() {
         warnings.extend(Effect::GrantsAccess.warning().map(str::to_owned));
     }
+
     if remedy
         .steps
         .iter()
         .any(|step| matches!(step, Step::ForceNewCluster { .. }))
     {
-        // The docker command cannot send the setting that prevents it.
+        // The docker CLI cannot send the setting that preserves a rotated CA.
         warnings.push(
             "If you ever rotated the CA, only --fix keeps the CA and join tokens.".to_owned(),
         );
     }
-    warnings.extend(
-        remedy
-            .steps
-            .iter()
-            .flat_map(|step| super::trade_offs::trade_offs(step, ctx)),
-    );
+    for step in &remedy.steps {
+        warnings.extend(super::trade_offs::trade_offs(step, ctx));
+    }
+
     let alternative = remedy
         .steps
         .iter()
@@ -117,7 +97,42 @@ fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     {
         warnings.push(format!("The alternative is {}.", risk.as_str()));
     }
-    warnings.iter().for_each(|warning| remedy.warn(warning));
+
+    for warning in &warnings {
+        remedy.warn(warning);
+    }
+}
+
+/// Returns a warning for each network that the step attaches a service to. Makes the step manual if one of them is internal.
+fn review_new_networks(step: &mut Step, ctx: &CheckContext<'_>) -> Vec<String> {
+    let Step::UpdateService {
+        service, changes, ..
+    } = step
+    else {
+        return Vec::new();
+    };
+
+    let mut warnings = Vec::new();
+    let mut opens_internal = false;
+    for change in changes {
+        if let ServiceChange::Network(network) = change {
+            opens_internal |= is_internal(network, ctx);
+            let kind = if opens_internal {
+                "internal network"
+            } else {
+                "network"
+            };
+            warnings.push(format!(
+                "{service} can then reach everything on the {kind} {network}."
+            ));
+        }
+    }
+
+    // Someone closed that network on purpose, so a person has to open it.
+    if opens_internal {
+        *step = step.by_hand();
+    }
+    warnings
 }
 
 fn is_internal(name: &str, ctx: &CheckContext<'_>) -> bool {
@@ -140,23 +155,23 @@ fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
     else {
         return;
     };
-    let own = EngineService {
+
+    let host_service = EngineService {
         has_failed: host.log.peek().is_some_and(has_unit_failed),
         ..host.engine_service()
     };
-    let is_unusual = !own.is_usual() || own.has_failed;
+    if host_service.is_usual() && !host_service.has_failed {
+        return;
+    }
+
     match step {
         Step::ReloadEngine { service, .. }
         | Step::StartEngine { service, .. }
-        | Step::RestartEngine { service, .. }
-            if is_unusual =>
-        {
-            *service = own
-        }
+        | Step::RestartEngine { service, .. } => *service = host_service,
         Step::Manual(instruction) | Step::Alternative(instruction) => {
             for command in &mut instruction.commands {
-                if is_unusual && let Command::Engine { service, .. } = command {
-                    service.clone_from(&own);
+                if let Command::Engine { service, .. } = command {
+                    service.clone_from(&host_service);
                 }
             }
         }
@@ -203,7 +218,7 @@ fn log_reader(host: &Host, service: &EngineService) -> Option<String> {
                 .lines
                 .iter()
                 .rfind(|line| line.program == Program::Engine)?;
-            // The name of a log can have a remark behind its path.
+            // The name of a log can have a remark after its path.
             let path = last
                 .file
                 .split(' ')

@@ -1,4 +1,4 @@
-//! How to make the kernel forget the addresses that open flows were given.
+//! Deleting conntrack entries that still hold an outdated NAT translation.
 
 use crate::Step;
 use swarm_facts::NodeName;

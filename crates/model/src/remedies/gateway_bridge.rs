@@ -1,4 +1,4 @@
-//! Creating docker_gwbridge where the engine finds no free subnet for it. Without it, a node has no ingress network.
+//! Creates docker_gwbridge if the engine finds no free subnet for it. Without the bridge, a node has no ingress network.
 
 use crate::Step;
 use crate::networks::free_subnet::{PLACEHOLDER, find_free_subnet};
@@ -22,14 +22,18 @@ pub fn exists(host: &Host) -> bool {
 
 /// The step that `--fix` can apply. `None` unless the bridge is seen to be missing, and a subnet to be free.
 pub fn create_step(host: &Host) -> Option<Step> {
-    let subnet = free_subnet(host).filter(|_| !exists(host))?;
+    if exists(host) {
+        return None;
+    }
+
+    let subnet = free_subnet(host)?;
     Some(Step::CreateGatewayBridge {
         node: host.into(),
         subnet,
     })
 }
 
-/// The subnet for a printed command. Where none is seen to be free, a person has to choose one.
+/// The subnet for a printed command, or a placeholder if none is known to be free.
 pub fn subnet_to_print(host: &Host) -> String {
     free_subnet(host).unwrap_or_else(|| PLACEHOLDER.to_owned())
 }

@@ -15,8 +15,8 @@ pub fn remove_entry(service: &str, name: &str, addr: IpAddr, ctx: &CheckContext<
 }
 
 fn remove_entry_step(service: &str, name: &str, addr: IpAddr, ctx: &CheckContext<'_>) -> Step {
-    let services = ctx.snapshot.services.get().ok();
-    let spec = services.and_then(|all| all.iter().find(|it| it.name == service));
+    let services = ctx.snapshot.services.items();
+    let spec = services.iter().find(|spec| spec.name == service);
     if spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == "/etc/hosts")) {
         return step!(
             "shared/edit-mounted-hosts-file",
@@ -25,6 +25,7 @@ fn remove_entry_step(service: &str, name: &str, addr: IpAddr, ctx: &CheckContext
             service
         );
     }
+
     let text = format!("remove the host entry for {name} (extra_hosts) from the service");
     let change = ServiceChange::HostEntryGone {
         name: name.to_owned(),

@@ -1,7 +1,6 @@
 //! Publishing a port on the nodes that run a task, without the routing mesh.
 
 use crate::port_option;
-
 use std::fmt::Display;
 use swarm_facts::service::PublishedPort;
 
@@ -13,14 +12,12 @@ pub fn publish_in_host_mode(
     target: u16,
     kept: &[PublishedPort],
 ) -> Vec<String> {
-    let added = port_option::added_at(
-        &PublishedPort {
-            ingress: false,
-            target,
-            ..*old
-        },
-        published,
-    );
+    let new = PublishedPort {
+        ingress: false,
+        target,
+        ..*old
+    };
+    let added = port_option::added_at(&new, published);
     port_option::replace(service, old, Some(added), kept)
 }
 

@@ -16,25 +16,19 @@ pub fn init_flags(host: &Host) -> String {
     else {
         return String::new();
     };
-    let port = state.data_path_port;
-    let port = if matches!(port, 0 | 4789) {
-        String::new()
-    } else {
-        port.to_string()
-    };
-    let listen = if state.listen_addr == "0.0.0.0:2377" {
-        ""
-    } else {
-        &state.listen_addr
-    };
-    let saved = [
-        ("advertise-addr", state.advertise_addr.as_str()),
-        ("listen-addr", listen),
-        ("data-path-addr", &state.data_path_addr),
-        ("data-path-port", &port),
-    ];
-    let flags = saved.iter().filter(|(_, value)| !value.is_empty());
+
+    let mut flags = vec![("advertise-addr", state.advertise_addr.clone())];
+    if state.listen_addr != "0.0.0.0:2377" {
+        flags.push(("listen-addr", state.listen_addr.clone()));
+    }
+    flags.push(("data-path-addr", state.data_path_addr.clone()));
+    if !matches!(state.data_path_port, 0 | 4789) {
+        flags.push(("data-path-port", state.data_path_port.to_string()));
+    }
+
     flags
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
         .map(|(name, value)| format!(" --{name} {}", shell_quote(value)))
         .collect()
 }

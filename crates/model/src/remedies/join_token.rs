@@ -1,8 +1,8 @@
-//! Where a join token and a manager's address come from.
+//! Remedies for a join with the wrong token or the wrong address.
 
 use crate::{Remedy, Target};
 
-/// Names a manager in place of a host that is none.
+/// For a join through a host that is not a manager.
 pub fn name_a_manager() -> Remedy {
     remedy!(
         "shared/join-through-manager",

@@ -1,4 +1,4 @@
-//! An overlay gets another subnet: a larger one, or one that is free.
+//! Re-creates an overlay with another subnet.
 
 use super::remove_network::{about_services, create_again_in_use};
 use crate::networks::free_subnet::free_subnet;
@@ -6,10 +6,20 @@ use crate::{CheckContext, Remedy, Target};
 use swarm_facts::network::Network;
 
 /// Re-creates the network with more addresses.
-pub fn larger_subnet(network: &Network, all: &[Network], ctx: &CheckContext<'_>) -> Remedy {
+pub fn larger_subnet(
+    network: &Network,
+    all_networks: &[Network],
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     let title = format!("Re-create {} with a larger subnet", network.name);
     let text = "re-create it with an address for each task, service and node, and update the stack file too";
-    with_subnet(title, network, free_subnet(all, &[], 22), text, ctx)
+    with_subnet(
+        title,
+        network,
+        free_subnet(all_networks, &[], 22),
+        text,
+        ctx,
+    )
 }
 
 /// Re-creates the network with this subnet.
@@ -20,6 +30,10 @@ pub fn with_subnet(
     text: &str,
     ctx: &CheckContext<'_>,
 ) -> Remedy {
+    let wanted = Network {
+        subnets: vec![subnet],
+        ..network.clone()
+    };
     remedy!(
         "shared/enlarge-subnet",
         Target::manager(ctx.manager()),
@@ -27,11 +41,5 @@ pub fn with_subnet(
         text,
         services = about_services(ctx)
     )
-    .running(create_again_in_use(
-        &[Network {
-            subnets: vec![subnet],
-            ..network.clone()
-        }],
-        ctx,
-    ))
+    .running(create_again_in_use(&[wanted], ctx))
 }

@@ -5,14 +5,15 @@ use crate::{Remedy, Target};
 use swarm_facts::Host;
 use swarm_facts::swarm::LocalState;
 
-/// Leaves in the way that fits the role of the host. The only manager stays: its swarm would end with it.
+/// Leaves the swarm in the way that fits the host's role. A sole manager is told to stay, because its swarm would end with it.
 pub fn leave_first(host: &Host) -> Remedy {
     let name = &host.name;
     let swarm = host.info.get().ok().map(|info| &info.value.swarm);
-    let is_manager = swarm.is_some_and(|it| it.control_available);
-    if is_manager && swarm.is_some_and(|it| it.managers.len() <= 1) {
+    let is_manager = swarm.is_some_and(|swarm| swarm.control_available);
+    if is_manager && swarm.is_some_and(|swarm| swarm.managers.len() <= 1) {
         return remedy!("shared/keep-swarm", name.clone(), shell_backup = BACKUP);
     }
+
     let mut steps = Vec::new();
     if is_manager {
         steps.push(step!(
@@ -21,11 +22,12 @@ pub fn leave_first(host: &Host) -> Remedy {
             name
         ));
     }
-    // The engine refuses until it has become a worker, and without `--force` if its swarm component does not run.
-    let leave = if swarm.is_some_and(|it| it.state != LocalState::Active) {
+
+    // The engine needs `--force` if its swarm component is not running. A demoted manager refuses until it has become a worker.
+    let leave = if swarm.is_some_and(|swarm| swarm.state != LocalState::Active) {
         "docker swarm leave --force".to_owned()
     } else if is_manager {
-        super::retried("docker swarm leave")
+        super::with_retries("docker swarm leave")
     } else {
         "docker swarm leave".to_owned()
     };

@@ -32,8 +32,8 @@ pub mod unmanage;
 /// The command that saves the state of a manager before a step that may lose it.
 pub const BACKUP: &str = "swarm-doctor backup";
 
-/// A command that Docker refuses for some seconds after the one before it, repeated until it works.
-pub(crate) fn retried(command: &str) -> String {
+/// Wraps a command in a retry loop, for commands that Docker refuses for some seconds after the previous one.
+pub(crate) fn with_retries(command: &str) -> String {
     format!("for _ in $(seq 45); do {command} && break; sleep 2; done")
 }
 
@@ -49,9 +49,7 @@ pub fn spec_value(
     } else {
         "{{range .Spec.TaskTemplate.ContainerSpec.Env}}{{println .}}{{end}}"
     };
-    let (name, script) = (
-        crate::shell_quote(&service.name),
-        crate::shell_quote(script),
-    );
+    let name = crate::shell_quote(&service.name);
+    let script = crate::shell_quote(script);
     format!("$(docker service inspect -f '{list}' {name} | sed -n {script})")
 }

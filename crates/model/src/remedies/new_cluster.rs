@@ -10,7 +10,7 @@ pub fn forced_cluster(node: &NodeName) -> Remedy {
     remedy!("swarm/continue-without-managers", node)
 }
 
-/// The same with its step, for a user who has asked for it. `None` unless the host is a manager.
+/// The complete remedy, for a user who has asked to force a new cluster. Returns `None` unless the host is a manager.
 pub fn on_request(host: &Host) -> Option<Remedy> {
     if host.certified_manager() != Ok(true) {
         return None;

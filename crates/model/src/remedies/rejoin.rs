@@ -1,19 +1,25 @@
 //! How a node comes back into the swarm under a new address or with a new identity.
 
-use super::retried;
+use super::with_retries;
 use crate::data_root::root;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Remedy, Step, Target};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use swarm_facts::only;
 use swarm_facts::{Host, NodeId, NodeName};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Role {
+    Manager,
+    Worker,
+}
 
 /// The role as `docker swarm join-token` takes it.
 pub fn role_name(is_manager: bool) -> &'static str {
     if is_manager { "manager" } else { "worker" }
 }
 
-/// Whether a host has to join as a manager to get its old role. Only a remedy depends on it, so it is no need of a check.
+/// Whether a host has to join as a manager to get its old role. Reads facts with `peek`, so a check need not declare them.
 pub fn was_manager(host: &Host) -> bool {
     let certificate = host.certificate.peek().and_then(Option::as_ref);
     certificate.is_some_and(|certificate| certificate.unit == "swarm-manager")
@@ -46,7 +52,7 @@ pub fn rejoin(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
 
 /// The remedy for a worker whose address changed.
 pub fn rejoin_worker(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
-    remedy!("shared/rejoin-worker", node, new).then(leave_and_join(node, new, false, ctx))
+    remedy!("shared/rejoin-worker", node, new).then(leave_and_join(node, new, Role::Worker, ctx))
 }
 
 /// The remedy for a manager whose address changed.
@@ -54,31 +60,34 @@ pub fn rejoin_manager(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Rem
     let count =
         quorum_without(node, ctx).unwrap_or_else(|| "the swarm has one manager less".to_owned());
     // A promoted node that never got a raft log is no member of raft, and the managers refuse to demote it.
-    let mut own = ctx.snapshot.hosts.iter().filter(|host| host.name == *node);
-    let is_in_raft = !own.any(|host| host.raft_log.get().is_ok_and(|log| log.value.is_none()));
-    let demotion = is_in_raft.then(|| demote(node, ctx));
-    remedy!("shared/rejoin-manager", node, new, count).then(
-        demotion
-            .into_iter()
-            .chain(leave_and_join(node, new, true, ctx)),
-    )
+    let mut hosts = ctx.snapshot.hosts.iter().filter(|host| host.name == *node);
+    let lacks_raft_log = hosts.any(|host| host.raft_log.get().is_ok_and(|log| log.value.is_none()));
+    let demotion = if lacks_raft_log {
+        None
+    } else {
+        Some(demote(node, ctx))
+    };
+
+    remedy!("shared/rejoin-manager", node, new, count)
+        .then(demotion)
+        .then(leave_and_join(node, new, Role::Manager, ctx))
 }
 
-fn leave_and_join(node: &NodeName, new: &str, manager: bool, ctx: &CheckContext<'_>) -> Vec<Step> {
-    let is_stopped = |host: &&Host| {
-        host.info.get().is_err()
-            && host
-                .engine
-                .get()
-                .is_ok_and(|engine| engine.running().is_none())
-    };
-    let leave = match ctx
-        .snapshot
-        .hosts
-        .iter()
-        .find(|host| host.name == *node)
-        .filter(is_stopped)
-    {
+fn examined_host<'a>(node: &NodeName, ctx: &CheckContext<'a>) -> Option<&'a Host> {
+    ctx.snapshot.hosts.iter().find(|host| host.name == *node)
+}
+
+fn is_engine_stopped(host: &Host) -> bool {
+    host.info.get().is_err()
+        && host
+            .engine
+            .get()
+            .is_ok_and(|engine| engine.running().is_none())
+}
+
+fn leave_and_join(node: &NodeName, new: &str, role: Role, ctx: &CheckContext<'_>) -> Vec<Step> {
+    let manager = role == Role::Manager;
+    let leave = match examined_host(node, ctx).filter(|host| is_engine_stopped(host)) {
         // `docker swarm leave` needs an engine, and with the old state it may not start.
         Some(host) => step!(
             "shared/leave-without-dockerd",
@@ -90,6 +99,7 @@ fn leave_and_join(node: &NodeName, new: &str, manager: bool, ctx: &CheckContext<
             force: manager,
         },
     };
+
     let through = join_target(node, ctx);
     let join = Step::Join {
         node: node.clone().into(),
@@ -102,31 +112,37 @@ fn leave_and_join(node: &NodeName, new: &str, manager: bool, ctx: &CheckContext<
 
 /// The manager through which `node` can join: one that the node list shows as reachable, else one that `node` knows.
 pub fn join_target(node: &NodeName, ctx: &CheckContext<'_>) -> Option<SocketAddr> {
-    let usable = |addr: IpAddr| !addr.is_loopback() && !addr.is_unspecified();
-    let listed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
-        let mut managers: Vec<_> = nodes
-            .iter()
-            .filter(|other| other.name != *node)
-            .filter_map(|other| other.manager.as_ref())
-            .filter(|manager| manager.leader || manager.reachable)
-            .filter_map(|manager| Some((!manager.leader, manager.addr?)))
-            .collect();
-        managers.sort();
-        managers.first().map(|(_, addr)| *addr)
-    });
-    let known = || {
-        let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
-        let info = host.info.get().ok();
-        let own = host.own_id();
-        let engine = info.iter().flat_map(|info| info.swarm.managers.iter());
-        let saved = host.remembered_managers.get().ok();
-        let file = saved.iter().flat_map(|managers| managers.iter());
-        engine
-            .chain(file)
-            .find(|manager| Some(&manager.node_id) != own.as_ref())
-            .map(|manager| manager.addr)
-    };
-    listed.or_else(known).filter(|addr| usable(addr.ip()))
+    let addr =
+        listed_manager(node, ctx).or_else(|| remembered_manager(examined_host(node, ctx)?))?;
+    let is_usable = !addr.ip().is_loopback() && !addr.ip().is_unspecified();
+    is_usable.then_some(addr)
+}
+
+/// The address of another manager: the leader, or else the reachable one with the lowest address.
+fn listed_manager(node: &NodeName, ctx: &CheckContext<'_>) -> Option<SocketAddr> {
+    let best = ctx
+        .snapshot
+        .nodes
+        .items()
+        .iter()
+        .filter(|other| other.name != *node)
+        .filter_map(|other| other.manager.as_ref())
+        .filter(|manager| manager.addr.is_some() && (manager.leader || manager.reachable))
+        .min_by_key(|manager| (!manager.leader, manager.addr))?;
+    best.addr
+}
+
+fn remembered_manager(host: &Host) -> Option<SocketAddr> {
+    let reported = host
+        .info
+        .get()
+        .into_iter()
+        .flat_map(|info| &info.swarm.managers);
+    let own_id = host.own_id();
+    reported
+        .chain(host.remembered_managers.items())
+        .find(|manager| Some(&manager.node_id) != own_id.as_ref())
+        .map(|manager| manager.addr)
 }
 
 /// The command to join through a manager, with placeholders for what is not known.
@@ -138,23 +154,18 @@ pub fn join_command(advertise: Option<&str>, through: Option<SocketAddr>) -> Str
     format!("docker swarm join{advertise} --token TOKEN {manager}")
 }
 
-/// Demotes a manager from another one: from the manager that was examined, where it lists the nodes.
+/// Demotes a manager. The step runs on the examined host, if that is another manager which lists the node.
 pub(crate) fn demote(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
-    let listed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
-        let managers = nodes
-            .iter()
-            .filter(|other| other.name == *node && other.manager.is_some());
-        // A hostname that two managers have identifies neither.
-        only(managers)
-    });
-    let here = ctx
-        .snapshot
-        .hosts
-        .first()
-        .map(|host: &Host| host.name.clone());
-    let here = here.filter(|here| listed.is_some() && here != node);
+    let nodes = ctx.snapshot.nodes.items().iter();
+    // A hostname that two managers have identifies neither.
+    let listed = only(nodes.filter(|other| other.name == *node && other.manager.is_some()));
+    let target = match ctx.snapshot.hosts.first() {
+        Some(host) if listed.is_some() && host.name != *node => Target::Node(host.name.clone()),
+        _ => Target::OtherManager,
+    };
+
     Step::DemoteManager {
-        node: here.map_or(Target::OtherManager, Target::Node),
+        node: target,
         name: node.clone(),
         id: listed.map(|node| node.id.to_string()),
     }
@@ -172,6 +183,7 @@ fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
         .iter()
         .filter(|(_, manager)| manager.leader || manager.reachable)
         .count();
+
     match others.as_slice() {
         [] => None,
         [(only, manager)] if manager.leader || manager.reachable => Some(format!(
@@ -182,42 +194,40 @@ fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
             "{} is the only manager, and it is unreachable",
             only.name
         )),
-        all => Some(format!(
+        several => Some(format!(
             "{present} of the {} other managers answer and {} are needed",
-            all.len(),
-            all.len() / 2 + 1
+            several.len(),
+            several.len() / 2 + 1
         )),
     }
 }
 
 /// Removes the entry that the node leaves behind in the node list.
 pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
-    let listed = ctx.snapshot.nodes.get().ok();
-    let ids = listed
+    let entries = ctx
+        .snapshot
+        .nodes
+        .items()
         .iter()
-        .flat_map(|nodes| nodes.iter())
         .filter(|other| other.name == *node);
-    let own = || {
-        ctx.snapshot
-            .hosts
-            .iter()
-            .find(|host| host.name == *node)?
-            .own_id()
-    };
-    let id = own().or_else(|| Some(only(ids)?.id.clone()));
+    let id = examined_host(node, ctx)
+        .and_then(Host::own_id)
+        .or_else(|| Some(only(entries)?.id.clone()));
     let id = old_entry(id.as_ref(), node);
+
     // The managers take some seconds to notice that it is down.
-    let commands = vec![retried(&format!("docker node rm {id}"))];
+    let commands = vec![with_retries(&format!("docker node rm {id}"))];
     step!("shared/remove-old-entry", Target::AnyManager).running(commands)
 }
 
-/// The word of a command for the entry that a node had before it joined again: its id, else the entry with its name that is down.
+/// A shell word for the ID of a node's old entry. If the ID is unknown, it looks up the entry with that name that is down.
 pub fn old_entry(id: Option<&NodeId>, node: &NodeName) -> String {
-    let down = || {
-        let line = shell_quote(&format!(" {node} Down$"));
-        format!(
-            "\"$(docker node ls --format '{{{{.ID}}}} {{{{.Hostname}}}} {{{{.Status}}}}' | grep -m 1 {line} | cut -d ' ' -f 1)\""
-        )
-    };
-    id.map_or_else(down, |id| shell_quote(id.as_str()))
+    if let Some(id) = id {
+        return shell_quote(id.as_str());
+    }
+
+    let line = shell_quote(&format!(" {node} Down$"));
+    format!(
+        "\"$(docker node ls --format '{{{{.ID}}}} {{{{.Hostname}}}} {{{{.Status}}}}' | grep -m 1 {line} | cut -d ' ' -f 1)\""
+    )
 }

@@ -1,16 +1,16 @@
 //! The removal of a network, and the command that creates it again.
 
-use super::retried;
+use super::with_retries;
 use crate::CheckContext;
 use crate::port_option::{added, removed};
 use crate::remedy::shell_quote;
 use swarm_facts::network::Network;
 use swarm_facts::service::Service;
 
-/// The seconds in which a node detaches a task that has stopped.
-const TEARDOWN: u64 = 15;
+/// How long a node takes to detach a task that has stopped.
+const TEARDOWN_SECS: u64 = 15;
 
-/// What happens to the services in the block of [`create_again_in_use`].
+/// The remark on what happens to the services during [`create_again_in_use`].
 pub fn about_services(ctx: &CheckContext<'_>) -> &'static str {
     match ctx.snapshot.services.get() {
         Ok(_) => "the services are down until you finish",
@@ -22,140 +22,163 @@ pub fn about_services(ctx: &CheckContext<'_>) -> &'static str {
 pub fn save_and_remove(network: &str) -> String {
     format!(
         "{} && docker network rm {}",
-        save(network),
+        save_command(network),
         shell_quote(network)
     )
 }
 
-fn save(network: &str) -> String {
+fn save_command(network: &str) -> String {
     let file = shell_quote(&format!("{}.network.json", network.replace('/', "_")));
     format!("docker network inspect {} >> {file}", shell_quote(network))
 }
 
-/// Saves and removes an overlay, and creates it with the settings of `wanted`, but for IPv6 subnets, which swarm does not assign.
+/// Saves and removes an overlay, and creates it with the settings of `wanted`. IPv6 subnets are left out, as swarm assigns none.
 pub fn create_again(wanted: &Network) -> Vec<String> {
     if wanted.ingress {
-        patiently(wanted).into()
+        recreate_with_retries(wanted).into()
     } else {
-        vec![save_and_remove(&wanted.name), create(wanted)]
+        vec![save_and_remove(&wanted.name), create_command(wanted)]
     }
 }
 
-/// The same for networks in use, as one block for a manager: it stops and detaches their services, and brings them back. Without
-/// the list of services, which only a manager has, that is left to the operator.
+/// Like [`create_again`], for networks in use: also stops and detaches their services, and brings them back afterwards.
+/// Without the service list, which only a manager has, that part is left to the operator.
 pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<String> {
-    let services = ctx.snapshot.services.items().iter();
-    let (graces, (detach, attach)): (Vec<_>, (Vec<_>, Vec<_>)) = services
-        .filter_map(|service| Some((service.stop_seconds(), updates(service, wanted)?)))
-        .unzip();
-    // The managers remove the ingress network under a task that still stops, and its node then keeps a copy that blocks the name.
-    // `docker service ps` does not list such a task.
-    let wait = graces
-        .into_iter()
+    let updates: Vec<_> = ctx
+        .snapshot
+        .services
+        .items()
+        .iter()
+        .filter_map(|service| Reattachment::plan(service, wanted))
+        .collect();
+
+    let mut commands: Vec<_> = updates
+        .iter()
+        .map(|update| update.command(&update.detach))
+        .collect();
+    // The managers remove the ingress network even while a task is still stopping, and its node then keeps a copy that blocks the
+    // name. `docker service ps` does not list such a task, so wait for a fixed time.
+    if let Some(grace) = updates
+        .iter()
+        .map(|update| update.service.stop_seconds())
         .max()
-        .map(|grace| format!("sleep {}", grace.saturating_add(TEARDOWN)));
-    detach
-        .into_iter()
-        .chain(wait)
-        .chain(wanted.iter().flat_map(patiently))
-        .chain(attach)
-        .collect()
+    {
+        commands.push(format!("sleep {}", grace.saturating_add(TEARDOWN_SECS)));
+    }
+    commands.extend(wanted.iter().flat_map(recreate_with_retries));
+    commands.extend(updates.iter().map(|update| update.command(&update.attach)));
+    commands
 }
 
-/// The commands that take a service off the networks and put it back; `None` if it is on none of them.
-fn updates(service: &Service, networks: &[Network]) -> Option<(String, String)> {
-    let mut options = Vec::new();
-    for network in networks {
-        let name = &network.name;
-        if network.ingress {
-            let ports = service.ports.iter().filter(|port| port.ingress);
-            options.extend(ports.map(|it| {
-                (
-                    format!("--publish-rm {}", removed(it)),
-                    format!("--publish-add {}", added(it)),
-                )
-            }));
-        } else if service.networks.iter().any(|id| id == network.id.as_str()) {
-            let aliases = service
-                .network_aliases
-                .iter()
-                .filter(|(on, _)| on == network.id.as_str());
-            let aliases: String = aliases
-                .map(|(_, alias)| format!(",alias={alias}"))
-                .collect();
-            let attachment = shell_quote(&format!("name={name}{aliases}"));
-            options.push((
-                format!("--network-rm {}", shell_quote(name)),
-                format!("--network-add {attachment}"),
-            ));
+/// The options of `docker service update` that take a service off some networks, and put it back.
+struct Reattachment<'a> {
+    service: &'a Service,
+    detach: Vec<String>,
+    attach: Vec<String>,
+}
+
+impl<'a> Reattachment<'a> {
+    /// Returns `None` if the service is on none of the networks.
+    fn plan(service: &'a Service, networks: &[Network]) -> Option<Self> {
+        let mut detach = Vec::new();
+        let mut attach = Vec::new();
+        for network in networks {
+            if network.ingress {
+                for port in service.ports.iter().filter(|port| port.ingress) {
+                    detach.push(format!("--publish-rm {}", removed(port)));
+                    attach.push(format!("--publish-add {}", added(port)));
+                }
+            } else if service.networks.iter().any(|id| id == network.id.as_str()) {
+                detach.push(format!("--network-rm {}", shell_quote(&network.name)));
+                attach.push(network_add_option(service, network));
+            }
         }
+        if detach.is_empty() {
+            return None;
+        }
+
+        // Tasks that start without the network might fail, and a failed update leaves old tasks on it. So run none meanwhile.
+        if let Some(replicas) = service.replicas {
+            detach.push("--replicas 0".to_owned());
+            attach.push(format!("--replicas {replicas}"));
+        } else {
+            detach.push("--constraint-add node.id==none".to_owned());
+            attach.push("--constraint-rm node.id==none".to_owned());
+        }
+        Some(Self {
+            service,
+            detach,
+            attach,
+        })
     }
-    options.first()?;
-    // Tasks that started without the network might fail, and a failed update leaves old tasks on it.
-    options.push(match service.replicas {
-        Some(replicas) => ("--replicas 0".to_owned(), format!("--replicas {replicas}")),
-        None => (
-            "--constraint-add node.id==none".to_owned(),
-            "--constraint-rm node.id==none".to_owned(),
-        ),
-    });
-    let (detach, attach): (Vec<_>, Vec<_>) = options.into_iter().unzip();
-    let update = |options: Vec<String>| {
+
+    fn command(&self, options: &[String]) -> String {
         format!(
             "docker service update -d {} {}",
             options.join(" "),
-            shell_quote(&service.name)
+            shell_quote(&self.service.name)
         )
-    };
-    Some((update(detach), update(attach)))
+    }
 }
 
-/// Removes and creates a network. Both are refused for some seconds, until tasks have stopped and the node has let the old one go.
-fn patiently(wanted: &Network) -> [String; 2] {
+fn network_add_option(service: &Service, network: &Network) -> String {
+    let mut attachment = format!("name={}", network.name);
+    for (id, alias) in &service.network_aliases {
+        if id == network.id.as_str() {
+            attachment += &format!(",alias={alias}");
+        }
+    }
+    format!("--network-add {}", shell_quote(&attachment))
+}
+
+/// Docker refuses both the removal and the creation for some seconds, until tasks have stopped and the node has let go of the network.
+fn recreate_with_retries(wanted: &Network) -> [String; 2] {
     // The command asks before it removes the ingress network, and would take the next pasted line as the answer.
     let answer = if wanted.ingress { "echo y | " } else { "" };
     let remove = format!("{answer}docker network rm {}", shell_quote(&wanted.name));
     [
-        format!("{} && {}", save(&wanted.name), retried(&remove)),
-        retried(&create(wanted)),
+        format!(
+            "{} && {}",
+            save_command(&wanted.name),
+            with_retries(&remove)
+        ),
+        with_retries(&create_command(wanted)),
     ]
 }
 
-fn create(wanted: &Network) -> String {
+fn create_command(wanted: &Network) -> String {
     let flags = [
         (wanted.ingress, "--ingress"),
         (wanted.internal, "--internal"),
         (wanted.attachable, "--attachable"),
         (wanted.encrypted, "--opt encrypted"),
     ];
+
     let mut words = vec!["docker network create --driver overlay".to_owned()];
-    words.extend(
-        flags
-            .iter()
-            .filter(|(is_set, _)| *is_set)
-            .map(|(_, flag)| (*flag).to_owned()),
-    );
+    for (is_set, flag) in flags {
+        if is_set {
+            words.push(flag.to_owned());
+        }
+    }
     let subnets = wanted.subnets.iter().filter(|subnet| !subnet.contains(':'));
     words.extend(subnets.map(|subnet| format!("--subnet {}", shell_quote(subnet))));
     // `docker stack deploy` finds its networks by this label, and fails for a name that exists without it.
-    words.extend(
-        wanted
-            .stack
-            .iter()
-            .map(|stack| format!("--label com.docker.stack.namespace={}", shell_quote(stack))),
-    );
-    words.extend(
-        wanted
-            .mtu
-            .map(|mtu| format!("--opt com.docker.network.driver.mtu={mtu}")),
-    );
+    if let Some(stack) = &wanted.stack {
+        words.push(format!(
+            "--label com.docker.stack.namespace={}",
+            shell_quote(stack)
+        ));
+    }
+    if let Some(mtu) = wanted.mtu {
+        words.push(format!("--opt com.docker.network.driver.mtu={mtu}"));
+    }
     words.push(shell_quote(&wanted.name));
     words.join(" ")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Network, create, save_and_remove};
+    use super::{Network, create_command, save_and_remove};
 
     #[test]
     fn a_network_keeps_its_other_settings() {
@@ -169,7 +192,7 @@ mod tests {
             ..Network::default()
         };
         assert_eq!(
-            create(&Network {
+            create_command(&Network {
                 subnets: vec!["10.9.0.0/22".into()],
                 ..network
             }),

@@ -3,18 +3,17 @@
 use crate::{Step, Target};
 use swarm_facts::swarm::Node;
 
-/// Removes `old`, which `present` replaced. Two different addresses may belong to two hosts with one hostname, so a person
-/// has to decide then.
-pub fn remove_node(on: Target, old: &Node, present: &Node) -> Step {
-    let (id, manager) = (old.id.to_string(), old.manager.is_some());
+/// Removes the entry `old`, which `present` has replaced.
+pub fn remove_node(manager: Target, old: &Node, present: &Node) -> Step {
     let step = Step::RemoveNode {
-        node: on.clone(),
-        id,
-        manager,
+        node: manager.clone(),
+        id: old.id.to_string(),
+        manager: old.manager.is_some(),
     };
     match (old.addr, present.addr) {
-        (Some(was), Some(is)) if was != is => {
-            step!("shared/remove-entry-by-id", on.clone(), was).running(step.commands())
+        // Different addresses may mean two hosts with one hostname, so a person has to decide.
+        (Some(old_addr), Some(new_addr)) if old_addr != new_addr => {
+            step!("shared/remove-entry-by-id", manager, was = old_addr).running(step.commands())
         }
         _ => step,
     }

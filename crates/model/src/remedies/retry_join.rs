@@ -10,69 +10,90 @@ use swarm_catalogue::{Kind, Node};
 use swarm_facts::Host;
 use swarm_facts::swarm::{DATA_PATH_PORT, LocalState};
 
-/// Removes the cause and prepares the next join. A copied log has no `state`.
+/// Removes the cause and prepares the next join. `state` is `None` if only a log file was examined.
 pub fn retry_join(
     host: &Host,
     state: Option<&LocalState>,
     manager: Option<&str>,
     failure: &JoinFailure,
 ) -> Remedy {
-    let address = manager.map(|addr| addr.rsplit_once(':').map_or(addr, |(addr, _)| addr));
-    let on = match failure.error.row.on {
-        Node::Manager => address.map_or(Target::Described("the manager"), |addr| {
-            Target::Peer(addr.to_owned())
-        }),
-        Node::Node => host.into(),
-    };
-    let port = manager
-        .and_then(|addr| addr.rsplit_once(':'))
-        .and_then(|(_, port)| port.parse().ok());
-    // A firewall that lacks the port of the managers usually lacks the others, too: the node would join, and reach no task.
-    let others = || {
-        node_ports(DATA_PATH_PORT)
-            .into_iter()
-            .flat_map(|port| allow(port, host))
-    };
     let is_blocked = failure.error.is(Kind::BlockedPort);
-    let first = if is_blocked {
-        let commands = allow(Flow::tcp(port.unwrap_or(2377)), host)
-            .into_iter()
-            .chain(others());
-        Step::manual(on, Effect::Configures, failure.error.remedy(), commands)
+    let target = node_with_cause(host, manager, failure);
+    let mut steps = if is_blocked {
+        open_ports(host, target, manager, failure)
     } else {
-        failure.error.step_on(on)
+        vec![failure.error.step_on(target)]
     };
-    let leaves = matches!(state, Some(LocalState::Pending | LocalState::Error));
-    // With another error the address that was dialled may be the mistake.
+
+    // After any other error, the manager's address may itself be the mistake, so it is not suggested again.
     let through = if is_blocked {
         manager.and_then(|addr| addr.parse().ok())
     } else {
         None
     };
-    let mut steps = vec![first];
-    if is_blocked && failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
-        steps.push(step!("join/open-node-ports", host).running(others()));
-    }
-    steps.extend(join_again(host, leaves, through, failure.as_manager));
+    let must_leave = matches!(state, Some(LocalState::Pending | LocalState::Error));
+    steps.extend(join_again(host, must_leave, through, failure.as_manager));
+
     let mut remedy = remedy!("join/fix-and-retry", Target::AnyManager).then(steps);
-    if leaves {
+    if must_leave {
         remedy.warn("Leaving stops the tasks of this node and deletes its swarm state.");
     }
     remedy
 }
 
-/// Joins once more. A host that `leaves` first still has the state of its failed join.
+fn node_with_cause(host: &Host, manager: Option<&str>, failure: &JoinFailure) -> Target {
+    match (failure.error.row.on, manager) {
+        (Node::Node, _) => host.into(),
+        (Node::Manager, None) => Target::Described("the manager"),
+        (Node::Manager, Some(addr)) => {
+            let without_port = addr.rsplit_once(':').map_or(addr, |(name, _)| name);
+            Target::Peer(without_port.to_owned())
+        }
+    }
+}
+
+fn open_ports(
+    host: &Host,
+    target: Target,
+    manager: Option<&str>,
+    failure: &JoinFailure,
+) -> Vec<Step> {
+    let manager_port = manager
+        .and_then(|addr| addr.rsplit_once(':'))
+        .and_then(|(_, port)| port.parse().ok())
+        .unwrap_or(2377);
+    // A firewall that lacks the manager port usually lacks the others too. The node would then join, but reach no task.
+    let open_node_ports: Vec<String> = node_ports(DATA_PATH_PORT)
+        .into_iter()
+        .flat_map(|port| allow(port, host))
+        .collect();
+    let mut commands = allow(Flow::tcp(manager_port), host);
+    commands.extend_from_slice(&open_node_ports);
+
+    let mut steps = vec![Step::manual(
+        target,
+        Effect::Configures,
+        failure.error.remedy(),
+        commands,
+    )];
+    if failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
+        steps.push(step!("join/open-node-ports", host).running(open_node_ports));
+    }
+    steps
+}
+
+/// Joins once more. A host `must_leave` first if it still has the state of its failed join.
 pub fn join_again(
     host: &Host,
-    leaves: bool,
+    must_leave: bool,
     through: Option<SocketAddr>,
     as_manager: bool,
 ) -> Vec<Step> {
     let role = role_name(as_manager);
     let join = step!("join/with-printed-token", host, role).running([join_command(None, through)]);
-    leaves
-        .then(|| step!("shared/end-failed-join", host))
-        .into_iter()
-        .chain([join])
-        .collect()
+    if must_leave {
+        vec![step!("shared/end-failed-join", host), join]
+    } else {
+        vec![join]
+    }
 }

@@ -1,4 +1,4 @@
-//! The way back from an update whose tasks fail.
+//! Offers `docker service rollback` for a service whose tasks fail after an update.
 
 use crate::phrase::join_names;
 use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
@@ -20,21 +20,20 @@ pub fn roll_back(service: &Service) -> Remedy {
     )
 }
 
-/// A sentence that names all that `docker service rollback` does: it restores the whole specification.
+/// Lists everything that a rollback reverts. That may be more than the user expects, because it restores the whole specification.
 pub fn reverts(service: &Service) -> String {
-    let named = |changed: &Changed| match changed {
-        // A command to type follows this sentence.
-        Changed::Command => "the service's command".to_owned(),
-        _ => changed.to_string(),
-    };
-    let mut settings: Vec<String> = service.changed.iter().map(named).collect();
-    // Two redacted values look the same.
-    let is_named =
-        |(name, _): &(String, usize)| service.changed.contains(&Changed::Variable(name.clone()));
-    if service.hidden.login_changed && !service.hidden.logins.iter().any(is_named) {
+    let mut settings: Vec<String> = service.changed.iter().map(describe_change).collect();
+    // Two redacted values look the same, so a changed password may be missing from that list.
+    let is_login_listed = service
+        .hidden
+        .logins
+        .iter()
+        .any(|(name, _)| service.changed.contains(&Changed::Variable(name.clone())));
+    if service.hidden.login_changed && !is_login_listed {
         settings.push("a password".to_owned());
     }
     settings.extend(service.changed_parts.iter().map(ToString::to_string));
+
     if service.job {
         format!(
             "The rollback reverts {}, and runs the job again",
@@ -45,17 +44,26 @@ pub fn reverts(service: &Service) -> String {
     }
 }
 
+fn describe_change(changed: &Changed) -> String {
+    match changed {
+        // Be specific, because a command to type follows this sentence.
+        Changed::Command => "the service's command".to_owned(),
+        _ => changed.to_string(),
+    }
+}
+
+fn can_fail_tasks(part: &SpecPart) -> bool {
+    use SpecPart::{EndpointMode, Logging, Networks, Placement, Ports, Resources};
+    matches!(
+        part,
+        EndpointMode | Logging | Networks | Placement | Ports | Resources
+    )
+}
+
 /// Whether a rollback leads to other tasks than those that fail.
 ///
-/// Swarm keeps one previous specification. Each update overwrites it, also `--force`, scaling and a repeated deployment.
+/// Swarm keeps only one previous specification. Every update overwrites it, even `--force`, scaling or a repeated deployment.
 pub fn has_way_back(service: &Service, ctx: &CheckContext<'_>) -> bool {
-    use SpecPart::{EndpointMode, Logging, Networks, Placement, Ports, Resources};
-    let can_fail_tasks = |part: &SpecPart| {
-        matches!(
-            part,
-            EndpointMode | Logging | Networks | Placement | Ports | Resources
-        )
-    };
     let differs = !service.changed.is_empty()
         || service.hidden.login_changed
         || service.changed_parts.iter().any(can_fail_tasks);
@@ -68,41 +76,42 @@ fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if service.previous_template == service.template {
         return false;
     }
+
     let update_age = seconds_since(
         service.update.as_ref().and_then(|update| update.started),
         ctx,
     );
-    let mut failed = false;
-    for task in ctx
+    let old_tasks = ctx
         .tasks_of(service)
-        .filter(|task| task.template == service.previous_template)
+        .filter(|task| task.template == service.previous_template);
+    if old_tasks
+        .clone()
+        .any(|task| task.state == TaskState::Running)
     {
-        match task.state {
-            TaskState::Running => return false,
-            TaskState::Failed | TaskState::Rejected => {
-                failed |= seconds_since(task.since, ctx) - update_age <= MAX_FAILURE_DELAY.as_secs()
-            }
-            _ => {}
-        }
+        return false;
     }
-    failed
+
+    old_tasks
+        .filter(|task| matches!(task.state, TaskState::Failed | TaskState::Rejected))
+        .any(|task| seconds_since(task.since, ctx) - update_age <= MAX_FAILURE_DELAY.as_secs())
 }
 
-/// Adds the rollback as another way, where the failures may have begun with an update.
+/// Adds the rollback as an alternative, if the failures may have begun with an update.
 pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_>) -> Remedy {
-    let step = step!(
-        "service/return-to-settings",
-        Target::AnyManager,
-        name = service.name,
-        reverts = reverts(service)
-    );
     let is_offered = rollback_in(&mut remedy, service).is_some();
     let is_paused = service.update_state() == UpdateState::Paused;
     let may_help =
         (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
-    remedy
-        .steps
-        .extend((may_help && !is_offered).then(|| step.instead()));
+
+    if may_help && !is_offered {
+        let step = step!(
+            "service/return-to-settings",
+            Target::AnyManager,
+            name = service.name,
+            reverts = reverts(service)
+        );
+        remedy.steps.push(step.instead());
+    }
     remedy
 }
 
@@ -119,29 +128,39 @@ pub(super) fn put_way_back_first(finding: &mut Finding, ctx: &CheckContext<'_>) 
     if !fails_itself {
         return;
     }
+
     let (Subject::Service(name), Some(remedy)) = (&finding.subject, &mut finding.remedy) else {
         return;
     };
-    let Some(service) = ctx
-        .services_called(name)
-        .find(|service| service.name == *name)
-    else {
+    let Some(service) = ctx.service_named(name) else {
         return;
     };
     let Some(update) = SuspectUpdate::of(service, ctx).filter(|update| update.is_cause) else {
         return;
     };
+
     let is_recent = update.is_paused || service.was_just_updated(ctx.snapshot.taken);
     if !is_recent || !has_way_back(service, ctx) || !remedy.steps.iter().all(Step::is_manual) {
         return;
     }
+
     *remedy = roll_back_or(remedy, service);
-    let (config, replicas) = (&service.update_config, service.replicas.unwrap_or(0));
+    warn_if_all_tasks_stopped(remedy, service);
+}
+
+fn warn_if_all_tasks_stopped(remedy: &mut Remedy, service: &Service) {
+    let config = &service.update_config;
+    let replicas = service.replicas.unwrap_or(0);
     // A service without update settings has a parallelism of 0 too, and swarm replaces its tasks one by one.
     let is_unlimited =
         config.parallelism == 0 && service.changed_parts.contains(&SpecPart::UpdateConfig);
-    if replicas > 1 && !config.start_first && (is_unlimited || config.parallelism >= replicas) {
-        remedy.warn(&format!("The update stopped all {replicas} tasks at once; with a parallelism of 1, the others would have kept running."));
+    let stops_all = !config.start_first && (is_unlimited || config.parallelism >= replicas);
+
+    if replicas > 1 && stops_all {
+        let warning = format!(
+            "The update stopped all {replicas} tasks at once; with a parallelism of 1, the others would have kept running."
+        );
+        remedy.warn(&warning);
     }
 }
 
@@ -154,8 +173,10 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
         asked_way: other.asked_way.clone(),
         ..roll_back(service)
     };
+
     for step in &other.steps {
         match step.by_hand() {
+            // The rollback is already the first step.
             Step::Manual(same) | Step::Alternative(same) if same.commands.contains(&rollback) => {}
             Step::Manual(next) if remedy.steps.len() > 1 => {
                 remedy.steps.push(Step::Alternative(Instruction {
@@ -167,6 +188,7 @@ pub fn roll_back_or(other: &Remedy, service: &Service) -> Remedy {
             alternative => remedy.steps.push(alternative),
         }
     }
+
     if other.effect() > Effect::RestartsTasks {
         remedy.warn(&other.impact);
     }

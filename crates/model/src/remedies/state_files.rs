@@ -4,31 +4,37 @@ use super::rejoin::{demote, join_command, join_target, promote_again, remove_old
 use crate::data_root::root;
 use crate::links::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
-use crate::{CheckContext, Remedy, Target};
+use crate::{CheckContext, Remedy, Step, Target};
+use std::net::SocketAddr;
 use swarm_facts::Host;
 
 /// The remedy for a file that cannot be used.
 pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) -> Remedy {
     match file {
         StateFile::Managers => write_managers(host, ctx),
-        file if file.is_rebuilt() => rebuild(host, file),
+        file if file.is_rebuilt() => move_file_aside(host, file),
         StateFile::DockerState => write_docker_state(host),
         StateFile::RaftEnd if join_target(&host.name, ctx).is_none() => {
             repair_by_upgrade(host, ctx)
         }
         StateFile::OtherRootCa => rejoin_from_other_swarm(host, ctx),
-        _ => rejoin(host, was_manager(host), ctx),
+        _ if was_manager(host) => rejoin_as_manager(host, ctx),
+        _ => rejoin_as_worker(host, ctx),
     }
 }
 
-fn tasks_restart(host: &Host) -> String {
+fn swarm_folder(host: &Host) -> String {
+    format!("{}/swarm", root(host))
+}
+
+fn restart_warning(host: &Host) -> String {
     format!("All tasks on {} restart.", host.name)
 }
 
-/// The engine re-creates the file.
-fn rebuild(host: &Host, file: StateFile) -> Remedy {
+/// Moves the file aside, so that the engine re-creates it.
+fn move_file_aside(host: &Host, file: StateFile) -> Remedy {
     let path = format!("{}/{}", root(host), file.path());
-    let restart = tasks_restart(host);
+    let restart = restart_warning(host);
     let (outcome, impact) = match file {
         StateFile::Tasks => ("the managers send the node its tasks again", restart),
         StateFile::BuildCache => ("only the build cache is lost", restart),
@@ -45,7 +51,9 @@ fn rebuild(host: &Host, file: StateFile) -> Remedy {
             restart,
         ),
     };
-    let (file, broken) = (file.path(), format!("{path}.broken"));
+
+    let file = file.path();
+    let broken = format!("{path}.broken");
     remedy!(
         "shared/move-state-file-aside",
         host,
@@ -67,21 +75,22 @@ fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
         .get()
         .ok()
         .and_then(|state| state.value.as_ref());
-    let joined = saved.and_then(|it| {
-        [&it.remote_addr, &it.advertise_addr]
+    let joined = saved.and_then(|state| {
+        [&state.remote_addr, &state.advertise_addr]
             .into_iter()
             .find_map(|addr| addr.parse().ok())
     });
     let manager = join_target(&host.name, ctx)
         .or(joined)
-        .map_or_else(|| "MANAGER:2377".to_owned(), |it| it.to_string());
+        .map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
+
     let line = format!(r#"[{{"addr":"{manager}"}}]"#);
     remedy!(
         "shared/write-managers",
         host,
         file,
         path,
-        impact = tasks_restart(host),
+        impact = restart_warning(host),
         manager,
         line
     )
@@ -90,15 +99,9 @@ fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
 /// A member needs its own address in the file; the other keys have defaults.
 fn write_docker_state(host: &Host) -> Remedy {
     let file = StateFile::DockerState.path();
-    let (path, swarm) = (
-        format!("{}/{file}", root(host)),
-        format!("{}/swarm", root(host)),
-    );
-    let uplink = host
-        .interfaces
-        .get()
-        .ok()
-        .and_then(|all| uplink_address(&all.value));
+    let path = format!("{}/{file}", root(host));
+    let swarm = swarm_folder(host);
+    let uplink = uplink_address(host.interfaces.items());
     let addr = uplink.map_or_else(
         || "ADDRESS".to_owned(),
         |(_, address)| address.addr.to_string(),
@@ -110,24 +113,25 @@ fn write_docker_state(host: &Host) -> Remedy {
         path,
         swarm,
         addr,
-        impact = tasks_restart(host)
+        impact = restart_warning(host)
     )
 }
 
 /// For the only manager, which has no other copy of the log: a later engine repairs it, and a backup is the last resort.
 fn repair_by_upgrade(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
-    let swarm = format!("{}/swarm", root(host));
+    let swarm = swarm_folder(host);
     let upgrade = step!(
         "shared/upgrade-to-repair-raft",
         host,
         root = root(host),
         swarm
     );
-    let mut remedy = rejoin(host, true, ctx);
+
+    let mut remedy = rejoin_as_manager(host, ctx);
     remedy.title = format!("Let a newer engine repair the raft log of {}", host.name).into();
     remedy.impact = format!(
         "The last change of the swarm is lost. {}",
-        tasks_restart(host)
+        restart_warning(host)
     )
     .into();
     remedy.steps.insert(0, upgrade);
@@ -135,26 +139,35 @@ fn repair_by_upgrade(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
 }
 
 /// The node gives up its identity and joins with a new one.
-fn rejoin(host: &Host, manager: bool, ctx: &CheckContext<'_>) -> Remedy {
-    let swarm = format!("{}/swarm", root(host));
-    let role = if manager { "manager" } else { "worker" };
-    let through = join_target(&host.name, ctx);
-    if manager && through.is_none() {
-        return remedy!("shared/restore-swarm-state", host, swarm);
-    }
+fn back_up_and_join(host: &Host, role: &str, through: Option<SocketAddr>) -> Step {
+    let swarm = swarm_folder(host);
     let shell_join = join_command(None, through);
-    let join = step!(
+    step!(
         "shared/back-up-and-join",
         host,
         role,
         root = root(host),
         swarm,
         shell_join
-    );
+    )
+}
+
+fn rejoin_as_worker(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+    let join = back_up_and_join(host, "worker", join_target(&host.name, ctx));
     let remove = remove_old_entry(&host.name, ctx);
-    if !manager {
-        return remedy!("shared/rejoin-with-new-identity", host).then([join, remove]);
+    remedy!("shared/rejoin-with-new-identity", host).then([join, remove])
+}
+
+/// Without another manager to join through, only a backup helps.
+fn rejoin_as_manager(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+    let swarm = swarm_folder(host);
+    let through = join_target(&host.name, ctx);
+    if through.is_none() {
+        return remedy!("shared/restore-swarm-state", host, swarm);
     }
+
+    let join = back_up_and_join(host, "manager", through);
+    let remove = remove_old_entry(&host.name, ctx);
     let restore = step!("shared/restore-from-backup", host, swarm);
     remedy!("shared/rejoin-or-restore-manager", host).then([
         demote(&host.name, ctx),
@@ -166,22 +179,15 @@ fn rejoin(host: &Host, manager: bool, ctx: &CheckContext<'_>) -> Remedy {
 
 /// The managers do not know the ID in the certificate, so the old entry is found by its hostname.
 fn rejoin_from_other_swarm(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
-    let (name, swarm) = (&host.name, format!("{}/swarm", root(host)));
-    let shell_join = join_command(None, join_target(name, ctx));
-    let join = step!(
-        "shared/back-up-and-join",
-        host,
-        role = "worker",
-        root = root(host),
-        swarm,
-        shell_join
-    );
+    let name = &host.name;
+    let join = back_up_and_join(host, "worker", join_target(name, ctx));
     let remove = step!(
         "shared/remove-entry-if-listed",
         Target::AnyManager,
         name,
         line = format!(" {name} Down$")
     );
+
     // A worker that has lost its certificate issues itself that of a manager, so only the saved list shows the role.
     let mut managers = host.remembered_managers.peek().into_iter().flatten();
     let promote = if managers.any(|manager| Some(&manager.node_id) == host.own_id().as_ref()) {

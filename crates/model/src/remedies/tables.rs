@@ -1,18 +1,23 @@
-//! The remedies, as tables in `tables/CATEGORY.toml`. A check names one with [`remedy!`].
+//! Remedies are written as tables in `tables/CATEGORY.toml`, and checks fill them in with macros.
 //!
-//! A table has a `title` and steps, and an `impact` where there is more to say than the effects of the steps do.
-//! A step is a `text` with its [`effect`](Effect) and `commands`, or `engine = "start"` or `"restart"`.
-//! With `replace-tasks = true` in place of commands it forces an update of `{service}`.
-//! `repair` is the [`Repair`] that does the same as its commands.
-//! With `alternative = true` it takes the place of the steps before it. Steps that a check computes follow with [`Remedy::then`].
-//! A table with only the keys of a step is one step, which a check names with [`step!`].
-//! A table with only a `title` and an `edit` changes a file of a stack before its deployment; a check names it with [`edit!`].
+//! There are three kinds of table:
 //!
-//! A step is carried out at the site that the check names, unless it has `on = "manager"`, `"other-manager"`, `"each-node"`,
-//! `"each-other-node"`, `"each-worker"` or `"{other_site}"`. The last one is a second site, which the check gives as that value.
+//! - [`remedy!`]: a `title` and steps, and an `impact` if the effects of the steps do not say enough.
+//!   A check can append computed steps with [`Remedy::then`].
+//! - [`step!`]: only the keys of one step.
+//! - [`edit!`]: a `title` and an `edit`, which changes a stack file before it is deployed.
 //!
-//! `{name}` is a value of the check, and one word in a command; a name that begins with `shell_` is inserted as it is. `{node}` is
-//! the site. The command `{ engine = "restart" }` is written for the service manager of the node.
+//! A step has these keys:
+//!
+//! - `text`, [`effect`](Effect) and `commands`. Or else `engine = "start"` or `"restart"`.
+//! - `replace-tasks = true`, in place of commands, forces an update of `{service}`.
+//! - `repair` is the [`Repair`] that does the same as the commands.
+//! - `alternative = true` offers the step in place of those before it.
+//! - `on` moves the step from the site that the check names to `"manager"`, `"other-manager"`, `"each-node"`, `"each-other-node"`,
+//!   `"each-worker"` or `"{other_site}"`. The last one is a second site, which the check passes as the value `other_site`.
+//!
+//! `{name}` inserts a value from the check, and `{node}` the site. In a command, a value is quoted as one word unless its name begins
+//! with `shell_`. The command `{ engine = "restart" }` is written for the node's service manager.
 
 use crate::{
     Command, Effect, Instruction, Remedy, Repair, ServiceChange, Step, Target, shell_quote,
@@ -33,7 +38,7 @@ macro_rules! remedy {
     };
 }
 
-/// The same as [`remedy!`] for a table that is one step.
+/// Like [`remedy!`], for a table that is one step.
 #[macro_export]
 macro_rules! step {
     ($id:expr, $site:expr $(, $name:ident $(= $value:expr)?)* $(,)?) => {
@@ -41,7 +46,7 @@ macro_rules! step {
     };
 }
 
-/// The same for a table that is an edit, with the file in place of the site.
+/// Like [`remedy!`], for a table that is an edit. Takes the file in place of the site.
 #[macro_export]
 macro_rules! edit {
     ($id:expr, $file:expr $(, $name:ident $(= $value:expr)?)* $(,)?) => {
@@ -49,7 +54,7 @@ macro_rules! edit {
     };
 }
 
-/// What a check gives to a table.
+/// A value for a placeholder in a table.
 pub enum Value {
     Text(String),
     Site(Target),
@@ -58,24 +63,24 @@ pub enum Value {
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Entry {
-    Remedy(Table),
+    Remedy(RemedyTemplate),
     Edit { title: String, edit: String },
-    Step(Written),
+    Step(StepTemplate),
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Table {
+struct RemedyTemplate {
     title: String,
     #[serde(default)]
     impact: String,
     #[serde(default)]
-    step: Vec<Written>,
+    step: Vec<StepTemplate>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-struct Written {
+struct StepTemplate {
     on: Option<On>,
     engine: Option<Engine>,
     alternative: bool,
@@ -113,15 +118,17 @@ static FILES: [File; 14] = files!(
     "apps" "dns" "engine" "host" "join" "network" "paths" "posture" "scheduling" "service" "shared" "stack" "swarm" "what-if"
 );
 
-/// The tables of one category. A run needs few of them, and reading all takes longer than the checks.
+/// The tables of one category. Each is parsed on first use, because parsing all of them takes longer than the checks.
 struct File {
     category: &'static str,
     text: &'static str,
-    tables: OnceLock<HashMap<&'static str, Unread>>,
+    tables: OnceLock<HashMap<&'static str, LazyTable>>,
 }
 
-/// The text of a table, and its content once it was needed.
-type Unread = (&'static str, OnceLock<HashMap<String, Entry>>);
+struct LazyTable {
+    text: &'static str,
+    parsed: OnceLock<HashMap<String, Entry>>,
+}
 
 impl File {
     const fn new(category: &'static str, text: &'static str) -> Self {
@@ -133,12 +140,12 @@ impl File {
     }
 
     fn entry(&self, name: &str) -> &Entry {
-        let (text, table) = &self.tables.get_or_init(|| self.split())[name];
-        &table.get_or_init(|| embedded(text))[name]
+        let table = &self.tables.get_or_init(|| self.split())[name];
+        &table.parsed.get_or_init(|| embedded(table.text))[name]
     }
 
-    /// The tables by their names. Each begins with a line `[name]`.
-    fn split(&self) -> HashMap<&'static str, Unread> {
+    /// Splits the file at each line `[name]`, working backwards. A line `[[name.step]]` belongs to the table above it.
+    fn split(&self) -> HashMap<&'static str, LazyTable> {
         let mut tables = HashMap::new();
         let file = self.text;
         let mut end = file.len();
@@ -146,7 +153,13 @@ impl File {
             let name = file[start + 2..].split(']').next().unwrap_or_default();
             let is_step = name.starts_with('[');
             if !is_step {
-                tables.insert(name, (&file[start..end], OnceLock::new()));
+                tables.insert(
+                    name,
+                    LazyTable {
+                        text: &file[start..end],
+                        parsed: OnceLock::new(),
+                    },
+                );
                 end = start;
             }
         }
@@ -154,12 +167,15 @@ impl File {
     }
 }
 
-/// The site and the values of one call.
-struct Call<'a>(Target, &'a [(&'a str, Value)]);
+/// The arguments of one macro call, with which templates are filled.
+struct Call<'a> {
+    site: Target,
+    values: &'a [(&'a str, Value)],
+}
 
 impl Call<'_> {
     fn given(&self, name: &str) -> Option<&Value> {
-        self.1
+        self.values
             .iter()
             .find(|(other, _)| *other == name)
             .map(|(_, value)| value)
@@ -169,30 +185,35 @@ impl Call<'_> {
         match self.given(name) {
             Some(Value::Text(text)) => Some(text.clone()),
             Some(Value::Site(target)) => Some(target.to_string()),
-            None => (name == "node").then(|| self.0.to_string()),
+            None => (name == "node").then(|| self.site.to_string()),
         }
     }
 
-    fn text(&self, template: &str) -> String {
+    fn fill_text(&self, template: &str) -> String {
         fill(template, |name, _| self.value(name))
     }
 
-    fn command(&self, template: &str) -> String {
-        fill(template, |name, _| match name {
-            _ if name.starts_with("shell_") => self.value(name),
-            _ => self.value(name).map(|value| shell_quote(&value)),
+    fn fill_command(&self, template: &str) -> String {
+        fill(template, |name, _| {
+            let value = self.value(name)?;
+            if name.starts_with("shell_") {
+                Some(value)
+            } else {
+                Some(shell_quote(&value))
+            }
         })
     }
 
-    fn remedy(&self, title: &str, impact: &str, steps: Vec<Step>) -> Remedy {
-        Remedy::new(self.text(title), self.text(impact), steps)
+    fn fill_remedy(&self, title: &str, impact: &str, steps: Vec<Step>) -> Remedy {
+        Remedy::new(self.fill_text(title), self.fill_text(impact), steps)
     }
 
-    fn repair(&self, mut written: serde_json::Value) -> Repair {
+    /// Fills every string in the JSON form of a repair.
+    fn fill_repair(&self, mut written: serde_json::Value) -> Repair {
         let mut parts = vec![&mut written];
         while let Some(part) = parts.pop() {
             match part {
-                serde_json::Value::String(text) => *text = self.text(text),
+                serde_json::Value::String(text) => *text = self.fill_text(text),
                 serde_json::Value::Array(items) => parts.extend(items),
                 serde_json::Value::Object(entries) => parts.extend(entries.values_mut()),
                 _ => {}
@@ -202,39 +223,44 @@ impl Call<'_> {
             .unwrap_or_else(|error| unreachable!("a table has a wrong repair: {error}"))
     }
 
-    fn step(&self, step: &Written) -> Step {
-        let node = match (step.on, self.given("other_site")) {
+    fn target_of(&self, step: &StepTemplate) -> Target {
+        match (step.on, self.given("other_site")) {
             (Some(On::Manager), _) => Target::AnyManager,
             (Some(On::OtherManager), _) => Target::OtherManager,
             (Some(On::EachNode), _) => Target::EachNode,
             (Some(On::EachOtherNode), _) => Target::EachOtherNode,
             (Some(On::EachWorker), _) => Target::EachWorker,
             (Some(On::OtherSite), Some(Value::Site(target))) => target.clone(),
-            (Some(On::OtherSite) | None, _) => self.0.clone(),
-        };
-        let commands = step
-            .commands
-            .iter()
-            .map(|command| command.filled(|line| self.command(line)))
-            .collect();
-        let text = self.text(&step.text);
-        let repairs = Vec::from_iter(step.repair.clone().map(|repair| self.repair(repair)));
-        let instruction = |node, text| Instruction {
-            node,
+            (Some(On::OtherSite) | None, _) => self.site.clone(),
+        }
+    }
+
+    fn fill_instruction(&self, step: &StepTemplate) -> Instruction {
+        Instruction {
+            node: self.target_of(step),
             effect: step.effect,
-            text,
-            commands,
+            text: self.fill_text(&step.text),
+            commands: step
+                .commands
+                .iter()
+                .map(|command| command.filled(|line| self.fill_command(line)))
+                .collect(),
             logged: Vec::new(),
-            repairs,
-        };
+            repairs: Vec::from_iter(step.repair.clone().map(|repair| self.fill_repair(repair))),
+        }
+    }
+
+    fn fill_step(&self, step: &StepTemplate) -> Step {
         match step.engine {
-            Some(Engine::Start) => Step::start_engine(node),
-            Some(Engine::Restart) => Step::restart_engine(node),
-            None if step.replace_tasks => {
-                Step::update(&self.text("{service}"), text, [ServiceChange::Force])
-            }
-            None if step.alternative => Step::Alternative(instruction(node, text)),
-            None => Step::Manual(instruction(node, text)),
+            Some(Engine::Start) => Step::start_engine(self.target_of(step)),
+            Some(Engine::Restart) => Step::restart_engine(self.target_of(step)),
+            None if step.replace_tasks => Step::update(
+                &self.fill_text("{service}"),
+                self.fill_text(&step.text),
+                [ServiceChange::Force],
+            ),
+            None if step.alternative => Step::Alternative(self.fill_instruction(step)),
+            None => Step::Manual(self.fill_instruction(step)),
         }
     }
 }
@@ -247,38 +273,43 @@ fn entry(id: &str) -> &'static Entry {
     file.entry(name)
 }
 
-/// What [`remedy!`] calls. A test compares each call with its table.
+/// Implements [`remedy!`]. A test compares each call with its table.
 pub fn filled(id: &str, site: Target, values: &[(&str, Value)]) -> Remedy {
     let Entry::Remedy(table) = entry(id) else {
         unreachable!("{id} is no remedy")
     };
-    let call = Call(site, values);
-    let steps = table.step.iter().map(|step| call.step(step)).collect();
-    call.remedy(&table.title, &table.impact, steps)
+
+    let call = Call { site, values };
+    let steps = table.step.iter().map(|step| call.fill_step(step)).collect();
+    call.fill_remedy(&table.title, &table.impact, steps)
 }
 
-/// What [`step!`] calls.
+/// Implements [`step!`].
 pub fn filled_step(id: &str, site: Target, values: &[(&str, Value)]) -> Step {
     let Entry::Step(step) = entry(id) else {
         unreachable!("{id} is no step")
     };
-    Call(site, values).step(step)
+    Call { site, values }.fill_step(step)
 }
 
-/// What [`edit!`] calls.
+/// Implements [`edit!`].
 pub fn filled_edit(id: &str, file: &str, values: &[(&str, Value)]) -> Remedy {
     let Entry::Edit { title, edit } = entry(id) else {
         unreachable!("{id} is no edit")
     };
-    let call = Call(Target::AnyManager, values);
-    let text = format!("in {file}: {}", call.text(edit));
+
+    let call = Call {
+        site: Target::AnyManager,
+        values,
+    };
+    let text = format!("in {file}: {}", call.fill_text(edit));
     let step = Step::manual(
         Target::Described("this host"),
         Effect::Configures,
         text,
         None,
     );
-    call.remedy(
+    call.fill_remedy(
         title,
         "Nothing changes until you deploy the file.",
         vec![step],

@@ -9,20 +9,13 @@ const PROTECTIONS: [&str; 9] = [
     "auth", "cert", "crt", "htpasswd", "https", "password", "pem", "ssl", "tls",
 ];
 
-/// One sentence for each.
+/// Returns a warning for each thing that the step gives up.
 pub fn trade_offs(step: &Step, ctx: &CheckContext<'_>) -> Vec<String> {
     let mut sentences = Vec::new();
     for repair in step.repairs() {
-        let Some(name) = repair.service() else {
-            continue;
-        };
-        let Some(service) = ctx
-            .services_called(name)
-            .find(|service| service.name == name)
-        else {
-            continue;
-        };
-        if let Repair::RollBack { .. } = repair {
+        if let Repair::RollBack { service } = &repair
+            && let Some(service) = ctx.service_named(service)
+        {
             sentences.extend(lost_protection(service));
             sentences.extend(kept_migration(service));
         }
@@ -39,18 +32,18 @@ fn kept_migration(service: &Service) -> Option<String> {
 }
 
 fn lost_protection(service: &Service) -> Option<String> {
-    let mut names = service.changed.iter().filter_map(|changed| match changed {
-        // The rollback brings back a variable that the update has removed.
-        Changed::Variable(name) if service.env.contains_key(name) => Some(name),
-        Changed::File(path) => Some(path),
-        _ => None,
+    let reverts_protection = service.changed.iter().any(|changed| match changed {
+        // A variable that the update removed comes back with the rollback, so only those that exist now can be lost.
+        Changed::Variable(name) => service.env.contains_key(name) && names_protection(name),
+        Changed::File(path) => names_protection(path),
+        _ => false,
     });
-    let protects = |name: &String| {
-        name.to_ascii_lowercase()
-            .split(['_', '.', '/', '-'])
-            .any(|word| PROTECTIONS.contains(&word))
-    };
-    names
-        .any(protects)
+    reverts_protection
         .then(|| "If the update turned on TLS or a login, the rollback turns that off.".to_owned())
+}
+
+fn names_protection(name: &str) -> bool {
+    name.to_ascii_lowercase()
+        .split(['_', '.', '/', '-'])
+        .any(|word| PROTECTIONS.contains(&word))
 }

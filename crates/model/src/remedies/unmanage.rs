@@ -4,7 +4,7 @@ use crate::Step;
 use swarm_facts::NodeName;
 use swarm_facts::host::Interface;
 
-/// The commands for systemd-networkd where it manages this interface, else the setting of each network manager.
+/// Gives commands if systemd-networkd manages this interface, and otherwise names the setting for each network manager.
 pub fn unmanage(node: &NodeName, interface: &Interface) -> Step {
     match interface.network_file {
         Some(_) => step!("shared/unmanage-in-networkd", node),

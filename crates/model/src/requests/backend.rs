@@ -14,71 +14,102 @@ pub struct FailedBackend<'a> {
     pub answer: Option<&'a Exchange>,
 }
 
+impl<'a> FailedBackend<'a> {
+    fn new(
+        backend: &'a Backend,
+        answer: Option<&'a Exchange>,
+        proxy: &ClientService<'a>,
+        ctx: &CheckContext<'a>,
+    ) -> Self {
+        let server = Server::behind(&backend.host, proxy, ctx)
+            .or_else(|| trace_backend(backend, proxy, ctx)?.server);
+        let name = server.map_or(backend.host.as_str(), |server| server.name);
+        Self {
+            backend,
+            name,
+            answer,
+        }
+    }
+}
+
 impl<'a> Visit<'a> {
     pub fn failed_backend(
         &self,
         proxy: &ClientService<'a>,
         ctx: &CheckContext<'a>,
     ) -> Option<FailedBackend<'a>> {
-        let (front, backends) = (&self.sent.request.front, &self.sent.request.backends[..]);
-        let failed = |backend: &'a Backend, answer| {
-            let traced = || {
-                Trace::of(
-                    proxy,
-                    proxy.dependency(&backend.host, Some(backend.port))?,
-                    ctx,
-                )
-                .server
-            };
-            let server = Server::behind(&backend.host, proxy, ctx).or_else(traced);
-            let name = server.map_or(backend.host.as_str(), |server| server.name);
-            FailedBackend {
-                backend,
-                name,
-                answer,
-            }
-        };
-        // Each backend answers 404 for the pages of the others, so that alone singles none out.
+        let request = self.sent.request;
+        let reply = request.front.reply;
+        let backends = &request.backends;
+
+        // Each backend answers 404 for the pages of the others, so a 404 alone does not single one out.
         let is_served = backends
             .iter()
             .flat_map(|backend| &backend.tasks)
             .any(Exchange::succeeded);
-        if front.reply == Reply::Status(404) && (backends.len() > 1 || is_served) {
+        if reply == Reply::Status(404) && (backends.len() > 1 || is_served) {
             return None;
         }
+
+        // The proxy may just have passed on the answer of a backend.
         for backend in backends {
-            if let Some(same) = backend.tasks.iter().find(|task| task.reply == front.reply) {
-                return Some(failed(backend, Some(same)));
+            if let Some(answer) = backend.tasks.iter().find(|task| task.reply == reply) {
+                return Some(FailedBackend::new(backend, Some(answer), proxy, ctx));
             }
         }
-        // These are what a proxy makes of a backend that it does not reach. Traefik answers 500 if it dies during the request.
-        let is_gateway_error = matches!(front.reply, Reply::Status(502..=504) | Reply::Silent);
-        if !is_gateway_error && (front.reply != Reply::Status(500) || backends.len() != 1) {
-            return None;
+
+        let is_gateway_error = match reply {
+            Reply::Status(502..=504) | Reply::Silent => true,
+            // Traefik answers 500 if the backend dies during the request.
+            Reply::Status(500) => backends.len() == 1,
+            _ => false,
+        };
+        if is_gateway_error {
+            self.find_unreached_backend(proxy, ctx)
+        } else {
+            None
         }
+    }
+
+    /// Prefers a backend that the proxy has logged an error about, and then one with a broken path.
+    fn find_unreached_backend(
+        &self,
+        proxy: &ClientService<'a>,
+        ctx: &CheckContext<'a>,
+    ) -> Option<FailedBackend<'a>> {
+        let request = self.sent.request;
+        let is_only_backend = request.backends.len() == 1;
+
         let mut candidates = Vec::new();
-        for backend in backends {
-            // A backend that speaks FastCGI or gRPC closes the connection, too, so that singles out none among several.
-            let answer = backend.tasks.iter().find(|task| {
-                matches!(
-                    task.reply,
-                    Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_)
-                ) || task.reply == Reply::NotHttp && backends.len() == 1
+        for backend in &request.backends {
+            let failed_answer = backend.tasks.iter().find(|task| match task.reply {
+                Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_) => true,
+                // A healthy FastCGI or gRPC backend closes the connection too, so this does not single out one of several.
+                Reply::NotHttp => is_only_backend,
+                _ => false,
             });
-            let trace = proxy
-                .dependency(&backend.host, Some(backend.port))
-                .map(|known| Trace::of(proxy, known, ctx));
+            let trace = trace_backend(backend, proxy, ctx);
             let is_broken = trace.as_ref().is_some_and(|trace| trace.fault.is_some());
             let is_logged = trace.is_some_and(|trace| trace.dependency.failure.is_some());
-            let is_unasked = backend.tasks.is_empty()
-                && (is_logged || backends.len() == 1 && !self.sent.request.is_held_back);
-            if answer.is_some() || is_broken || is_unasked {
-                candidates.push(((is_logged, is_broken), failed(backend, answer)));
+            let is_suspect = is_logged || (is_only_backend && !request.is_held_back);
+            let is_untested_suspect = is_suspect && backend.tasks.is_empty();
+
+            if failed_answer.is_some() || is_broken || is_untested_suspect {
+                let rank = (is_logged, is_broken);
+                candidates.push((rank, FailedBackend::new(backend, failed_answer, proxy, ctx)));
             }
         }
-        candidates
-            .into_iter()
-            .max_by_key(|(rank, _)| *rank)
-            .map(|(_, failed)| failed)
+
+        let (_, best) = candidates.into_iter().max_by_key(|(rank, _)| *rank)?;
+        Some(best)
     }
+}
+
+fn trace_backend<'a, 't>(
+    backend: &Backend,
+    proxy: &'t ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Trace<'a, 't>> {
+    let dependency = proxy.dependency(&backend.host, Some(backend.port))?;
+    Some(Trace::of(proxy, dependency, ctx))
 }

@@ -18,9 +18,7 @@ use swarm_facts::{Fact, Host, NodeName, Source};
 /// A request, with the node that sent it.
 #[derive(Clone, Copy)]
 pub struct SentRequest<'a> {
-    /// That node.
     pub from: &'a Host,
-    /// What came back.
     pub request: &'a Request,
     /// Whether the URL was on the command line.
     pub is_typed: bool,
@@ -28,7 +26,7 @@ pub struct SentRequest<'a> {
 }
 
 impl SentRequest<'_> {
-    /// The node that it went to. A worker knows only the addresses of the others.
+    /// The node that received the request. On a worker this may be only an address.
     pub fn node(&self, ctx: &CheckContext<'_>) -> NodeName {
         match self.request.other_node {
             Some(_) => ctx.name_of(self.request.front.addr.ip()),
@@ -74,6 +72,7 @@ pub fn unsent<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Source)> {
                 .or_insert((unsent, &requests.source));
         }
     }
+
     for sent in sent(ctx) {
         by_digest.remove(&sent.request.digest);
     }
@@ -82,10 +81,10 @@ pub fn unsent<'a>(ctx: &CheckContext<'a>) -> Vec<(&'a Unsent, &'a Source)> {
 
 /// One URL, with the requests that the nodes sent for it.
 pub struct Visit<'a> {
-    /// The request that says most.
+    /// The most informative of the requests.
     pub sent: SentRequest<'a>,
     pub all: Vec<SentRequest<'a>>,
-    /// The URL at which the redirects ended. Without a question, an older bundle does not tell.
+    /// The URL at which the redirects ended. An older bundle lacks it, unless the user's question names it.
     pub url: Option<Url>,
     /// The workload that has the port.
     pub workload: Option<&'a str>,
@@ -105,34 +104,53 @@ pub fn visits<'a>(ctx: &CheckContext<'a>) -> Vec<Visit<'a>> {
         .collect()
 }
 
+/// How informative a request is. The first field that differs decides.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Relevance {
+    /// Only such a node has seen which port the load balancer uses.
+    knows_balancer_port: bool,
+    /// False if a node that has nothing on the port refused its own request.
+    has_target: bool,
+    has_failed: bool,
+    is_final_answer: bool,
+    state: State,
+    asked_backends: bool,
+    saw_inside_proxy: bool,
+    went_to_other_node: bool,
+}
+
+impl Relevance {
+    fn of(request: &Request) -> Self {
+        let state = state_of(&request.front);
+        Self {
+            knows_balancer_port: request.skips_tls && !request.discarded.is_empty(),
+            has_target: request.service.is_some()
+                || request.other_node.is_some()
+                || request.front.reply != Reply::Refused,
+            has_failed: state == State::Broken,
+            is_final_answer: !request.front.is_redirect(),
+            state,
+            asked_backends: request
+                .backends
+                .iter()
+                .any(|backend| !backend.tasks.is_empty()),
+            saw_inside_proxy: !request.backends.is_empty()
+                || request.routing.is_some()
+                || request.is_default_site,
+            went_to_other_node: request.other_node.is_some(),
+        }
+    }
+}
+
 impl<'a> Visit<'a> {
     fn new(all: Vec<SentRequest<'a>>, ctx: &CheckContext<'a>) -> Option<Self> {
-        // A failure says more than a success, the view from inside the proxy more than none, and another node more than the own.
-        let sent = *all.iter().max_by_key(|SentRequest { request, .. }| {
-            (
-                // Only this node has seen which port the load balancer uses.
-                request.skips_tls && !request.discarded.is_empty(),
-                request.service.is_some()
-                    || request.other_node.is_some()
-                    || request.front.reply != Reply::Refused,
-                state_of(&request.front) == State::Broken,
-                !request.front.is_redirect(),
-                state_of(&request.front),
-                request
-                    .backends
-                    .iter()
-                    .any(|backend| !backend.tasks.is_empty()),
-                !request.backends.is_empty()
-                    || request.routing.is_some()
-                    || request.is_default_site,
-                request.other_node.is_some(),
-            )
-        })?;
+        let sent = *all.iter().max_by_key(|sent| Relevance::of(sent.request))?;
         let port = sent.request.front.addr.port();
         let mut at_same_port = all
             .iter()
             .filter(|other| other.request.front.addr.port() == port);
-        // A node keeps only as much of the path as the routes that it knows of name.
+
+        // A node stores only as much of the path as its known routes need, so take the longest.
         let urls = at_same_port
             .clone()
             .chain([&sent])
@@ -141,6 +159,7 @@ impl<'a> Visit<'a> {
             .max_by_key(|url| url.path.len())
             .or(ctx.interest.url.as_ref())
             .cloned();
+
         Some(Self {
             url,
             workload: at_same_port.find_map(|other| other.request.service.as_deref()),
@@ -155,12 +174,11 @@ impl<'a> Visit<'a> {
         self.sent.request.front.addr.port()
     }
 
-    /// The host of the URL.
     pub fn host(&self) -> &str {
         self.url.as_ref().map_or("the site", |url| &url.host)
     }
 
-    /// What got the request, for a sentence.
+    /// Names the receiver of the request in a message.
     pub fn server(&self) -> String {
         self.workload.map_or_else(
             || format!("port {} of {}", self.port(), self.node),
@@ -168,13 +186,13 @@ impl<'a> Visit<'a> {
         )
     }
 
-    /// The same as the subject of findings.
+    /// The receiver of the request, as the subject of a finding.
     pub fn subject(&self) -> Subject {
         self.workload
             .map_or_else(|| Subject::Node(self.node.clone()), Subject::workload)
     }
 
-    /// Whether it got as far as a server that speaks HTTP, or that hangs.
+    /// Whether the request got as far as a server that speaks HTTP, or that hangs.
     pub fn has_arrived(&self) -> bool {
         !matches!(
             self.sent.request.front.reply,
@@ -182,15 +200,13 @@ impl<'a> Visit<'a> {
         )
     }
 
-    /// Whether it came from another node and was answered. A node's request to itself passes none of the rules for clients.
+    /// Whether a request from another node was answered. A node's request to itself bypasses the firewall rules for clients.
     pub fn has_crossed_firewall(&self) -> bool {
-        let has_crossed = |sent: &SentRequest<'_>| {
-            let (request, front) = (sent.request, &self.sent.request.front);
+        self.all.iter().map(|sent| sent.request).any(|request| {
             request.other_node.is_some()
-                && request.front.addr == front.addr
+                && request.front.addr == self.sent.request.front.addr
                 && matches!(request.front.reply, Reply::Status(_))
-        };
-        self.all.iter().any(has_crossed)
+        })
     }
 
     pub fn evidence(&self, shown: String) -> Evidence {

@@ -7,7 +7,7 @@ use crate::{CheckContext, Condition};
 use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Exchange, Reply, Served};
 use swarm_facts::host::Interface;
-use swarm_facts::{Host, TaskState, Timestamp};
+use swarm_facts::{TaskState, Timestamp};
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,12 +30,14 @@ pub enum Outcome {
 
 impl Visit<'_> {
     pub fn outcome(&self, ctx: &CheckContext<'_>) -> Outcome {
-        let (request, front) = (self.sent.request, &self.sent.request.front);
+        let request = self.sent.request;
+        let front = &request.front;
         let is_turned_away = front.is_redirect()
             || matches!(
                 front.reply,
                 Reply::NoHandshake | Reply::NotHttp | Reply::Status(400 | 403)
             );
+
         if matches!(front.reply, Reply::Status(_)) && self.has_no_task(ctx) {
             return Outcome::OtherProgram;
         }
@@ -43,13 +45,10 @@ impl Visit<'_> {
             return Outcome::ServedInFront;
         }
         if request.is_default_site && state_of(front) == State::Holds {
-            let proxy = self
-                .workload
-                .and_then(|name| ClientService::called(name, ctx)?.routing());
-            let is_placeholder = proxy.is_some_and(|table| table.proxy == Proxy::Caddy)
-                || self.workload.and_then(Platform::with_proxy).is_some();
+            let is_placeholder = self.has_placeholder_page(ctx);
             return Outcome::DefaultSite { is_placeholder };
         }
+
         if is_turned_away && (request.expects_balancer || self.has_untried_front()) {
             return Outcome::Undecided(
                 "; the proxy may accept only what a load balancer in front of it sends",
@@ -63,7 +62,8 @@ impl Visit<'_> {
                 "; it leads away from what this swarm publishes, or needs a cookie, and was not followed",
             );
         }
-        // A bundle has only the digest of its URL.
+
+        // A bundle may have only the digest of the URL, and then the port has to tell.
         let is_tls = self
             .url
             .as_ref()
@@ -71,6 +71,7 @@ impl Visit<'_> {
         if is_tls && self.hangs_at_small_mtu(ctx) {
             return Outcome::Undecided("; clients that discover the MTU may get one");
         }
+
         match state_of(front) {
             // An API need not have a start page.
             State::Broken
@@ -87,7 +88,17 @@ impl Visit<'_> {
         }
     }
 
-    /// Whether the request succeeds.
+    /// Whether the proxy is one whose default page cannot be the user's site.
+    fn has_placeholder_page(&self, ctx: &CheckContext<'_>) -> bool {
+        let Some(name) = self.workload else {
+            return false;
+        };
+        let routing = ClientService::called(name, ctx).and_then(|proxy| proxy.routing());
+        routing.is_some_and(|table| table.proxy == Proxy::Caddy)
+            || Platform::with_proxy(name).is_some()
+    }
+
+    /// Observes whether the request succeeds.
     pub fn answer(&self, ctx: &CheckContext<'_>) -> Observation {
         let (state, remark) = match self.outcome(ctx) {
             Outcome::Served => (State::Holds, ""),
@@ -105,6 +116,7 @@ impl Visit<'_> {
             ),
             Outcome::OtherProgram => (State::Broken, "; another program answered"),
         };
+
         let request = self.sent.request;
         let way = match request.other_node {
             Some(_) => format!("from {} to {}", self.sent.from.name, self.node),
@@ -115,19 +127,20 @@ impl Visit<'_> {
             1 => " after 1 redirect".to_owned(),
             count => format!(" after {count} redirects"),
         };
-        let (served, all) = (
-            request
-                .repeats
-                .iter()
-                .filter(|repeat| repeat.succeeded())
-                .count(),
-            request.repeats.len() + 1,
-        );
-        let repeats = match state {
-            _ if all == 1 => String::new(),
-            State::Broken => format!("; only {served} of {all} requests succeed"),
-            _ => format!("; {} of {all} requests succeed", served + 1),
+        let total = request.repeats.len() + 1;
+        let served = request
+            .repeats
+            .iter()
+            .filter(|repeat| repeat.succeeded())
+            .count();
+        let repeats = if request.repeats.is_empty() {
+            String::new()
+        } else if state == State::Broken {
+            format!("; only {served} of {total} requests succeed")
+        } else {
+            format!("; {} of {total} requests succeed", served + 1)
         };
+
         self.observation(
             Condition::Request,
             state,
@@ -138,42 +151,16 @@ impl Visit<'_> {
         )
     }
 
-    /// The state of the worst certificate that clients get, and what to say after "it".
+    /// Judges the worst certificate that clients get. The text completes the sentence "the certificate ...".
     pub fn certificate(&self) -> Option<(State, String)> {
-        let request = self.sent.request;
-        let mut over_ipv4 = request
-            .public
-            .iter()
-            .filter(|public| public.exchange.addr.is_ipv4());
-        let in_front = over_ipv4.find_map(|public| public.exchange.certificate);
-        let own = request
-            .redirects
-            .followed
-            .iter()
-            .chain([&request.front])
-            .filter_map(|exchange| exchange.certificate);
-        let served = in_front.map_or_else(|| own.collect(), |certificate| vec![certificate]);
-        let judged = served.into_iter().map(|certificate| {
-            // Only the node on which the user asks may have been given the private authority.
-            let trusted = Served {
-                is_trusted: true,
-                ..certificate
-            };
-            let is_trusted = self.all.iter().any(|other| {
-                let mut exchanges = other
-                    .request
-                    .public
-                    .iter()
-                    .map(|public| &public.exchange)
-                    .chain([&other.request.front]);
-                exchanges.any(|exchange| exchange.certificate == Some(trusted))
+        let judged = self
+            .certificates_for_clients()
+            .into_iter()
+            .map(|mut certificate| {
+                certificate.is_trusted |= self.is_trusted_by_any_node(certificate);
+                judge_certificate(certificate, self.host(), self.sent.from.taken)
             });
-            judge_certificate(
-                if is_trusted { trusted } else { certificate },
-                self.host(),
-                self.sent.from.taken,
-            )
-        });
+
         match judged.max_by_key(|(state, _)| *state)? {
             (State::Broken, flaw) if self.has_untried_front() => Some((
                 State::Unknown,
@@ -181,6 +168,39 @@ impl Visit<'_> {
             )),
             judged => Some(judged),
         }
+    }
+
+    /// The certificate at the public IPv4 address, or else those that the swarm itself served.
+    fn certificates_for_clients(&self) -> Vec<Served> {
+        let request = self.sent.request;
+        for public in &request.public {
+            if public.exchange.addr.is_ipv4()
+                && let Some(certificate) = public.exchange.certificate
+            {
+                return vec![certificate];
+            }
+        }
+
+        let exchanges = request.redirects.followed.iter().chain([&request.front]);
+        exchanges
+            .filter_map(|exchange| exchange.certificate)
+            .collect()
+    }
+
+    /// A private CA may be installed only on the node where the user runs the doctor, so one node's trust is enough.
+    fn is_trusted_by_any_node(&self, certificate: Served) -> bool {
+        let trusted = Some(Served {
+            is_trusted: true,
+            ..certificate
+        });
+        self.all.iter().any(|sent| {
+            sent.request.front.certificate == trusted
+                || sent
+                    .request
+                    .public
+                    .iter()
+                    .any(|public| public.exchange.certificate == trusted)
+        })
     }
 
     /// Whether the name leads to another host than the one that got the request, and nothing has shown what that host does.
@@ -201,25 +221,23 @@ impl Visit<'_> {
     }
 
     fn has_no_task(&self, ctx: &CheckContext<'_>) -> bool {
-        let Some(service) = self.workload.and_then(|name| {
-            ctx.services_called(name)
-                .find(|service| service.name == name)
-        }) else {
+        let Some(service) = self.workload.and_then(|name| ctx.service_named(name)) else {
             return false;
         };
-        let runs_none = |host: &Host| {
-            host.containers
-                .lacks(|container| container.service == service.id && container.pid != 0)
-        };
-        ctx.snapshot.tasks.peek().is_some()
+
+        let none_is_listed = ctx.snapshot.tasks.peek().is_some()
             && ctx
                 .tasks_of(service)
-                .all(|task| task.state != TaskState::Running)
-            && ctx.snapshot.hosts.iter().all(runs_none)
+                .all(|task| task.state != TaskState::Running);
+        none_is_listed
+            && ctx.snapshot.hosts.iter().all(|host| {
+                host.containers
+                    .lacks(|container| container.service == service.id && container.pid != 0)
+            })
     }
 
-    /// Whether the request hangs at an interface of the task that is too small. That depends on the client: one whose first
-    /// message is large learns the MTU from an ICMP error, and gets through.
+    /// Whether the request hangs because the host's end of a task's veth pair has a smaller MTU. Not every client is affected: one
+    /// whose first message is large learns the MTU from an ICMP error, and gets through.
     pub fn hangs_at_small_mtu(&self, ctx: &CheckContext<'_>) -> bool {
         let Some(host) = ctx
             .snapshot
@@ -229,6 +247,7 @@ impl Visit<'_> {
         else {
             return false;
         };
+
         let tasks = host
             .containers
             .items()
@@ -237,36 +256,39 @@ impl Visit<'_> {
         let mut inside = tasks
             .filter_map(|task| task.netns.peek())
             .flat_map(|netns| &netns.interfaces);
-        let has_smaller_end = |inner: &Interface| {
-            let mut outside = host.interfaces.items().iter();
-            outside.any(|outer| {
-                Some(outer.index) == inner.peer
-                    && outer.peer == Some(inner.index)
-                    && outer.mtu < inner.mtu
-            })
-        };
-        self.sent.request.front.reply == Reply::Unreachable && inside.any(has_smaller_end)
+        self.sent.request.front.reply == Reply::Unreachable
+            && inside.any(|inner| has_smaller_peer(inner, host.interfaces.items()))
     }
 }
 
-/// What one answer says by itself.
+fn has_smaller_peer(inner: &Interface, host_interfaces: &[Interface]) -> bool {
+    host_interfaces.iter().any(|outer| {
+        let is_peer = Some(outer.index) == inner.peer && outer.peer == Some(inner.index);
+        is_peer && outer.mtu < inner.mtu
+    })
+}
+
+/// Judges one answer in isolation.
 pub fn state_of(exchange: &Exchange) -> State {
-    match exchange.reply {
-        _ if exchange.is_redirect() => State::Unknown,
-        _ if exchange.succeeded() => State::Holds,
+    if exchange.is_redirect() {
+        State::Unknown
+    } else if exchange.succeeded() {
+        State::Holds
+    } else if exchange.reply.is_denial() || matches!(exchange.reply, Reply::Unfinished(_)) {
         // A client with a login, another method or more patience may get its page.
-        reply if reply.is_denial() => State::Unknown,
-        Reply::Unfinished(_) => State::Unknown,
-        _ => State::Broken,
+        State::Unknown
+    } else {
+        State::Broken
     }
 }
 
-/// What happened to a request, as it follows "the request".
+/// Completes the sentence "the request ...".
 pub fn describe(exchange: &Exchange) -> String {
     let took = match exchange.took_ms {
         ms @ ..1000 => format!("{ms} ms"),
         ms => format!("{}.{} s", ms / 1000, ms % 1000 / 100),
     };
+
     match exchange.reply {
         Reply::Status(status) if exchange.is_redirect() => {
             format!("gets the redirect {status} in {took}")
@@ -290,40 +312,37 @@ pub fn describe(exchange: &Exchange) -> String {
 
 fn judge_certificate(certificate: Served, host: &str, now: Timestamp) -> (State, String) {
     let day = |time: Timestamp| time.strftime("%Y-%m-%d");
-    match certificate {
-        Served { not_after, .. } if not_after < now => {
-            (State::Broken, format!("expired on {}", day(not_after)))
-        }
-        Served { not_before, .. } if not_before > now => (
+    let Served {
+        not_before,
+        not_after,
+        ..
+    } = certificate;
+
+    if not_after < now {
+        return (State::Broken, format!("expired on {}", day(not_after)));
+    }
+    if not_before > now {
+        return (
             State::Broken,
             format!("is not valid before {}", day(not_before)),
-        ),
-        Served {
-            has_name: false, ..
-        } => (State::Broken, format!("is not valid for {host}")),
-        Served {
-            is_trusted: false,
-            is_alone: true,
-            ..
-        } => {
-            let advice = "add the intermediate certificate, or set SSL_CERT_FILE for a private CA";
-            (
-                State::Unknown,
-                format!(
-                    "is not trusted on this node, and came without that of its issuer; {advice}"
-                ),
-            )
-        }
-        // Clients may have a private authority that the node lacks.
-        Served {
-            is_trusted: false, ..
-        } => (
-            State::Unknown,
-            "is not trusted on this node; for a private CA, set SSL_CERT_FILE".to_owned(),
-        ),
-        Served { not_after, .. } => (
+        );
+    }
+    if !certificate.has_name {
+        return (State::Broken, format!("is not valid for {host}"));
+    }
+    if certificate.is_trusted {
+        return (
             State::Holds,
             format!("is for {host}, until {}", day(not_after)),
-        ),
+        );
     }
+
+    // Clients may have a private CA that the node lacks, so an untrusted certificate is not necessarily broken.
+    let text = if certificate.is_alone {
+        let advice = "add the intermediate certificate, or set SSL_CERT_FILE for a private CA";
+        format!("is not trusted on this node, and came without that of its issuer; {advice}")
+    } else {
+        "is not trusted on this node; for a private CA, set SSL_CERT_FILE".to_owned()
+    };
+    (State::Unknown, text)
 }

@@ -1,4 +1,4 @@
-//! What answers at the address that clients use, beside what the swarm itself answers.
+//! Compares the answer at a site's public address with the swarm's own answer.
 
 use super::{Visit, state_of};
 use crate::conditions::State;
@@ -10,7 +10,7 @@ use swarm_facts::connection::request::{Exchange, PublicExchange, Reply};
 pub enum PublicOutcome {
     /// The site answers there.
     Serves,
-    /// It gives a login, a redirect or the error of the swarm, so it adds nothing.
+    /// The answer is a login, a redirect or the swarm's own error, so it adds nothing.
     Inconclusive,
     /// Nothing accepts a connection over IPv6, so clients use IPv4.
     FallsBack,
@@ -44,34 +44,50 @@ impl<'a> Visit<'a> {
     }
 
     fn judge(&self, public: &PublicExchange) -> PublicOutcome {
-        let (request, addr) = (self.sent.request, public.exchange.addr.ip());
-        let inside = state_of(&request.front);
-        let mut own = self
+        let request = self.sent.request;
+        let addr = public.exchange.addr.ip();
+        let swarm_state = state_of(&request.front);
+        let public_state = state_of(&public.exchange);
+        let reply = public.exchange.reply;
+        let is_neighbour = self
             .sent
             .from
             .interfaces
             .items()
             .iter()
-            .flat_map(|interface| &interface.addresses);
-        let is_neighbour = own.any(|own| own.covers(addr));
-        let is_behind_nat = is_private(request.front.addr.ip()) && !is_private(addr);
-        let has_ipv4 = request.resolved.iter().flatten().any(IpAddr::is_ipv4);
-        match (state_of(&public.exchange), public.exchange.reply) {
-            (State::Holds, _) if inside == State::Holds && !public.is_same_page => {
+            .flat_map(|interface| &interface.addresses)
+            .any(|subnet| subnet.covers(addr));
+
+        if public_state == State::Holds {
+            let differs = swarm_state == State::Holds && !public.is_same_page;
+            return if differs {
                 PublicOutcome::OtherPage
-            }
-            (State::Holds, _) => PublicOutcome::Serves,
-            (_, Reply::Refused | Reply::Unreachable) if addr.is_ipv6() && has_ipv4 => {
-                PublicOutcome::FallsBack
-            }
-            _ if inside == State::Broken || request.redirects.is_loop => {
-                PublicOutcome::Inconclusive
-            }
-            _ if public.redirects.is_loop => PublicOutcome::Fails,
-            (State::Unknown, _) => PublicOutcome::Inconclusive,
-            (_, Reply::Unreachable) if !is_neighbour => PublicOutcome::NotFromInside,
-            (_, Reply::Refused) if is_behind_nat && !is_neighbour => PublicOutcome::NotFromInside,
-            (State::Broken, _) => PublicOutcome::Fails,
+            } else {
+                PublicOutcome::Serves
+            };
+        }
+
+        let has_ipv4 = request.resolved.iter().flatten().any(IpAddr::is_ipv4);
+        if addr.is_ipv6() && has_ipv4 && matches!(reply, Reply::Refused | Reply::Unreachable) {
+            return PublicOutcome::FallsBack;
+        }
+        if swarm_state == State::Broken || request.redirects.is_loop {
+            return PublicOutcome::Inconclusive;
+        }
+        if public.redirects.is_loop {
+            return PublicOutcome::Fails;
+        }
+        if public_state == State::Unknown {
+            return PublicOutcome::Inconclusive;
+        }
+
+        let is_behind_nat = is_private(request.front.addr.ip()) && !is_private(addr);
+        let may_be_router =
+            reply == Reply::Unreachable || (reply == Reply::Refused && is_behind_nat);
+        if may_be_router && !is_neighbour {
+            PublicOutcome::NotFromInside
+        } else {
+            PublicOutcome::Fails
         }
     }
 }

@@ -8,17 +8,14 @@ use swarm_facts::engine::EngineAction;
 /// What a person is asked to do on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instruction {
-    /// Where.
     pub node: Target,
-    /// What it does to the swarm.
     pub effect: Effect,
-    /// An imperative.
+    /// What to do, as an imperative.
     pub text: String,
-    /// The commands for it, possibly none.
     pub commands: Vec<Command>,
     /// The values in the commands that were read from a message. All others come from the engine's API or from the kernel.
     pub logged: Vec<Logged>,
-    /// What does the same as the commands. `--fix` offers it only at a terminal.
+    /// Repairs that do the same as the commands. `--fix` offers them only at a terminal.
     pub repairs: Vec<Repair>,
 }
 
@@ -41,7 +38,7 @@ impl Step {
         })
     }
 
-    /// The same step as another way, in place of the steps before it.
+    /// Turns the step into an alternative to the steps before it.
     pub fn instead(self) -> Self {
         let instruction = self.into_instruction();
         Self::Alternative(Instruction {
@@ -50,7 +47,7 @@ impl Step {
         })
     }
 
-    /// The same step, on which a person has to decide.
+    /// Turns the step into a manual one, which `--fix` does not apply unattended.
     pub fn by_hand(&self) -> Self {
         self.clone().edited(|_| ())
     }
@@ -70,7 +67,7 @@ impl Step {
         self.edited(|instruction| instruction.repairs.extend(repairs))
     }
 
-    /// The repairs that carry it out; none if it is no ordinary repair.
+    /// The repairs that carry out this step, if there are any.
     pub fn repairs(&self) -> Vec<Repair> {
         match self {
             Self::UpdateService {
@@ -95,7 +92,7 @@ impl Step {
         }
     }
 
-    /// Declares that it has this effect, too.
+    /// Raises the step's effect to at least `effect`.
     pub fn with_effect(self, effect: Effect) -> Self {
         self.edited(|instruction| instruction.effect = instruction.effect.max(effect))
     }
@@ -105,7 +102,7 @@ impl Step {
         self.edited(|instruction| instruction.logged.extend(values))
     }
 
-    /// The same advice without anything to paste.
+    /// Keeps the advice, and removes anything that could be pasted.
     pub fn without_commands(self) -> Self {
         self.edited(|instruction| {
             instruction.commands.clear();
@@ -113,12 +110,10 @@ impl Step {
         })
     }
 
-    /// Whether it needs a person.
     pub fn is_manual(&self) -> bool {
         matches!(self, Self::Manual(_) | Self::Alternative(_))
     }
 
-    /// Whether it is another way, in place of the steps before it.
     pub fn is_alternative(&self) -> bool {
         matches!(self, Self::Alternative(_))
     }
@@ -131,7 +126,7 @@ impl Step {
         }
     }
 
-    /// The step for a person, with a change. An alternative stays one.
+    /// Turns the step into an instruction, and edits that. An alternative stays an alternative.
     fn edited(self, edit: impl FnOnce(&mut Instruction)) -> Self {
         let is_alternative = self.is_alternative();
         let mut instruction = self.into_instruction();
@@ -151,11 +146,10 @@ impl Step {
             Self::RestartEngine { .. } => vec![EngineAction::Restart.into()],
             _ => self.commands().into_iter().map(Command::Shell).collect(),
         };
-        let (node, effect, text) = (self.target().clone(), self.effect(), self.text());
         Instruction {
-            node,
-            effect,
-            text,
+            node: self.target().clone(),
+            effect: self.effect(),
+            text: self.text(),
             commands,
             logged: Vec::new(),
             repairs: self.repairs(),

@@ -5,7 +5,7 @@ use swarm_catalogue::{ErrorMatch, Node};
 
 /// Turns the remedy of a catalogue row into a step for a node.
 pub trait KnownRemedy {
-    /// The node on which the remedy is applied, for an error on this one.
+    /// Where the remedy is applied, for an error that occurred on `node`.
     fn target(&self, node: impl Into<Target>) -> Target;
 
     /// The remedy as a step on this node, whatever node the row names.

@@ -30,51 +30,44 @@ use swarm_facts::service::PublishedPort;
 /// The file for the kernel settings of a swarm. The last file wins, and hardening scripts name theirs `99-*.conf`.
 pub const SYSCTL_FILE: &str = "/etc/sysctl.d/zz-swarm.conf";
 
+const RENEW_CERTIFICATE_TEXT: &str = "back up the swarm state, start dockerd without it, then re-create the cluster \
+                                      from it, which accepts the expired certificate and renews it";
+
 /// One step of a remedy. The set is closed: each step can be displayed, backed up, applied, and either reverted or declared
 /// irreversible.
+///
+/// In every variant, `node` is where the step is applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Set or remove a key of a JSON file.
     EditJson {
-        /// The node on which it is applied.
         node: Target,
-        /// The file.
         file: String,
         /// The key, as a JSON pointer.
         pointer: String,
         /// The new value as JSON, or none to remove the key.
         to: Option<String>,
-        /// The reason is that dockerd rejects the key with its value. A fix lets dockerd confirm that first.
+        /// Whether the edit is needed because dockerd rejects the key or its value. `--fix` then lets dockerd confirm that first.
         rejected: bool,
     },
     /// Repair the syntax of a JSON file.
     RepairJson {
-        /// The node on which it is applied.
         node: Target,
-        /// The file.
         file: String,
         /// The syntax errors, each with only one possible repair.
         repairs: Vec<JsonRepair>,
     },
     /// Set a kernel parameter, now and at every boot.
     SetSysctl {
-        /// The node on which it is applied.
         node: Target,
         /// Its dotted name.
         key: String,
-        /// Its value.
         to: String,
     },
     /// Load a kernel module, now and at every boot.
-    LoadModule {
-        /// The node on which it is applied.
-        node: Target,
-        /// Its name.
-        module: String,
-    },
+    LoadModule { node: Target, module: String },
     /// Change firewall rules so that they accept the swarm's packets.
     ChangeFirewall {
-        /// The node on which it is applied.
         node: Target,
         /// What the changes do, as an imperative.
         text: String,
@@ -83,51 +76,31 @@ pub enum Step {
     },
     /// Make dockerd reload its configuration (SIGHUP).
     ReloadEngine {
-        /// The node on which it is applied.
         node: Target,
-        /// The service of the engine there.
         service: EngineService,
     },
     /// Start dockerd if it does not run.
     StartEngine {
-        /// The node on which it is applied.
         node: Target,
-        /// The service of the engine there.
         service: EngineService,
     },
     /// Restart dockerd.
     RestartEngine {
-        /// The node on which it is applied.
         node: Target,
-        /// The service of the engine there.
         service: EngineService,
     },
     /// Start a systemd unit that the engine needs.
-    StartUnit {
-        /// The node on which it is applied.
-        node: Target,
-        /// The unit.
-        unit: String,
-    },
+    StartUnit { node: Target, unit: String },
     /// Make systemd start a unit at every boot.
-    EnableUnit {
-        /// The node on which it is applied.
-        node: Target,
-        /// The unit.
-        unit: String,
-    },
+    EnableUnit { node: Target, unit: String },
     /// Set the availability of a node to active.
     ActivateNode {
-        /// The manager on which it is applied.
         node: Target,
-        /// The node's name.
         name: NodeName,
-        /// Its id.
         id: String,
     },
     /// Remove an entry from the node list.
     RemoveNode {
-        /// The manager on which it is applied.
         node: Target,
         /// The node id of the entry.
         id: String,
@@ -136,9 +109,7 @@ pub enum Step {
     },
     /// Change the specification of a service.
     UpdateService {
-        /// The manager on which it is applied.
         node: Target,
-        /// The service's name.
         service: String,
         /// What the changes do, as an imperative.
         text: String,
@@ -146,22 +117,16 @@ pub enum Step {
         changes: Vec<ServiceChange>,
     },
     /// Create the ingress network.
-    CreateIngress {
-        /// The manager on which it is applied.
-        node: Target,
-    },
+    CreateIngress { node: Target },
     /// Create docker_gwbridge, for which the engine has found no subnet.
     CreateGatewayBridge {
-        /// The node on which it is applied.
         node: Target,
         /// A subnet that no network or route of that node overlaps.
         subnet: String,
     },
     /// Remove the ingress network and create it with another subnet.
     RecreateIngress {
-        /// The manager on which it is applied.
         node: Target,
-        /// The network's name.
         network: String,
         /// The new subnet.
         subnet: String,
@@ -169,13 +134,9 @@ pub enum Step {
         published: Vec<(String, Vec<PublishedPort>)>,
     },
     /// Unlock the manager; prompts for the unlock key.
-    Unlock {
-        /// The node on which it is applied.
-        node: Target,
-    },
+    Unlock { node: Target },
     /// Re-create the cluster from the raft log of this manager (`--force-new-cluster`), without the other managers.
     ForceNewCluster {
-        /// The manager on which it is applied.
         node: Target,
         /// The managers that are removed from the cluster, as displayed.
         lost: Vec<String>,
@@ -184,7 +145,6 @@ pub enum Step {
     },
     /// Renew the expired certificate of the only manager of a swarm.
     RenewCertificate {
-        /// The manager.
         node: Target,
         /// The data root of its engine.
         root: String,
@@ -193,23 +153,18 @@ pub enum Step {
     },
     /// Demote a manager to worker.
     DemoteManager {
-        /// The manager on which it is applied.
         node: Target,
-        /// The manager.
         name: NodeName,
-        /// Its id, if known.
         id: Option<String>,
     },
     /// Leave the swarm.
     Leave {
-        /// The node that leaves.
         node: Target,
         /// Needed for a manager, and for a node that no manager lists.
         force: bool,
     },
     /// Join the swarm again; prompts for the join token.
     Join {
-        /// The node that joins.
         node: Target,
         /// The address to advertise; none keeps the previous one.
         advertise: Option<String>,
@@ -220,20 +175,15 @@ pub enum Step {
     },
     /// Create a swarm.
     Init {
-        /// Its first manager.
         node: Target,
         /// The address to advertise.
         advertise: String,
     },
     /// Add an address to an interface.
     AddAddress {
-        /// The node on which it is applied.
         node: Target,
-        /// The interface.
         device: String,
-        /// The address.
         addr: IpAddr,
-        /// The length of its prefix.
         prefix: u8,
         /// Whether packets to its subnet have to leave from it, and not from another address of the interface.
         as_source: bool,
@@ -245,7 +195,6 @@ pub enum Step {
 }
 
 impl Step {
-    /// [`Self::SetSysctl`].
     pub fn set_sysctl(node: impl Into<Target>, key: &str, to: impl ToString) -> Self {
         Self::SetSysctl {
             node: node.into(),
@@ -254,7 +203,7 @@ impl Step {
         }
     }
 
-    /// [`Self::ReloadEngine`], by systemd unless the node is seen to have another service manager.
+    /// Assumes systemd, until [`fit_remedies`](crate::fit_remedies) fills in the node's real service manager.
     pub fn reload_engine(node: impl Into<Target>) -> Self {
         Self::ReloadEngine {
             node: node.into(),
@@ -262,7 +211,7 @@ impl Step {
         }
     }
 
-    /// [`Self::StartEngine`], by systemd unless the node is seen to have another service manager.
+    /// Assumes systemd, like [`Self::reload_engine`].
     pub fn start_engine(node: impl Into<Target>) -> Self {
         Self::StartEngine {
             node: node.into(),
@@ -270,7 +219,7 @@ impl Step {
         }
     }
 
-    /// [`Self::RestartEngine`], by systemd unless the node is seen to have another service manager.
+    /// Assumes systemd, like [`Self::reload_engine`].
     pub fn restart_engine(node: impl Into<Target>) -> Self {
         Self::RestartEngine {
             node: node.into(),
@@ -278,7 +227,7 @@ impl Step {
         }
     }
 
-    /// What it does to the swarm.
+    /// The effect of the step on the swarm.
     pub fn effect(&self) -> Effect {
         match self {
             Self::EditJson { .. }
@@ -312,7 +261,7 @@ impl Step {
         }
     }
 
-    /// The node on which it is applied.
+    /// The node on which the step is applied.
     pub fn target(&self) -> &Target {
         match self {
             Self::EditJson { node, .. }
@@ -375,13 +324,23 @@ impl Step {
         }
     }
 
-    /// What it does, as an imperative.
+    /// Describes the step as an imperative.
     pub fn text(&self) -> String {
         match self {
-            Self::EditJson { file, pointer, to: Some(value), .. } => {
+            Self::EditJson {
+                file,
+                pointer,
+                to: Some(value),
+                ..
+            } => {
                 format!("in {file}, set {} to {value}", json_key(pointer))
             }
-            Self::EditJson { file, pointer, to: None, .. } => {
+            Self::EditJson {
+                file,
+                pointer,
+                to: None,
+                ..
+            } => {
                 format!("in {file}, remove {}", json_key(pointer))
             }
             Self::RepairJson { file, repairs, .. } => {
@@ -396,54 +355,51 @@ impl Step {
             | Self::UpdateService { text, .. }
             | Self::Manual(Instruction { text, .. })
             | Self::Alternative(Instruction { text, .. }) => text.clone(),
-            Self::ReloadEngine { .. } => "reload dockerd's configuration, which restarts nothing".to_owned(),
+            Self::ReloadEngine { .. } => {
+                "reload dockerd's configuration, which restarts nothing".to_owned()
+            }
             Self::StartEngine { .. } => "start dockerd if it is not running".to_owned(),
             Self::RestartEngine { .. } => "restart dockerd".to_owned(),
             Self::StartUnit { unit, .. } => format!("start {unit}"),
             Self::EnableUnit { unit, .. } => format!("let systemd start {unit} at every boot"),
             Self::ActivateNode { name, .. } => format!("set the availability of {name} to active"),
-            Self::RemoveNode { id, manager: true, .. } => {
+            Self::RemoveNode {
+                id, manager: true, ..
+            } => {
                 format!("demote node {id} and remove it from the node list")
             }
-            Self::RemoveNode { id, manager: false, .. } => format!("remove node {id} from the node list"),
+            Self::RemoveNode {
+                id, manager: false, ..
+            } => format!("remove node {id} from the node list"),
             Self::CreateIngress { .. } => "create the ingress network".to_owned(),
-            Self::CreateGatewayBridge { subnet, .. } => format!("create docker_gwbridge with the free subnet {subnet}"),
-            Self::RecreateIngress { network, subnet, published, .. } => {
-                let services: Vec<_> = published.iter().map(|(service, _)| service.as_str()).collect();
-                let recreate = format!("remove the network {network} and create it with the subnet {subnet}");
-                if services.is_empty() {
-                    recreate
-                } else {
-                    let services = services.join(", ");
-                    format!("unpublish the ports of {services}; {recreate}; publish the ports again")
-                }
+            Self::CreateGatewayBridge { subnet, .. } => {
+                format!("create docker_gwbridge with the free subnet {subnet}")
             }
+            Self::RecreateIngress {
+                network,
+                subnet,
+                published,
+                ..
+            } => describe_ingress_recreation(network, subnet, published),
             Self::Unlock { .. } => "unlock the manager with its unlock key".to_owned(),
-            Self::ForceNewCluster { lost, .. } => {
-                let lost = if lost.is_empty() {
-                    "the other managers are".to_owned()
-                } else {
-                    format!("{} {} ", lost.join(", "), if lost.len() == 1 { "is" } else { "are" })
-                        .trim_end()
-                        .to_owned()
-                };
-                format!(
-                    "only if {lost} permanently lost: back up, then make this the only manager. On a timeout, restart dockerd and try again"
-                )
-            }
-            Self::RenewCertificate { .. } => {
-                "back up the swarm state, start dockerd without it, then re-create the cluster \
-                                              from it, which accepts the expired certificate and renews it"
-                    .to_owned()
-            }
+            Self::ForceNewCluster { lost, .. } => describe_forced_cluster(lost),
+            Self::RenewCertificate { .. } => RENEW_CERTIFICATE_TEXT.to_owned(),
             Self::DemoteManager { name, .. } => format!("demote {name} to worker"),
             Self::Leave { .. } => "leave the swarm".to_owned(),
             Self::Join { manager, .. } => {
                 let role = role_name(*manager);
-                format!("join the swarm. Get the token on a manager with `docker swarm join-token -q {role}`")
+                format!(
+                    "join the swarm. Get the token on a manager with `docker swarm join-token -q {role}`"
+                )
             }
             Self::Init { advertise, .. } => format!("create a swarm that advertises {advertise}"),
-            Self::AddAddress { device, addr, prefix, as_source, .. } => {
+            Self::AddAddress {
+                device,
+                addr,
+                prefix,
+                as_source,
+                ..
+            } => {
                 let source = if *as_source {
                     ", and send from it: the other nodes accept overlay packets only from there"
                 } else {
@@ -454,12 +410,11 @@ impl Step {
         }
     }
 
-    /// The commands that do the same.
+    /// The shell commands that carry out the step.
     pub fn commands(&self) -> Vec<String> {
-        let one = |command: &str| vec![command.to_owned()];
         match self {
             Self::EditJson { .. } => Vec::new(),
-            Self::RepairJson { .. } => one("dockerd --validate"),
+            Self::RepairJson { .. } => vec!["dockerd --validate".to_owned()],
             Self::SetSysctl { key, to, .. } => {
                 vec![
                     format!("sysctl -w {key}={to}"),
@@ -489,59 +444,30 @@ impl Step {
                 )]
             }
             Self::RemoveNode { id, manager, .. } => {
-                let demote = manager.then(|| format!("docker node demote {}", shell_quote(id)));
-                demote
-                    .into_iter()
-                    .chain([format!("docker node rm {}", shell_quote(id))])
-                    .collect()
+                let demote = format!("docker node demote {}", shell_quote(id));
+                let remove = format!("docker node rm {}", shell_quote(id));
+                if *manager {
+                    vec![demote, remove]
+                } else {
+                    vec![remove]
+                }
             }
             Self::UpdateService {
                 service, changes, ..
-            } => {
-                let flags: Vec<_> = changes.iter().map(ServiceChange::flag).collect();
-                let again = changes.iter().filter_map(ServiceChange::later_flag);
-                std::iter::once(flags.join(" "))
-                    .chain(again)
-                    .map(|flags| update_command(flags, service))
-                    .collect()
-            }
+            } => update_commands(service, changes),
             Self::CreateGatewayBridge { subnet, .. } => {
                 vec![crate::remedies::gateway_bridge::create_command(subnet)]
             }
             Self::CreateIngress { .. } => {
-                one("docker network create --driver overlay --ingress ingress")
+                vec!["docker network create --driver overlay --ingress ingress".to_owned()]
             }
             Self::RecreateIngress {
                 network,
                 subnet,
                 published,
                 ..
-            } => {
-                let update = |(service, ports): &(String, Vec<PublishedPort>),
-                              flag: fn(&PublishedPort) -> String| {
-                    let flags: Vec<_> = ports.iter().map(flag).collect();
-                    update_command(flags.join(" "), service)
-                };
-                let off = published.iter().map(|one| {
-                    update(one, |port| {
-                        format!("--publish-rm {}", port_option::removed(port))
-                    })
-                });
-                let on = published.iter().map(|one| {
-                    update(one, |port| {
-                        format!("--publish-add {}", port_option::added(port))
-                    })
-                });
-                let (name, subnets) = (network.clone(), vec![subnet.clone()]);
-                let wanted = Network {
-                    name,
-                    subnets,
-                    ingress: true,
-                    ..Network::default()
-                };
-                off.chain(create_again(&wanted)).chain(on).collect()
-            }
-            Self::Unlock { .. } => one("docker swarm unlock"),
+            } => recreate_ingress_commands(network, subnet, published),
+            Self::Unlock { .. } => vec!["docker swarm unlock".to_owned()],
             Self::ForceNewCluster { flags, .. } => {
                 vec![
                     BACKUP.to_owned(),
@@ -561,8 +487,8 @@ impl Step {
             Self::DemoteManager { name, .. } => {
                 vec![format!("docker node demote {}", shell_quote(name.as_str()))]
             }
-            Self::Leave { force: true, .. } => one("docker swarm leave --force"),
-            Self::Leave { force: false, .. } => one("docker swarm leave"),
+            Self::Leave { force: true, .. } => vec!["docker swarm leave --force".to_owned()],
+            Self::Leave { force: false, .. } => vec!["docker swarm leave".to_owned()],
             Self::Join {
                 advertise, through, ..
             } => vec![join_command(advertise.as_deref(), *through)],
@@ -575,17 +501,14 @@ impl Step {
                 prefix,
                 as_source,
                 ..
-            } => add_address(
-                device,
-                Address {
+            } => {
+                let address = Address {
                     addr: *addr,
                     prefix: *prefix,
-                },
-                *as_source,
-            )
-            .iter()
-            .map(shell_line)
-            .collect(),
+                };
+                let commands = add_address(device, address, *as_source);
+                commands.iter().map(shell_line).collect()
+            }
             Self::Manual(instruction) | Self::Alternative(instruction) => instruction
                 .commands
                 .iter()
@@ -593,6 +516,66 @@ impl Step {
                 .collect(),
         }
     }
+}
+
+fn describe_ingress_recreation(
+    network: &str,
+    subnet: &str,
+    published: &[(String, Vec<PublishedPort>)],
+) -> String {
+    let recreate = format!("remove the network {network} and create it with the subnet {subnet}");
+    if published.is_empty() {
+        return recreate;
+    }
+
+    let services = crate::phrase::joined(published.iter().map(|(service, _)| service));
+    format!("unpublish the ports of {services}; {recreate}; publish the ports again")
+}
+
+fn describe_forced_cluster(lost: &[String]) -> String {
+    let lost = match lost {
+        [] => "the other managers are".to_owned(),
+        [manager] => format!("{manager} is"),
+        managers => format!("{} are", managers.join(", ")),
+    };
+    format!(
+        "only if {lost} permanently lost: back up, then make this the only manager. On a timeout, restart dockerd and try again"
+    )
+}
+
+fn update_commands(service: &str, changes: &[ServiceChange]) -> Vec<String> {
+    let flags: Vec<_> = changes.iter().map(ServiceChange::flag).collect();
+    let mut commands = vec![update_command(flags.join(" "), service)];
+    for flag in changes.iter().filter_map(ServiceChange::later_flag) {
+        commands.push(update_command(flag, service));
+    }
+    commands
+}
+
+fn recreate_ingress_commands(
+    network: &str,
+    subnet: &str,
+    published: &[(String, Vec<PublishedPort>)],
+) -> Vec<String> {
+    let mut unpublish = Vec::new();
+    let mut publish = Vec::new();
+    for (service, ports) in published {
+        let remove: Vec<_> = ports
+            .iter()
+            .map(|port| format!("--publish-rm {}", port_option::removed(port)))
+            .collect();
+        let add = port_option::add_all(ports.iter().cloned()).unwrap_or_default();
+        unpublish.push(update_command(remove.join(" "), service));
+        publish.push(update_command(add, service));
+    }
+
+    let wanted = Network {
+        name: network.to_owned(),
+        subnets: vec![subnet.to_owned()],
+        ingress: true,
+        ..Network::default()
+    };
+    [unpublish, create_again(&wanted), publish].concat()
 }
 
 /// A JSON pointer in readable form: `/log-opts/max-size` is `"log-opts" > "max-size"`.

@@ -8,9 +8,9 @@ use swarm_catalogue::quote::shell_quote;
 /// Names with their values, which are hostnames or names of interfaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Properties {
-    /// Those that may have another value now.
+    /// Properties that the file may already set to another value.
     pub changed: Vec<(String, String)>,
-    /// Those that have no value yet.
+    /// Properties that the file does not set yet.
     pub added: Vec<(String, String)>,
 }
 
@@ -19,7 +19,7 @@ impl Properties {
         self.changed.is_empty() && self.added.is_empty()
     }
 
-    /// The text with these values. A name that it lacks is added at its end.
+    /// Returns the file's text with these values. Missing properties are appended.
     pub fn apply(&self, text: &str) -> String {
         let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
@@ -27,7 +27,7 @@ impl Properties {
         for (name, value) in self.changed.iter().chain(&self.added) {
             let new = format!("{name}={value}");
             let mut is_set = false;
-            for line in lines.iter_mut().filter(|line| sets(line, name)) {
+            for line in lines.iter_mut().filter(|line| sets_property(line, name)) {
                 line.clone_from(&new);
                 is_set = true;
             }
@@ -54,7 +54,12 @@ impl Properties {
             script += &format!("s/^{name} *=/#&/; ");
         }
 
-        let lines: Vec<String> = self.changed.iter().chain(&self.added).map(line).collect();
+        let lines: Vec<String> = self
+            .changed
+            .iter()
+            .chain(&self.added)
+            .map(format_property)
+            .collect();
         format!("{script}$a {}", lines.join(r"\n"))
     }
 }
@@ -64,17 +69,15 @@ impl fmt::Display for Properties {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
         if !self.changed.is_empty() {
-            parts.push(format!(
-                "set {}",
-                Vec::from_iter(self.changed.iter().map(line)).join(" and ")
-            ));
+            let lines = Vec::from_iter(self.changed.iter().map(format_property));
+            parts.push(format!("set {}", lines.join(" and ")));
         }
         match &self.added[..] {
             [] => {}
-            [only] => parts.push(format!("add {}", line(only))),
+            [only] => parts.push(format!("add {}", format_property(only))),
             [first, rest @ ..] => parts.push(format!(
                 "add {} and {}",
-                line(first),
+                format_property(first),
                 counted(rest.len(), "similar line")
             )),
         }
@@ -82,11 +85,11 @@ impl fmt::Display for Properties {
     }
 }
 
-fn line((name, value): &(String, String)) -> String {
+fn format_property((name, value): &(String, String)) -> String {
     format!("{name}={value}")
 }
 
-fn sets(line: &str, name: &str) -> bool {
+fn sets_property(line: &str, name: &str) -> bool {
     let rest = line.trim_start().strip_prefix(name);
     rest.is_some_and(|rest| rest.trim_start().starts_with(['=', ':']))
 }

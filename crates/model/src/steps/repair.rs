@@ -1,4 +1,4 @@
-//! What `--fix` can do for a person who has agreed to a step.
+//! The changes that `--fix` can make once the user has agreed to a step.
 
 use crate::{FirewallChange, Properties, ServiceChange};
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,7 @@ pub enum Repair {
     SetImage {
         service: String,
     },
-    /// The user is asked for the node; this one is the suggestion.
+    /// The user is asked for the node, with `node` as the suggestion.
     LabelNode {
         node: String,
         label: String,
@@ -48,7 +48,7 @@ pub enum Repair {
         copy: String,
         edit: LineEdit,
     },
-    /// Sets lines of a file of properties on the node that a container mounts.
+    /// Sets values in a properties file on the node that a container mounts.
     SetProperties {
         path: String,
         properties: Properties,
@@ -70,7 +70,7 @@ pub enum Repair {
     AcceptPort {
         protocol: String,
         port: u16,
-        /// The published port, if the rule opens no other that leads to `port`.
+        /// Set if the rule opens only this one of the published ports that lead to `port`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         only_published: Option<u16>,
         chain: RuleChain,
@@ -155,7 +155,7 @@ impl Repair {
 /// The replacement of one word in one line of a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineEdit {
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: u32,
     pub old: String,
     pub new: String,
@@ -171,26 +171,23 @@ impl LineEdit {
         )
     }
 
-    /// What that script makes of a text. `None` if the line no longer has the word.
+    /// Does the same as the sed script. Returns `None` if the line no longer has the word.
     pub fn apply(&self, text: &str) -> Option<String> {
-        let mut lines = text.split_inclusive('\n');
-        let start: usize = lines
-            .by_ref()
-            .take(self.line.checked_sub(1)? as usize)
-            .map(str::len)
-            .sum();
-        let line = lines.next()?;
-        let is_letter = |char: char| char.is_alphanumeric() || char == '_';
-        let (at, _) = line.match_indices(&self.old).find(|(at, old)| {
-            !line[..*at].ends_with(is_letter) && !line[at + old.len()..].starts_with(is_letter)
-        })?;
-        Some(
-            [
-                &text[..start + at],
-                &self.new,
-                &text[start + at + self.old.len()..],
-            ]
-            .concat(),
-        )
+        let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
+        let line = lines.get_mut(self.line.checked_sub(1)? as usize)?;
+
+        let start = find_whole_word(line, &self.old)?;
+        line.replace_range(start..start + self.old.len(), &self.new);
+        Some(lines.concat())
     }
+}
+
+fn find_whole_word(line: &str, word: &str) -> Option<usize> {
+    let is_word_char = |char: char| char.is_alphanumeric() || char == '_';
+    line.match_indices(word)
+        .map(|(start, _)| start)
+        .find(|&start| {
+            let end = start + word.len();
+            !line[..start].ends_with(is_word_char) && !line[end..].starts_with(is_word_char)
+        })
 }

@@ -1,4 +1,4 @@
-//! Who ended a task. Its exit code alone does not tell: most servers exit with 0 when their host shuts down.
+//! Works out what ended a task. Its exit code alone does not tell, because most servers exit with 0 when their host shuts down.
 
 use super::exit_output::unhealthy;
 use crate::CheckContext;
@@ -20,7 +20,7 @@ pub enum EndedBy {
     Program,
     /// The engine killed it, because its health check failed.
     HealthCheck,
-    /// The OOM killer, as far as the task tells: it has a memory limit, and was killed.
+    /// Probably the OOM killer: the task has a memory limit, and was killed.
     MemoryLimit,
     /// An update, a drain or a scale-down.
     Swarm,
@@ -28,7 +28,6 @@ pub enum EndedBy {
     Shutdown,
 }
 
-/// What ended this task of the service.
 pub fn ended_by(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> EndedBy {
     if unhealthy(task) {
         EndedBy::HealthCheck
@@ -44,37 +43,50 @@ pub fn ended_by(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> Ended
 }
 
 fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
-    let all = ctx.index.restarts.get_or_init(|| restarts(ctx));
-    let of_node = task.node.as_ref().and_then(|node| all.get(node));
+    let by_node = ctx.index.restarts.get_or_init(|| restarts_by_node(ctx));
+    let of_node = task.node.as_ref().and_then(|node| by_node.get(node));
     let (Some(restarts), Some(created), Some(ended)) = (of_node, task.created, task.since) else {
         return false;
     };
+
+    // The log of an examined node shows exactly when its engine was down.
     if let Some(starts) = &restarts.starts {
         return starts.iter().any(|start| {
             created < start.started && start.stopped.unwrap_or(start.started) <= ended
         });
     }
+
+    // For other nodes, the exit code has to fit, and the end has to be reported with the node's new session.
     // A program obeys SIGTERM with 0 or 143, or gets SIGKILL. After a power failure the engine records 255.
     let fits_shutdown = matches!(task.exit_code, Some(0 | 137 | 143 | 255))
         || shows(Kind::ContainerGone, &task.error);
-    // Swarm replaces a task as soon as it learns of its end. A node that was away tells it only with its next session.
-    let of_slot = ctx
-        .tasks_of(service)
-        .filter(|other| other.slot == task.slot && (task.slot != 0 || other.node == task.node));
-    let replaced = of_slot
-        .filter_map(|other| other.created)
-        .filter(|at| *at > created)
-        .min();
-    let is_reported_on_return = |session| {
-        let is_near = |at: Timestamp| at.duration_since(session).abs() <= REPORT_DELAY;
-        is_near(ended) || replaced.is_some_and(is_near)
-    };
     fits_shutdown
         && ended.duration_since(created) >= MIN_LIFE
-        && restarts.last_session.is_some_and(is_reported_on_return)
+        && restarts
+            .last_session
+            .is_some_and(|session| was_reported_at(session, task, service, ctx))
 }
 
-fn restarts(ctx: &CheckContext<'_>) -> HashMap<NodeId, Restarts> {
+/// Swarm replaces a task as soon as it learns of its end, so the creation of the next task also dates the report.
+fn was_reported_at(
+    time: Timestamp,
+    task: &Task,
+    service: &Service,
+    ctx: &CheckContext<'_>,
+) -> bool {
+    let is_global = task.slot == 0;
+    let replaced = ctx
+        .tasks_of(service)
+        .filter(|other| other.slot == task.slot && (!is_global || other.node == task.node))
+        .filter(|other| other.created > task.created)
+        .filter_map(|other| other.created)
+        .min();
+
+    let is_near = |event: Timestamp| event.duration_since(time).abs() <= REPORT_DELAY;
+    task.since.is_some_and(is_near) || replaced.is_some_and(is_near)
+}
+
+fn restarts_by_node(ctx: &CheckContext<'_>) -> HashMap<NodeId, Restarts> {
     let mut restarts: HashMap<NodeId, Restarts> = HashMap::new();
     for node in ctx.snapshot.nodes.peek().into_iter().flatten() {
         restarts.entry(node.id.clone()).or_default().last_session = node.updated;

@@ -1,4 +1,4 @@
-//! Why a program exits, by the last lines that it wrote.
+//! Explains a program's exit from the last lines that it wrote.
 
 mod command;
 
@@ -11,18 +11,16 @@ use swarm_facts::app::{Apps, Exited};
 use swarm_facts::connection::{Line, continuation};
 use swarm_facts::service::{Service, Task};
 
-/// The container of a task that exited, where its node was examined.
+/// Finds an exited container on the examined nodes.
 pub fn exited<'a>(
     ctx: &CheckContext<'a>,
-    is_of: impl Fn(&Exited) -> bool,
+    is_wanted: impl Fn(&Exited) -> bool,
 ) -> Option<(&'a Sourced<Apps>, &'a Exited)> {
-    let apps = ctx
-        .snapshot
-        .hosts
-        .iter()
-        .filter_map(|host| host.apps.get().ok());
-    apps.filter_map(|apps| Some((apps, apps.exited.iter().find(|exited| is_of(exited))?)))
-        .next()
+    ctx.snapshot.hosts.iter().find_map(|host| {
+        let apps = host.apps.get().ok()?;
+        let container = apps.exited.iter().find(|exited| is_wanted(exited))?;
+        Some((apps, container))
+    })
 }
 
 /// Whether a health check ended the task.
@@ -35,7 +33,7 @@ pub fn is_killed(task: &Task) -> bool {
     unhealthy(task) || task.exit_code == Some(137)
 }
 
-/// Whether the OOM killer ended it, the line that names the cause, and the other last lines that it wrote.
+/// The evidence for an exit: an OOM kill, the line that names the cause, and the other last lines.
 pub fn last_lines(
     container: Option<(&Sourced<Apps>, &Exited)>,
     cause: Option<&Explained<'_>>,
@@ -43,20 +41,25 @@ pub fn last_lines(
     let Some((apps, exited)) = container else {
         return Vec::new();
     };
+
+    let mut evidence = Vec::new();
+    if exited.oom_killed {
+        evidence.push(Evidence::value(
+            apps,
+            format!("{}: OOMKilled is true", exited.name),
+        ));
+    }
+
     let cause = cause.map(|cause| cause.line);
-    let memory = exited
-        .oom_killed
-        .then(|| Evidence::value(apps, format!("{}: OOMKilled is true", exited.name)));
-    let last = exited
-        .lines
+    let last = &exited.lines[exited.lines.len().saturating_sub(LAST_LINES)..];
+    let others = last
         .iter()
-        .skip(exited.lines.len().saturating_sub(LAST))
-        .map(String::as_str);
-    let lines = cause
-        .into_iter()
-        .chain(last.filter(|line| Some(*line) != cause));
-    let lines = lines.map(|line| Evidence::value(apps, format!("its log: {line}")));
-    memory.into_iter().chain(lines).collect()
+        .map(String::as_str)
+        .filter(|line| Some(*line) != cause);
+    for line in cause.into_iter().chain(others) {
+        evidence.push(Evidence::value(apps, format!("its log: {line}")));
+    }
+    evidence
 }
 
 /// A cause, with the line that shows it.
@@ -67,7 +70,7 @@ pub struct Explained<'a> {
 }
 
 impl Explained<'_> {
-    /// Whether its row was written for pasted text, and knows nothing about the service.
+    /// Whether the catalogue row is a general one for pasted text, rather than one for the output of a service.
     pub fn is_general(&self) -> bool {
         !self
             .error
@@ -76,7 +79,7 @@ impl Explained<'_> {
             .is_some_and(ErrorSource::is_of_program)
     }
 
-    /// Whether the specification rules the cause out: it blames a mount, without a path, in a service that mounts nothing.
+    /// Whether the specification rules the cause out, because the row blames some mount and the service has none.
     pub fn is_contradicted_by(&self, service: &Service) -> bool {
         let has_files = !service.mounts.is_empty()
             || !service.configs.is_empty()
@@ -88,90 +91,112 @@ impl Explained<'_> {
     }
 }
 
-/// How many of the last lines may name any cause.
-pub(crate) const LAST: usize = 5;
+/// Any known error counts as the cause if it is within this many lines of the end.
+pub(crate) const LAST_LINES: usize = 5;
 
-/// Whether a line is a part of an object that a program wrote with its error, as Node.js does.
-pub(crate) fn is_of_object(line: &str) -> bool {
+/// Whether a line is part of an object that a program printed with its error, as Node.js does.
+pub(crate) fn is_part_of_object(line: &str) -> bool {
     // An error without a stack is on the line that opens its object: `[Error: ...] {`.
     let is_error = line.ends_with('{') && line.contains("Error: ");
     (line.ends_with(['{', '[', ',']) && !is_error) || line.starts_with(['}', ']'])
 }
 
-/// The cause that the last lines of a program name. The last line counts first.
-///
-/// Before them only the errors that end a program count: many programs report on their shutdown after the error.
+/// Finds the cause in a program's output, searching from the last line backwards.
 pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Option<Explained<'_>> {
     let lines = lines.iter().map(|line| line.trim());
     let lines: Vec<&str> = lines
-        .filter(|line| !line.is_empty() && !is_of_object(line))
+        .filter(|line| !line.is_empty() && !is_part_of_object(line))
         .collect();
-    let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST));
-    let of_last = last.iter().rev().map(|line| (ErrorSource::Program, *line));
-    let before = earlier
+    let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST_LINES));
+
+    // Many programs log their shutdown after the error, so search the earlier lines too, but only for errors that end a program.
+    let in_last = last.iter().rev().map(|line| (ErrorSource::Program, *line));
+    let in_earlier = earlier
         .iter()
         .rev()
         .filter(|line| !is_mild(line))
         .map(|line| (ErrorSource::ProgramExit, *line));
-    let known = |(place, line)| {
-        let error = errors.find(place, line)?;
-        // Packets to a public address pass no overlay.
-        let is_outside = error
-            .claim("name")
-            .map(Claim::unconfirmed)
-            .and_then(|name| name.parse().ok())
-            .is_some_and(is_public);
+    let found = in_last
+        .chain(in_earlier)
+        .find_map(|(source, line)| explain_line(line, source, writer, errors));
+
+    match found {
+        // A start script carries on after it fails to write a file, and the program then misses that file.
+        Some(cause) if cause.error.is(Kind::MissingFile) => {
+            find_failed_write(&lines, writer, errors).or(Some(cause))
+        }
+        Some(cause) => Some(cause),
+        None => explain_as_pasted_text(last, writer, errors),
+    }
+}
+
+fn explain_line(
+    line: &str,
+    source: ErrorSource,
+    writer: Writer,
+    errors: KnownErrors,
+) -> Option<Explained<'_>> {
+    let error = errors.find(source, line)?;
+    // Packets to a public address pass no overlay, so they get another explanation.
+    let is_outside = error
+        .claim("name")
+        .map(Claim::unconfirmed)
+        .and_then(|name| name.parse().ok())
+        .is_some_and(is_public);
+    Some(Explained {
+        error: error.when(When::PublicAddress, is_outside),
+        line,
+        writer,
+    })
+}
+
+fn find_failed_write<'a>(
+    lines: &[&'a str],
+    writer: Writer,
+    errors: KnownErrors,
+) -> Option<Explained<'a>> {
+    const WRITE_ERRORS: [Kind; 3] = [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount];
+
+    lines
+        .iter()
+        .filter(|line| !is_mild(line))
+        .filter_map(|line| explain_line(line, ErrorSource::Program, writer, errors))
+        .find(|cause| WRITE_ERRORS.iter().any(|kind| cause.error.is(*kind)))
+}
+
+fn explain_as_pasted_text<'a>(
+    lines: &[&'a str],
+    writer: Writer,
+    errors: KnownErrors,
+) -> Option<Explained<'a>> {
+    let candidates: Vec<&&str> = match writer {
+        Writer::Running => lines.iter().filter(|line| !is_mild(line)).collect(),
+        // The program survived all errors but the last, so only that one counts.
+        Writer::Exited => vec![lines.iter().rfind(|line| is_error(line)).or(lines.last())?],
+    };
+
+    candidates.into_iter().rev().find_map(|line| {
+        let error = known_to_explain(line, errors)?;
         Some(Explained {
-            error: error.when(When::PublicAddress, is_outside),
+            error,
             line,
             writer,
         })
-    };
-    let Some(found) = of_last.chain(before).find_map(known) else {
-        let mut newest_first = last.iter().rev().copied().filter(|line| !is_mild(line));
-        let as_pasted = |line| {
-            Some(Explained {
-                error: known_to_explain(line, errors)?,
-                line,
-                writer,
-            })
-        };
-        return match writer {
-            Writer::Running => newest_first.find_map(as_pasted),
-            // It has survived all errors but the last.
-            Writer::Exited => newest_first
-                .find(|line| is_error(line))
-                .or(last.last().copied())
-                .and_then(as_pasted),
-        };
-    };
-    // A start script goes on after it failed to write the file that the program then misses.
-    let is_write = |explained: &Explained<'_>| {
-        [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount]
-            .into_iter()
-            .any(|kind| explained.error.is(kind))
-    };
-    if !found.error.is(Kind::MissingFile) {
-        return Some(found);
-    }
-    let earlier = lines.iter().filter(|line| !is_mild(line));
-    earlier
-        .filter_map(|line| known((ErrorSource::Program, *line)))
-        .find(is_write)
-        .or(Some(found))
+    })
 }
 
-/// What `explain` makes of a line, if that is certain. Probes judge failed connections, and the state of the swarm is read from the
-/// engine, so the rows about those yield.
+/// Looks a line up as `swarm-doctor explain` does, but accepts only a certain match.
+///
+/// Errors about connections or about the swarm itself are left out, because probes and the engine show those better.
 pub(crate) fn known_to_explain(line: &str, errors: KnownErrors) -> Option<ErrorMatch> {
-    if (Line {
+    let untimed = Line {
         at: None,
         text: line,
-    })
-    .is_failure()
-    {
+    };
+    if untimed.is_failure() {
         return None;
     }
+
     let error = errors.find_as_pasted(line)?;
     let row = error.row;
     let category = row
@@ -199,21 +224,22 @@ pub fn is_unresolved_in(line: &str, host: &str) -> bool {
     })
 }
 
-/// The last error that a program wrote, with all its lines, for one whose cause is not known.
+/// The last error that a program wrote, joined with its continuation lines.
 pub fn last_error(lines: &[String]) -> Option<String> {
-    let rest_of = |at: usize| continuation(&lines[at], lines[at + 1..].iter().map(String::as_str));
     let last = lines.iter().rposition(|line| is_error(line.trim()))?;
-    // That line may itself continue an error.
-    let first =
-        (0..=last).find(|at| at + rest_of(*at).len() >= last && is_error(lines[*at].trim()))?;
-    Some(
-        [vec![lines[first].trim()], rest_of(first)]
-            .concat()
-            .join(" "),
-    )
+
+    // That line may itself continue an earlier error, so take the first error that extends to it.
+    for (index, line) in lines[..=last].iter().enumerate() {
+        let mut parts = continuation(line, lines[index + 1..].iter().map(String::as_str));
+        if index + parts.len() >= last && is_error(line.trim()) {
+            parts.insert(0, line.trim());
+            return Some(parts.join(" "));
+        }
+    }
+    None
 }
 
-/// What a program that exited for no known cause wrote at its end, as it follows the exit code.
+/// Quotes the end of a program's output after its exit code, for an exit without a known cause.
 pub fn exit_output(exited: &Exited) -> String {
     let last = exited
         .lines
@@ -238,7 +264,7 @@ pub fn is_error(line: &str) -> bool {
         && shows(Kind::AnyError, line)
 }
 
-/// Whether the program itself calls the line less than an error.
+/// Whether the line has a log level below error.
 fn is_mild(line: &str) -> bool {
     shows(Kind::Mild, line)
 }

@@ -1,4 +1,4 @@
-//! Why a health check fails, by its output.
+//! Explains a failing health check from its output.
 
 use crate::KnownRemedy as _;
 use crate::remedy::shell_line;
@@ -7,7 +7,7 @@ use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
 use swarm_facts::Sourced;
 use swarm_facts::app::{Apps, Exited};
 use swarm_facts::connection::host_and_port;
-use swarm_facts::log::{Line, Log};
+use swarm_facts::log::Line;
 use swarm_facts::service::Task;
 
 /// The output of a health check that failed.
@@ -16,7 +16,7 @@ pub struct HealthOutput {
     pub evidence: Evidence,
 }
 
-/// Why it failed.
+/// Why a health check failed.
 pub enum Cause {
     /// It calls a program that the image does not have.
     Missing(ErrorMatch),
@@ -26,50 +26,45 @@ pub enum Cause {
     Slow(ErrorMatch),
 }
 
-/// The output of the newest health check that killed one of the tasks: from its container, else from the engine's log, which
-/// has it only where the check could not be started.
+/// The output of the newest health check that killed one of these tasks.
 pub fn health_output(
-    deaths: &[&Task],
+    killed_tasks: &[&Task],
     crashed: Option<(&Sourced<Apps>, &Exited)>,
     ctx: &CheckContext<'_>,
 ) -> Option<HealthOutput> {
-    let of_container =
-        crashed
-            .filter(|(_, exited)| !exited.health.is_empty())
-            .map(|(apps, exited)| {
-                let shown = format!("{}: its last health check: {}", exited.name, exited.health);
-                HealthOutput {
-                    text: exited.health.clone(),
-                    evidence: Evidence::value(apps, shown),
-                }
-            });
-    of_container.or_else(|| {
-        // Without the log of a node the tasks alone are the proof.
-        let logs = ctx
-            .snapshot
-            .hosts
+    if let Some((apps, exited)) = crashed
+        && !exited.health.is_empty()
+    {
+        let shown = format!("{}: its last health check: {}", exited.name, exited.health);
+        return Some(HealthOutput {
+            text: exited.health.clone(),
+            evidence: Evidence::value(apps, shown),
+        });
+    }
+
+    // The engine logs a health check only if it could not be started. A missing log is no gap, as the tasks are proof enough.
+    ctx.snapshot.hosts.iter().find_map(|host| {
+        let log = host.log.get().ok()?;
+        let line = log
+            .lines
             .iter()
-            .filter_map(|host| host.log.get().ok());
-        let is_of_task = |line: &&Line| {
-            let container = line.message.strip_prefix("Health check for container ");
-            let container = container.and_then(|rest| rest.split(' ').next());
-            container.is_some_and(|id| {
-                deaths.iter().any(|task| {
-                    task.container
-                        .as_ref()
-                        .is_some_and(|container| container.as_str() == id)
-                })
-            })
-        };
-        let found = |log: &Sourced<Log>| {
-            let line = log.lines.iter().rev().find(is_of_task)?;
-            Some(HealthOutput {
-                text: line.message.clone(),
-                evidence: Evidence::log(log, line),
-            })
-        };
-        logs.filter_map(found).next()
+            .rfind(|line| is_health_error_of(line, killed_tasks))?;
+        Some(HealthOutput {
+            text: line.message.clone(),
+            evidence: Evidence::log(log, line),
+        })
     })
+}
+
+fn is_health_error_of(line: &Line, tasks: &[&Task]) -> bool {
+    let Some(rest) = line.message.strip_prefix("Health check for container ") else {
+        return false;
+    };
+    let id = rest.split(' ').next().unwrap_or_default();
+    tasks
+        .iter()
+        .filter_map(|task| task.container.as_ref())
+        .any(|container| container.as_str() == id)
 }
 
 impl Cause {
@@ -88,7 +83,7 @@ impl Cause {
         error
     }
 
-    /// The cause as it follows the state of the task.
+    /// The cause, worded to follow the state of the task in a message.
     pub fn state(&self) -> String {
         self.error().cause()
     }
@@ -96,27 +91,27 @@ impl Cause {
     /// Corrects the health check of a service. `test` is `CMD` or `CMD-SHELL`, and the command.
     pub fn remedy(&self, service: &str, test: &[String]) -> Remedy {
         let error = self.error().clone().with("service", service);
-        let other = error
-            .claim("program")
-            .map(Claim::unconfirmed)
-            .and_then(|it| Some((it, without(it, &command_line(test))?)));
-        let step = match other {
-            Some((program, other)) => Step::update(
+        let missing_program = error.claim("program").map(Claim::unconfirmed);
+        let correct = if let Some(program) = missing_program
+            && let Some(command) = replace_http_client(program, &command_line(test))
+        {
+            Step::update(
                 service,
                 format!("use what the image has instead of {program}"),
-                [ServiceChange::HealthCommand(other)],
-            ),
-            None => error.step(Target::AnyManager),
+                [ServiceChange::HealthCommand(command)],
+            )
+        } else {
+            error.step(Target::AnyManager)
         };
-        // A program that is seen to listen elsewhere has a separate finding.
-        let wait = matches!(self, Self::Refused(_)).then(|| {
+
+        // A program that is seen to listen elsewhere has a separate finding, so a refusal here suggests a slow start first.
+        let steps = if let Self::Refused(_) = self {
             let text = "the program may need longer to start than the check allows: give it time, and update the stack file too";
-            Step::update(service, text, [ServiceChange::HealthStartPeriod(5)]).by_hand()
-        });
-        let steps = wait.map_or_else(
-            || vec![step.clone()],
-            |wait| vec![wait, step.clone().instead()],
-        );
+            let wait = Step::update(service, text, [ServiceChange::HealthStartPeriod(5)]);
+            vec![wait.by_hand(), correct.instead()]
+        } else {
+            vec![correct]
+        };
         remedy!("service/correct-health-check", Target::AnyManager, service).then(steps)
     }
 }
@@ -129,30 +124,16 @@ pub fn command_line(test: &[String]) -> String {
     }
 }
 
-/// The request of a health check without curl or wget. Images of Alpine and busybox have wget; the others with a shell have bash.
-fn without(missing: &str, line: &str) -> Option<String> {
+/// Rewrites a health check for an image that lacks curl or wget. Alpine and busybox have wget, and other images with a shell have bash.
+fn replace_http_client(missing: &str, line: &str) -> Option<String> {
     let other = match missing.rsplit('/').next()? {
         "curl" => "wget -q -O /dev/null",
         "wget" => "curl -fsS -o /dev/null",
         _ => return None,
     };
-    let words = line.split(|char: char| char.is_whitespace() || "\"'".contains(char));
-    let is_url = |word: &&str| {
-        word.starts_with("http://")
-            || word.starts_with("localhost")
-            || word.starts_with("127.0.0.1")
-    };
-    let url = words
-        .into_iter()
-        .find(is_url)
-        .filter(|url| !url.contains("***"))?
-        .replacen("localhost", "127.0.0.1", 1);
-    let url = if url.contains("://") {
-        url
-    } else {
-        format!("http://{url}")
-    };
+    let url = find_url(line)?;
     let (host, port) = host_and_port(&url)?;
+
     let (program, _) = other.split_once(' ')?;
     let connect = format!("bash -c \": </dev/tcp/{host}/{}\"", port?);
     Some(format!(
@@ -160,16 +141,36 @@ fn without(missing: &str, line: &str) -> Option<String> {
     ))
 }
 
+fn find_url(command: &str) -> Option<String> {
+    const URL_PREFIXES: [&str; 3] = ["http://", "localhost", "127.0.0.1"];
+
+    let url = command
+        .split(|char: char| char.is_whitespace() || "\"'".contains(char))
+        .find(|word| URL_PREFIXES.iter().any(|prefix| word.starts_with(prefix)))?;
+    let is_redacted = url.contains("***");
+    if is_redacted {
+        return None;
+    }
+
+    let url = url.replacen("localhost", "127.0.0.1", 1);
+    if url.contains("://") {
+        Some(url)
+    } else {
+        Some(format!("http://{url}"))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #[test]
     fn the_request_of_a_missing_program_is_made_with_another() {
         assert_eq!(
-            super::without("curl", "curl -f 'http://localhost:8080/up?a&b' || exit 1").unwrap(),
+            super::replace_http_client("curl", "curl -f 'http://localhost:8080/up?a&b' || exit 1")
+                .unwrap(),
             r#"if command -v wget; then wget -q -O /dev/null "http://127.0.0.1:8080/up?a&b"; else bash -c ": </dev/tcp/127.0.0.1/8080"; fi"#
         );
         assert_eq!(
-            super::without("pg_isready", "pg_isready -h localhost"),
+            super::replace_http_client("pg_isready", "pg_isready -h localhost"),
             None
         );
     }

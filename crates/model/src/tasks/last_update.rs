@@ -1,10 +1,11 @@
-//! Whether the last update of a service is why its tasks fail.
+//! Decides whether the last update of a service made its tasks fail, and describes what that update changed.
 
-use super::task_slots::seconds_since;
+use super::task_slots::lifetime;
 use crate::CheckContext;
 use swarm_facts::UpdateState;
 use swarm_facts::detail::File;
 use swarm_facts::hidden::harmless_command;
+use swarm_facts::log::Log;
 use swarm_facts::parse::stack_key;
 use swarm_facts::service::{Changed, Edit, Service, SpecPart, Task};
 use swarm_facts::{SignedDuration, TaskState, Timestamp};
@@ -13,7 +14,7 @@ use swarm_facts::{SignedDuration, TaskState, Timestamp};
 const MAX_QUOTED: usize = 60;
 /// How soon after an update a failure belongs to it.
 pub(crate) const MAX_FAILURE_DELAY: SignedDuration = SignedDuration::from_mins(10);
-/// How long an update is suspected, where nothing shows the time before it.
+/// How long an update stays a suspect if nothing is known about the time before it.
 const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_hours(1);
 
 /// An update that changed the containers of a service, none of which is seen to have failed before it.
@@ -26,24 +27,31 @@ pub struct SuspectUpdate {
 impl SuspectUpdate {
     /// For a service whose tasks fail now.
     pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
-        if service.changed.is_empty()
-            && !service
-                .edits
-                .iter()
-                .any(|edit| edit.name.starts_with("limits."))
-        {
+        let changes_limits = service
+            .edits
+            .iter()
+            .any(|edit| edit.name.starts_with("limits."));
+        if service.changed.is_empty() && !changes_limits {
             return None;
         }
+
         let update = service.update.as_ref()?;
         let state = service.update_state();
         let is_paused = state == UpdateState::Paused;
         if !is_paused && !matches!(state, UpdateState::Updating | UpdateState::Completed) {
             return None;
         }
-        let is_cause = by_tasks(service, ctx).or_else(|| by_log(service, update.started?, ctx));
+
+        let began_with_update = tasks_blame_update(service, ctx)
+            .or_else(|| logs_blame_update(service, update.started?, ctx));
         let is_recent = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
-        is_cause.unwrap_or(is_recent).then_some(Self {
-            is_cause: is_cause.is_some(),
+        let is_cause = match began_with_update {
+            Some(true) => true,
+            None if is_recent => false,
+            Some(false) | None => return None,
+        };
+        Some(Self {
+            is_cause,
             is_paused,
         })
     }
@@ -66,22 +74,26 @@ pub fn changed_files<'a>(
         .filter(|file| !file.added.is_empty() || !file.removed.is_empty())
 }
 
-/// Each change with its values, as it follows "the update".
+/// Describes each change, worded to follow "the update".
 pub fn edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
     let mut edits = Vec::new();
     for file in changed_files(service, ctx) {
-        let first_lines = |lines: &[String]| quoted(&lines[..lines.len().min(2)]);
-        edits.push(format!(
-            "{} in {}",
-            in_words(first_lines(&file.removed), first_lines(&file.added)),
-            file.path
-        ));
+        let change = describe_change(
+            quote_first_lines(&file.removed),
+            quote_first_lines(&file.added),
+        );
+        edits.push(format!("{change} in {}", file.path));
     }
     for Edit { name, old, new } in &service.edits {
-        // Each value stands beside its name, by which a withheld one is recognised.
+        // Mask each value together with its name, because that is how a withheld one is recognised.
         let entry = |value: &String| service.hidden.withheld.mask(&format!("{name}={value}"));
-        edits.push(in_words(old.as_ref().map(entry), new.as_ref().map(entry)));
+        edits.push(describe_change(
+            old.as_ref().map(entry),
+            new.as_ref().map(entry),
+        ));
     }
+
+    // Name the remaining changes, unless they were shown with their values above.
     let has_values = |key: &str| service.edits.iter().any(|edit| edit.name.starts_with(key));
     for changed in &service.changed {
         match changed {
@@ -94,6 +106,7 @@ pub fn edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
             _ => edits.push(format!("changed {changed}")),
         }
     }
+
     if service.hidden.login_changed {
         edits.push(match &service.hidden.logins[..] {
             [(only, _)] => format!("changed the password in {only}"),
@@ -108,7 +121,7 @@ pub fn edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
     edits
 }
 
-fn in_words(old: Option<String>, new: Option<String>) -> String {
+fn describe_change(old: Option<String>, new: Option<String>) -> String {
     match (old, new) {
         (Some(old), Some(new)) if old == new => format!("changed {old}"),
         (Some(old), Some(new)) => format!("changed {old} to {new}"),
@@ -117,79 +130,91 @@ fn in_words(old: Option<String>, new: Option<String>) -> String {
     }
 }
 
-fn quoted(words: &[String]) -> Option<String> {
+fn quote_words(words: &[String]) -> Option<String> {
     (!words.is_empty()).then(|| format!("`{}`", words.join(" ")))
+}
+
+fn quote_first_lines(lines: &[String]) -> Option<String> {
+    quote_words(&lines[..lines.len().min(2)])
+}
+
+fn quote_difference(words: &[String], without: &[String]) -> Option<String> {
+    let difference: Vec<String> = words
+        .iter()
+        .filter(|word| !without.contains(word))
+        .cloned()
+        .collect();
+    quote_words(&difference)
 }
 
 /// Quotes the words that differ, unless they are a whole script.
 fn command_edit(service: &Service) -> String {
     let before = harmless_command(&service.previous_command);
     let now = harmless_command(&[&service.command[..], &service.args].concat());
-    let only_in = |one: &[String], other: &[String]| {
-        quoted(&Vec::from_iter(
-            one.iter().filter(|word| !other.contains(word)).cloned(),
-        ))
-    };
-    let (old, new) = (only_in(&before, &now), only_in(&now, &before));
+    let old = quote_difference(&before, &now);
+    let new = quote_difference(&now, &before);
+
     match old.iter().chain(&new).map(String::len).max() {
-        Some(..=MAX_QUOTED) => format!("{} in the command", in_words(old, new)),
+        Some(..=MAX_QUOTED) => format!("{} in the command", describe_change(old, new)),
         _ => "changed the command".to_owned(),
     }
 }
 
-/// Whether the failures began with the update, by the history of the tasks. A crash loop fills that within a minute.
-fn by_tasks(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
+/// Whether the failures began with the update, according to the task history.
+/// Returns `None` if that has no older task, because a crash loop fills it within a minute.
+fn tasks_blame_update(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
     let known = ctx.tasks_of(service).filter(|task| task.template.is_some());
     let (new, old): (Vec<&Task>, Vec<&Task>) =
         known.partition(|task| task.template == service.template);
-    let last = old.iter().max_by_key(|task| task.created)?;
-    let worked =
-        matches!(last.state, TaskState::Running | TaskState::Shutdown) && last.exit_code.is_some();
-    let life = |task: &&Task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
-    let failed_too = |task: &&Task| {
+    let last_old = old.iter().max_by_key(|task| task.created)?;
+
+    let old_version_ran = matches!(last_old.state, TaskState::Running | TaskState::Shutdown)
+        && last_old.exit_code.is_some();
+    let old_version_failed = old.iter().any(|task| {
         task.state == TaskState::Failed
-            && ctx.age_of(task.since) - ctx.age_of(last.since) <= MAX_FAILURE_DELAY
-    };
-    Some(
-        worked
-            && !old.iter().any(failed_too)
-            && new
-                .iter()
-                .all(|task| life(task) <= MAX_FAILURE_DELAY.as_secs()),
-    )
+            && ctx.age_of(task.since) - ctx.age_of(last_old.since) <= MAX_FAILURE_DELAY
+    });
+    let new_tasks_end_soon = new
+        .iter()
+        .all(|task| lifetime(task, ctx) <= MAX_FAILURE_DELAY);
+    Some(old_version_ran && !old_version_failed && new_tasks_end_soon)
 }
 
-/// The same by the engines' logs, which have a line for each task that failed on their node.
-fn by_log(service: &Service, started: Timestamp, ctx: &CheckContext<'_>) -> Option<bool> {
+/// Whether the failures began with the update, according to the engines' logs. These have a line for each task that failed.
+fn logs_blame_update(
+    service: &Service,
+    started: Timestamp,
+    ctx: &CheckContext<'_>,
+) -> Option<bool> {
     let logs = ctx
         .snapshot
         .hosts
         .iter()
-        .filter_map(|host| host.log.get().ok());
-    let after = |at: Option<Timestamp>| Some(at?.duration_since(started).as_secs_f64());
-    let covering = logs.filter(|log| {
-        log.lines
-            .iter()
-            .find_map(|line| after(line.at))
-            .is_some_and(|first| first < 0.0)
-            && log.lost_since(Some(started)).is_none()
-    });
-    let failures = covering.flat_map(|log| &log.lines).filter(|line| {
+        .filter_map(|host| host.log.get().ok())
+        .filter(|log| is_complete_since(log, started));
+    let failures = logs.flat_map(|log| &log.lines).filter(|line| {
         line.is_task_failure()
             && line
                 .fields
                 .get("service.id")
                 .is_some_and(|id| id == service.id.as_str())
     });
-    let near = MAX_FAILURE_DELAY.as_secs() as f64;
-    let first = failures
-        .filter_map(|line| after(line.at))
-        .filter(|it| *it > -near)
-        .min_by(f64::total_cmp)?;
-    Some((0.0..=near).contains(&first))
+
+    // Failures from long before the update are unrelated.
+    let first_delay = failures
+        .filter_map(|line| line.at)
+        .map(|failed| failed.duration_since(started))
+        .filter(|delay| *delay > -MAX_FAILURE_DELAY)
+        .min()?;
+    Some((SignedDuration::ZERO..=MAX_FAILURE_DELAY).contains(&first_delay))
 }
 
-/// The first [`edits`], as one clause.
+fn is_complete_since(log: &Log, time: Timestamp) -> bool {
+    let first = log.lines.iter().find_map(|line| line.at);
+    first.is_some_and(|first| first < time) && log.lost_since(Some(time)).is_none()
+}
+
+/// The first two changes, as one clause.
 pub fn main_edits(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
     match edits(service, ctx).as_slice() {
         [] => None,

@@ -8,7 +8,7 @@ use std::fmt;
 use std::path::Path;
 use swarm_facts::service::{Mount, Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
-use swarm_facts::{TaskState, only};
+use swarm_facts::{TaskState, Timestamp, only};
 
 /// Folders that serve the same purpose on each node.
 const SYSTEM_FOLDERS: [&str; 9] = [
@@ -26,7 +26,7 @@ const SYSTEM_FOLDERS: [&str; 9] = [
 /// Agents mount these to watch a node. A folder below them may well hold data.
 const SYSTEM_ROOTS: [&str; 3] = ["/", "/var/lib/docker", "/var/lib/docker/volumes"];
 
-/// Where the data is. The more certain loss sorts last.
+/// Data that exists on only one node. The kind that is more certain to be missing elsewhere sorts last.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LocalData<'a> {
     /// A folder or a disk of the node, behind which there may be shared storage.
@@ -41,7 +41,8 @@ impl<'a> LocalData<'a> {
         service.mounts.iter().filter_map(Self::behind).max()
     }
 
-    /// The same without read-only bind mounts. A node that lacks such a path rejects the task, but creates a missing volume empty.
+    /// Like [`Self::used_by`], without read-only bind mounts. A node that lacks such a path rejects the task, whereas it silently
+    /// creates a missing volume empty.
     pub fn kept_by(service: &'a Service) -> Option<Self> {
         service
             .mounts
@@ -65,6 +66,7 @@ impl<'a> LocalData<'a> {
             // A volume without a name does not outlive its task on any node.
             return (!mount.source.is_empty()).then_some(Self::Volume(&mount.source));
         };
+
         let option = |name: &str| mount.options.get(name).map_or("", String::as_str);
         if option("o")
             .split(',')
@@ -103,7 +105,7 @@ impl fmt::Display for LocalData<'_> {
 
 /// The nodes on which the service has worked most recently.
 pub fn holders<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Node> {
-    machines_of(writers(service, ctx), ctx)
+    machines_of(last_working_tasks(service, ctx), ctx)
 }
 
 /// The nodes that went down while they ran the service. Swarm may have started an empty copy since.
@@ -116,32 +118,33 @@ pub fn holders_before_outage<'a>(service: &'a Service, ctx: &CheckContext<'a>) -
     nodes
 }
 
-/// The entry under which the machine of a down entry has joined again. A namesake that had tasks beside it is another machine.
+/// The entry under which the machine of a down entry has joined again.
 pub fn successor<'a>(old: &Node, ctx: &CheckContext<'a>) -> Option<&'a Node> {
     if old.state != NodeState::Down {
         return None;
     }
-    let tasks = ctx.snapshot.tasks.listed().ok()?;
-    let creations = |node: &Node| -> Vec<_> {
-        let started = tasks
-            .iter()
-            .filter(|task| task.container.is_some() && task.node.as_ref() == Some(&node.id));
-        started.filter_map(|task| task.created).collect()
-    };
 
-    let last_of_old = creations(old).into_iter().max();
+    let tasks = ctx.snapshot.tasks.listed().ok()?;
+    let last_of_old = task_creation_times(old, tasks).max();
     let namesakes = ctx
         .snapshot
         .nodes
         .items()
         .iter()
         .filter(|node| node.name == old.name && node.state == NodeState::Ready);
+
+    // A namesake at another address that had tasks at the same time is a different machine.
     only(namesakes.filter(|node| {
         node.addr == old.addr
-            || creations(node)
-                .into_iter()
-                .all(|created| Some(created) > last_of_old)
+            || task_creation_times(node, tasks).all(|created| Some(created) > last_of_old)
     }))
+}
+
+fn task_creation_times(node: &Node, tasks: &[Task]) -> impl Iterator<Item = Timestamp> {
+    tasks
+        .iter()
+        .filter(|task| task.container.is_some() && task.node.as_ref() == Some(&node.id))
+        .filter_map(|task| task.created)
 }
 
 fn machines_of<'a>(
@@ -162,8 +165,8 @@ fn node_of<'a>(task: &Task, ctx: &CheckContext<'a>) -> Option<&'a Node> {
     ctx.node(task.node.as_ref()?).ok()?
 }
 
-/// The tasks that have worked most recently. One that crashes at once may already be on the wrong node.
-fn writers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
+/// The tasks that last worked with the data. A task that crashes at once does not count, as it may already be on the wrong node.
+fn last_working_tasks<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
     let state = ctx.state_of(service);
     if !state.running.is_empty() && state.phase != Phase::AfterCrash {
         return state.running.iter().filter_map(|id| ctx.task(id)).collect();
@@ -173,15 +176,8 @@ fn writers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
         .tasks_of(service)
         .filter(|task| task.container.is_some() && !never_started(task))
         .collect();
-    // A task that was cut off while it ran has the data, if the service is still waiting for its node.
-    let is_awaited = |task: &&Task| {
-        matches!(task.state, TaskState::Running | TaskState::Orphaned)
-            && task.desired != TaskState::Running
-            && node_of(task, ctx)
-                .is_some_and(|node| satisfies(&service.placement.constraints, node))
-    };
-    if started.iter().any(is_awaited) {
-        started.retain(is_awaited);
+    if started.iter().any(|task| is_awaited(task, service, ctx)) {
+        started.retain(|task| is_awaited(task, service, ctx));
     }
 
     let stopped = started
@@ -191,4 +187,12 @@ fn writers<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
         Some(last) if service.replicas == Some(1) => vec![last],
         _ => started,
     }
+}
+
+/// A task that was cut off while it ran has the data, if the service is still waiting for its node.
+fn is_awaited(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let was_cut_off = matches!(task.state, TaskState::Running | TaskState::Orphaned)
+        && task.desired != TaskState::Running;
+    was_cut_off
+        && node_of(task, ctx).is_some_and(|node| satisfies(&service.placement.constraints, node))
 }

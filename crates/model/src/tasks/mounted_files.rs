@@ -1,7 +1,7 @@
 //! Commands that read files in a mount, or change their owner or mode.
 //!
-//! They run in a container that has only that mount. A program can plant a symbolic link in its own folder, and on the node the
-//! link could lead anywhere.
+//! The commands run in a container that has only that mount. This matters because a program can plant a symbolic link in its own
+//! folder, and on the node that link could lead anywhere.
 
 use crate::shell_quote;
 use std::path::Path;
@@ -42,53 +42,59 @@ pub(super) fn is_own_data(mount: &Mount, data_roots: &[String]) -> bool {
         return false;
     }
     match mount.kind.as_str() {
-        // With options it is a share, or any folder of the node.
+        // With options, a volume may be a network share or any folder of the node.
         "volume" => mount.options.is_empty(),
-        "bind" => {
-            let source = Path::new(&mount.source);
-            // Not `/srv`, and not a whole home folder.
-            let least_depth = if source.starts_with("/home") { 3 } else { 2 };
-            let mut protected = SYSTEM_FOLDERS
-                .iter()
-                .copied()
-                .chain(data_roots.iter().map(String::as_str));
-            source.iter().count() > least_depth
-                && source.iter().all(|part| part != ".." && part != ".ssh")
-                && !protected.any(|folder| {
-                    source.starts_with(folder) || Path::new(folder).starts_with(source)
-                })
-        }
+        "bind" => is_data_folder(Path::new(&mount.source), data_roots),
         _ => false,
     }
 }
 
-/// The source may be a template, and `-v` ends it at a colon.
+fn is_data_folder(folder: &Path, data_roots: &[String]) -> bool {
+    // Neither a top-level folder such as `/srv` nor a whole home folder qualifies. The root counts as a component.
+    let max_shared_depth = if folder.starts_with("/home") { 3 } else { 2 };
+    let is_deep_enough = folder.iter().count() > max_shared_depth;
+    let has_unsafe_part = folder.iter().any(|part| part == ".." || part == ".ssh");
+    let overlaps_system = SYSTEM_FOLDERS
+        .iter()
+        .map(Path::new)
+        .chain(data_roots.iter().map(Path::new))
+        .any(|protected| folder.starts_with(protected) || protected.starts_with(folder));
+
+    is_deep_enough && !has_unsafe_part && !overlaps_system
+}
+
+/// Whether `docker run -v` can take the source. It expands no template, and ends the source at a colon.
 fn has_plain_source(mount: &Mount) -> bool {
     !(mount.source.is_empty() || mount.source.contains("{{") || mount.source.contains(':'))
 }
 
-/// The other services whose data lies in a mount or around it, each with the source that it mounts. Left out are those that have the
-/// same user, and those that mount a whole part of the node, as monitors do.
-pub(super) fn neighbours<'a>(
+/// The other services whose data lies inside or around a mount, each with the source that it mounts.
+pub(super) fn services_sharing<'a>(
     mount: &Mount,
     service: &Service,
-    all: &'a [Service],
+    services: &'a [Service],
 ) -> Vec<(&'a str, &'a Path)> {
-    let own = Path::new(&mount.source);
+    let folder = Path::new(&mount.source);
     let mut found = Vec::new();
-    for other in all {
-        if other.id == service.id || !other.user.is_empty() && other.user == service.user {
+    for other in services {
+        // A change of owner does no harm to a service with the same user.
+        let has_same_user = !other.user.is_empty() && other.user == service.user;
+        if other.id == service.id || has_same_user {
             continue;
         }
-        for its in &other.mounts {
+
+        for other_mount in &other.mounts {
             // A volume can be a folder of the node.
             let device = if mount.kind == "bind" {
-                its.options.get("device")
+                other_mount.options.get("device")
             } else {
                 None
             };
-            let source = Path::new(device.unwrap_or(&its.source));
-            if source.starts_with(own) || own.starts_with(source) && is_own_data(its, &[]) {
+            let source = Path::new(device.unwrap_or(&other_mount.source));
+            let is_inside = source.starts_with(folder);
+            // A monitor that mounts a whole part of the node does not count.
+            let is_around = folder.starts_with(source) && is_own_data(other_mount, &[]);
+            if is_inside || is_around {
                 found.push((other.name.as_str(), source));
             }
         }
@@ -103,8 +109,13 @@ pub(super) enum Extent {
     WithContents,
 }
 
-/// Gives a folder below the mount point to the user of the service. The image knows the number of that user.
-pub(super) fn chown(mount: &Mount, folder: &Path, extent: Extent, service: &Service) -> String {
+/// Gives a folder below the mount point to the service's user, whose name the image resolves.
+pub(super) fn chown_command(
+    mount: &Mount,
+    folder: &Path,
+    extent: Extent,
+    service: &Service,
+) -> String {
     let user = match service.user.as_str() {
         "" => {
             format!(
@@ -129,7 +140,7 @@ pub(super) fn chown(mount: &Mount, folder: &Path, extent: Extent, service: &Serv
 /// Takes a file away from all but its owner.
 pub(super) fn make_private(file: &Mounted<'_>, service: &Service) -> String {
     let Mount { source, .. } = file.mount;
-    // The specification names this very file. The line may also have named a mounted folder, which has to stay as it is.
+    // The line names the mount itself. That may be a folder, which must keep its mode, hence `test -f`.
     if file.below().as_os_str().is_empty() {
         return format!("test -f {0} && chmod 600 {0}", shell_quote(source));
     }
@@ -140,31 +151,30 @@ pub(super) fn make_private(file: &Mounted<'_>, service: &Service) -> String {
     )
 }
 
-/// Prints lines of a file in a bind mount with these options of sed; `None` where no command can name the mount. The image gets no
-/// access that its service lacks.
+/// Prints lines of a file in a bind mount, with these sed options. The image gets no access that its service lacks.
+/// Returns `None` if no command can name the mount.
 pub fn print_lines(file: &Mounted<'_>, options: &str, service: &Service) -> Option<String> {
     if !has_plain_source(file.mount) {
         return None;
     }
-    // A container cannot replace its mount point with a link.
+    // A container cannot replace its mount point with a link, so that path is safe to read on the node.
     if file.below().as_os_str().is_empty() {
         return Some(format!("sed {options} {}", shell_quote(&file.mount.source)));
     }
+
     let user = match service.user.as_str() {
         "" => String::new(),
         user => format!(" --user {}", shell_quote(user)),
     };
     let volume = shell_quote(&format!("{}:{MOUNT_POINT}:ro", file.mount.source));
-    let (image, path) = (
-        shell_quote(&service.image),
-        shell_quote(&file.under(MOUNT_POINT)),
-    );
+    let image = shell_quote(&service.image);
+    let path = shell_quote(&file.under(MOUNT_POINT));
     Some(format!(
         "docker run --rm --network none{user} --entrypoint sed -v {volume} {image} {options} {path}"
     ))
 }
 
-/// Lets the program that a specification names be executed; `None` where no command is safe.
+/// Makes the program that a specification names executable. Returns `None` if no command is safe.
 pub fn make_executable(file: &Mounted<'_>, service: &Service) -> Option<String> {
     let can_plant_link = !file.mount.read_only && !file.below().as_os_str().is_empty();
     if !can_plant_link {
@@ -173,15 +183,14 @@ pub fn make_executable(file: &Mounted<'_>, service: &Service) -> Option<String> 
             shell_quote(&file.under(&file.mount.source))
         ));
     }
+
     let path = shell_quote(&file.under(MOUNT_POINT));
     is_own_data(file.mount, &[])
         .then(|| format!("{} +x {path}", in_container("chmod", file.mount, service)))
 }
 
 fn in_container(program: &str, mount: &Mount, service: &Service) -> String {
-    let (volume, image) = (
-        shell_quote(&format!("{}:{MOUNT_POINT}", mount.source)),
-        shell_quote(&service.image),
-    );
+    let volume = shell_quote(&format!("{}:{MOUNT_POINT}", mount.source));
+    let image = shell_quote(&service.image);
     format!("docker run --rm --network none --user root --entrypoint {program} -v {volume} {image}")
 }

@@ -1,6 +1,7 @@
-//! What is seen to hold now. A log line that says otherwise is history.
+//! Decides whether a task error in the engine's log has since been resolved.
 
 use super::missing_image::is_missing_image;
+use super::task_slots::slots;
 use crate::CheckContext;
 use swarm_facts::log::{Line, Log};
 use swarm_facts::{Host, SignedDuration};
@@ -8,7 +9,7 @@ use swarm_facts::{Host, SignedDuration};
 /// Swarm tries a rejected task again within seconds, and the node logs each attempt. After this time it has stopped trying.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
-/// Whether an error with which the node rejected a task is over: it has not come again, and no task of its service waits there.
+/// Whether the node has stopped rejecting tasks with this error: it has not come again, and the service lacks no task.
 pub fn starts_tasks_again(host: &Host, error: &Line, ctx: &CheckContext<'_>) -> bool {
     let (Some(id), Some(at)) = (error.fields.get("service.id"), error.at) else {
         return false;
@@ -18,26 +19,34 @@ pub fn starts_tasks_again(host: &Host, error: &Line, ctx: &CheckContext<'_>) -> 
     };
     let is_old =
         log.now(ctx.snapshot.taken).duration_since(at).as_secs() > MAX_RETRY_INTERVAL.as_secs();
+
+    // Without the service list, only the age of the error can tell.
     if ctx.snapshot.services.get().is_err() {
         return is_old && host.info.get().is_ok();
     }
     let Some(service) = ctx.service(&id.as_str().into()) else {
+        // The service has been removed.
         return true;
     };
-    let is_empty = |slot: &super::task_slots::Slot<'_>| slot.running().is_none();
     is_old
         && ctx.snapshot.tasks.get().is_ok()
-        && !super::task_slots::slots(service, ctx).iter().any(is_empty)
+        && slots(service, ctx)
+            .iter()
+            .all(|slot| slot.running().is_some())
 }
 
-/// Whether a later task of the same service failed for its image. The engine checks the mounts of a task and creates its networks
-/// before it pulls, so such an error is over.
+/// Whether a later task of the same service failed for lack of its image. The engine checks mounts and creates networks before it
+/// pulls, so an earlier error about those is then resolved.
 pub fn got_to_its_image(log: &Log, error: &Line) -> bool {
     let Some(service) = error.fields.get("service.id") else {
         return false;
     };
-    let mut later = log.lines.iter().rev().take_while(|line| *line != error);
-    // A pull also fails for an image that the node has, and the task goes on.
-    let lacks_image = |line: &Line| line.is_task_failure() && is_missing_image(line.error());
-    later.any(|line| line.fields.get("service.id") == Some(service) && lacks_image(line))
+
+    // A failed pull alone is not enough, because the task carries on if the node already has the image.
+    log.lines
+        .iter()
+        .rev()
+        .take_while(|line| *line != error)
+        .filter(|line| line.fields.get("service.id") == Some(service))
+        .any(|line| line.is_task_failure() && is_missing_image(line.error()))
 }

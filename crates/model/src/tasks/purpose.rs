@@ -27,7 +27,7 @@ pub enum Purpose {
     StayStopped,
 }
 
-/// Works it out from the specification, and from how the last tasks ended.
+/// Infers the purpose from the specification, and from how the last tasks ended.
 pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
     if service
         .labels
@@ -42,7 +42,8 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
     if service.job {
         return Purpose::Finish;
     }
-    let exits = exits(service, ctx);
+
+    let exits = exited_tasks(service, ctx);
     let by_policy = match service.restart {
         RestartCondition::None => Purpose::Finish,
         RestartCondition::OnFailure
@@ -55,6 +56,8 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
         RestartCondition::Any if is_periodic(service, &exits, ctx) => Purpose::Repeat,
         _ => return Purpose::Run,
     };
+
+    // A service that something connects to has to keep running, whatever its restart policy says.
     if has_clients(service, ctx) {
         Purpose::Run
     } else {
@@ -64,37 +67,39 @@ pub fn purpose(service: &Service, ctx: &CheckContext<'_>) -> Purpose {
 
 /// Says why a service needs no task right now. `None` unless it has done its work, or waits for its next turn.
 pub fn describe_rest(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
-    let is_held_up = |slot: &Slot<'_>| slot.current().is_none_or(|task| !task.error.is_empty());
     let slots = slots(service, ctx);
-    let has_succeeded = exits(service, ctx)
-        .first()
-        .map(|last| last.state == TaskState::Complete);
+    let last_exit = exited_tasks(service, ctx).first().copied();
+    let last_run_failed = last_exit.is_some_and(|task| task.state != TaskState::Complete);
+
     match purpose(service, ctx) {
-        Purpose::Finish if has_succeeded? && slots.is_empty() => Some("completed".to_owned()),
-        Purpose::Repeat if has_succeeded != Some(false) && !slots.iter().any(is_held_up) => {
-            let delay = if service.restart == RestartCondition::Any {
-                service.restart_delay
-            } else {
-                None
-            };
-            Some(match delay {
-                Some(delay) => format!("idle; it runs again {delay} s after each exit"),
-                None => "idle until its next run".to_owned(),
-            })
-        }
+        _ if last_run_failed => None,
+        Purpose::Finish if last_exit.is_some() && slots.is_empty() => Some("completed".to_owned()),
+        Purpose::Repeat if slots.iter().all(is_on_schedule) => Some(describe_idle(service)),
         _ => None,
     }
 }
 
+fn is_on_schedule(slot: &Slot<'_>) -> bool {
+    slot.current().is_some_and(|task| task.error.is_empty())
+}
+
+fn describe_idle(service: &Service) -> String {
+    match service.restart_delay {
+        Some(delay) if service.restart == RestartCondition::Any => {
+            format!("idle; it runs again {delay} s after each exit")
+        }
+        _ => "idle until its next run".to_owned(),
+    }
+}
+
 /// The tasks that ended without swarm stopping them, the newest first.
-fn exits<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    let has_exited = |task: &&Task| {
-        matches!(
-            task.state,
-            TaskState::Complete | TaskState::Failed | TaskState::Rejected
-        )
-    };
-    let mut exits: Vec<&Task> = ctx.tasks_of(service).filter(has_exited).collect();
+fn exited_tasks<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
+    use TaskState::{Complete, Failed, Rejected};
+
+    let mut exits: Vec<&Task> = ctx
+        .tasks_of(service)
+        .filter(|task| matches!(task.state, Complete | Failed | Rejected))
+        .collect();
     exits.sort_by_key(|task| Reverse(task.created));
     exits
 }
@@ -112,10 +117,12 @@ fn is_periodic(service: &Service, exits: &[&Task], ctx: &CheckContext<'_>) -> bo
         }
         _ => false,
     };
+
+    // A server that the engine stops for its health check also exits with 0 at regular intervals, and that is no schedule.
     has_schedule && service.restart_attempts == 0 && !has_health_check(service, ctx)
 }
 
-/// A server also exits with 0 at regular intervals if the engine stops it for its health check, which may be that of its image.
+/// Also detects a health check of the image, which is not in the specification.
 fn has_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let mut exited = ctx
         .snapshot
@@ -130,11 +137,12 @@ fn has_health_check(service: &Service, ctx: &CheckContext<'_>) -> bool {
         })
 }
 
-/// Whether it publishes a port, has a route, or is named in the settings of another service.
+/// Whether the service publishes a port, has a route, or is named in the settings of another service.
 pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
     if !service.ports.is_empty() || service.traefik_port().is_some() {
         return true;
     }
+
     let examined = ctx
         .snapshot
         .hosts
@@ -153,7 +161,7 @@ pub fn has_clients(service: &Service, ctx: &CheckContext<'_>) -> bool {
         .any(|server| service.is_called(&server.host))
 }
 
-/// Whether the task was meant to go on.
+/// Whether a task that has ended was meant to keep running.
 pub fn was_meant_to_go_on(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
     let is_checked = service.health_test.len() > 1;
     let by_policy = match service.restart {

@@ -28,9 +28,9 @@ pub struct ServiceState {
     pub wanted: usize,
     /// The tasks that run, one for each slot. Swarm also lists those on a node that is down, and they do not count.
     pub running: Vec<TaskId>,
-    /// The node of each of them.
+    /// The node of each running task.
     pub nodes: Vec<NodeName>,
-    /// How many of them have the present specification.
+    /// How many running tasks have the present specification.
     pub up_to_date: usize,
     /// The number of slots with a task that runs or is on its way.
     scheduled: usize,
@@ -55,9 +55,9 @@ pub enum Version {
 pub enum Phase {
     /// The wanted tasks run, and have had the time to fail.
     Running,
-    /// It needs no task now, for this reason.
+    /// The service needs no task now, for this reason.
     AtRest(String),
-    /// Its program has exited with 0, and its restart policy starts no other task. Nothing shows whether that was meant.
+    /// The program has exited with 0, and the restart policy starts no other task. It is unclear whether that was intended.
     Ended,
     /// The wanted tasks run, and some have only just started.
     JustStarted,
@@ -80,9 +80,10 @@ pub enum Failure {
 }
 
 impl ServiceState {
-    /// Use [`CheckContext::state_of`], which does this once.
+    /// Prefer [`CheckContext::state_of`], which caches the result.
     pub(crate) fn new<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Self {
-        let (slots, nodes) = (slots(service, ctx), ctx.snapshot.nodes.items());
+        let slots = slots(service, ctx);
+        let nodes = ctx.snapshot.nodes.items();
         let running: Vec<&Task> = slots
             .iter()
             .filter_map(Slot::running)
@@ -101,6 +102,7 @@ impl ServiceState {
             .filter(|task| is_up_to_date(task, service, ctx))
             .count();
         let scheduled = slots.iter().filter_map(Slot::current).count();
+
         let tasks = Tasks {
             service,
             slots: &slots,
@@ -109,7 +111,6 @@ impl ServiceState {
             scheduled,
             ctx,
         };
-        let (version, phase) = (tasks.version(up_to_date), tasks.phase());
         Self {
             wanted,
             running: running.iter().map(|task| task.id.clone()).collect(),
@@ -120,8 +121,8 @@ impl ServiceState {
                 .collect(),
             up_to_date,
             scheduled,
-            version,
-            phase,
+            version: tasks.version(up_to_date),
+            phase: tasks.phase(),
         }
     }
 
@@ -167,7 +168,7 @@ pub(crate) fn last_error(service: &Service, ctx: &CheckContext<'_>) -> String {
         .unwrap_or_default()
 }
 
-/// What the state is worked out from.
+/// The inputs from which the version and the phase are worked out.
 struct Tasks<'a, 't> {
     service: &'a Service,
     slots: &'t [Slot<'a>],
@@ -181,10 +182,14 @@ impl<'a> Tasks<'a, '_> {
     fn version(&self, up_to_date: usize) -> Version {
         let update = self.service.update_state();
         let has_old_task = up_to_date < self.running.len();
-        if update.is_paused() && (has_old_task || self.running.len() < self.wanted) {
+        let is_unfinished = has_old_task || self.running.len() < self.wanted;
+        // Swarm's automatic rollback drops the previous specification, whereas a manual one keeps it.
+        let was_rolled_back_by_swarm =
+            update.is_rollback() && self.service.previous_image.is_none();
+
+        if update.is_paused() && is_unfinished {
             Version::Paused
-        // Swarm's own rollback drops the previous specification, and one by hand keeps it.
-        } else if update.is_rollback() && self.service.previous_image.is_none() {
+        } else if was_rolled_back_by_swarm {
             Version::RolledBack
         } else if update.is_in_progress()
             || has_old_task
@@ -200,8 +205,11 @@ impl<'a> Tasks<'a, '_> {
         if self.service.replicas == Some(0) {
             return Phase::AtRest("scaled to 0".to_owned());
         }
-        let is_short = self.running.len() < self.wanted;
-        if is_short && let Some(failure) = self.stuck().or_else(|| self.exiting()) {
+
+        let lacks_tasks = self.running.len() < self.wanted;
+        if lacks_tasks
+            && let Some(failure) = self.find_stuck_tasks().or_else(|| self.find_crash_loop())
+        {
             return Phase::Failed(failure);
         }
         if self.running.is_empty()
@@ -209,20 +217,27 @@ impl<'a> Tasks<'a, '_> {
         {
             return Phase::AtRest(rest);
         }
-        match self.probation() {
-            _ if self.wanted == 0 && self.running.is_empty() => {
-                Phase::AtRest("it has no task, because no node matches its constraints".to_owned())
-            }
-            Some(Phase::AfterCrash) => Phase::AfterCrash,
-            _ if is_short => self.while_short(),
-            _ if self.service.job => Phase::Starting,
-            probation => probation.unwrap_or(Phase::Running),
+        if self.wanted == 0 && self.running.is_empty() {
+            return Phase::AtRest(
+                "it has no task, because no node matches its constraints".to_owned(),
+            );
+        }
+
+        let running_phase = self.phase_of_running_tasks();
+        if running_phase == Phase::AfterCrash {
+            Phase::AfterCrash
+        } else if lacks_tasks {
+            self.phase_with_missing_tasks()
+        } else if self.service.job {
+            Phase::Starting
+        } else {
+            running_phase
         }
     }
 
     /// The phase while tasks are missing, and none is stuck.
-    fn while_short(&self) -> Phase {
-        let (service, ctx) = (self.service, self.ctx);
+    fn phase_with_missing_tasks(&self) -> Phase {
+        let Self { service, ctx, .. } = *self;
         let may_come = self.scheduled >= self.wanted
             || service.update_state().is_in_progress()
             || self.is_recent(changed_at(service))
@@ -230,6 +245,7 @@ impl<'a> Tasks<'a, '_> {
         if may_come {
             return Phase::Starting;
         }
+
         let ended = not_replaced(service, ctx);
         let has_finished =
             !ended.is_empty() && ended.iter().all(|task| task.state == TaskState::Complete);
@@ -245,28 +261,29 @@ impl<'a> Tasks<'a, '_> {
         }
     }
 
-    /// `None` if each running task has outlived the crashes before it, or if the program is meant to exit.
-    fn probation(&self) -> Option<Phase> {
-        // The time comes from the node of the task, whose clock may be far ahead.
-        let ages = || {
-            self.running
-                .iter()
-                .map(|task| self.ctx.age_of(task.since).abs())
+    /// Whether the running tasks have outlived the crashes before them. A program that is meant to exit need not.
+    fn phase_of_running_tasks(&self) -> Phase {
+        // The time comes from the node of the task, whose clock may be far ahead, hence `abs`.
+        let mut ages = self
+            .running
+            .iter()
+            .map(|task| self.ctx.age_of(task.since).abs());
+        let Some(youngest) = ages.clone().min().filter(|age| *age < MAX_CRASH_LIFETIME) else {
+            return Phase::Running;
         };
-        let youngest = ages().min().filter(|age| *age < MAX_CRASH_LIFETIME)?;
+
         let replaced = self.slots.iter().filter_map(|slot| slot.ended().next());
         let crashes = replaced.filter(|task| self.crashed_at_start(task));
         let longest_crash = crashes.map(|task| lifetime(task, self.ctx)).max();
         let to_outlive = longest_crash.map_or(PROBATION, |life| life.max(PROBATION));
+
         if youngest >= to_outlive || purpose(self.service, self.ctx) != Purpose::Run {
-            return None;
-        }
-        let is_doubtful = longest_crash.is_some() && ages().all(|age| age < to_outlive);
-        Some(if is_doubtful {
+            Phase::Running
+        } else if longest_crash.is_some() && ages.all(|age| age < to_outlive) {
             Phase::AfterCrash
         } else {
             Phase::JustStarted
-        })
+        }
     }
 
     fn crashed_at_start(&self, task: &Task) -> bool {
@@ -283,23 +300,27 @@ impl<'a> Tasks<'a, '_> {
         task.template == self.service.template && lifetime(task, self.ctx) <= MAX_CRASH_LIFETIME
     }
 
-    fn exiting(&self) -> Option<Failure> {
-        let has_failed = |task: &&Task| {
-            let is_meant = task.state == TaskState::Complete
-                && purpose(self.service, self.ctx) != Purpose::Run;
-            !is_meant
-                && self.was_brief(task)
-                && ended_by(task, self.service, self.ctx) != EndedBy::Shutdown
-        };
+    fn exited_too_soon(&self, task: &Task) -> bool {
+        let is_intended =
+            task.state == TaskState::Complete && purpose(self.service, self.ctx) != Purpose::Run;
+        !is_intended
+            && self.was_brief(task)
+            && ended_by(task, self.service, self.ctx) != EndedBy::Shutdown
+    }
+
+    fn find_crash_loop(&self) -> Option<Failure> {
         let mut empty = self.slots.iter().filter(|slot| slot.running().is_none());
         empty.find_map(|slot| {
-            let exits: Vec<&Task> = slot.ended().take_while(has_failed).collect();
+            let exits: Vec<&Task> = slot
+                .ended()
+                .take_while(|task| self.exited_too_soon(task))
+                .collect();
             let is_loop = exits.len() >= EXITS_IN_LOOP && !slot.may_recover(self.ctx);
             is_loop.then(|| Failure::Exiting(exits[0].id.clone()))
         })
     }
 
-    fn stuck(&self) -> Option<Failure> {
+    fn find_stuck_tasks(&self) -> Option<Failure> {
         let stuck = self.slots.iter().filter_map(|slot| self.stuck_in(slot));
         let tasks: Vec<TaskId> = stuck.map(|task| task.id.clone()).collect();
         (!tasks.is_empty()).then_some(Failure::Stuck(tasks))
@@ -308,36 +329,34 @@ impl<'a> Tasks<'a, '_> {
     /// The task that a slot has been waiting for longer than its state should take.
     fn stuck_in(&self, slot: &Slot<'a>) -> Option<&'a Task> {
         use TaskState::{Accepted, Assigned, Complete, New, Pending, Preparing, Ready};
-        let (service, seconds) = (self.service, |task: &Task| {
-            self.ctx.age_of(task.since).as_secs()
-        });
+
         if slot.running().is_some() {
             return None;
         }
+        let service = self.service;
+        let last_ended = slot.ended().next();
+        let seconds_in_state = |task: &Task| self.ctx.age_of(task.since).as_secs();
+
+        // Swarm creates the next task at once, or never.
         let Some(task) = slot.current() else {
-            // Swarm creates the next task at once, or never.
             let is_given_up =
                 service.restart == RestartCondition::None && !service.ports.is_empty();
-            return slot
-                .ended()
-                .next()
-                .filter(|task| is_given_up || seconds(task) > 30);
+            return last_ended.filter(|task| is_given_up || seconds_in_state(task) > 30);
         };
-        let limit = match (&task.desired, &task.state) {
-            // It waits for the restart delay, which is only long where it was set.
-            (Ready, _) | (_, Ready) => {
-                let has_failed = slot
-                    .ended()
-                    .next()
-                    .is_some_and(|last| last.state != Complete);
-                return (has_failed && service.restart_delay > Some(60) && seconds(task) > 15)
-                    .then_some(task);
-            }
-            (_, New | Pending | Assigned | Accepted) => 30,
-            (_, Preparing) => 180,
+
+        // A ready task waits for the restart delay. That is a problem only if a long delay follows a failure.
+        if task.desired == Ready || task.state == Ready {
+            let has_failed = last_ended.is_some_and(|last| last.state != Complete);
+            let is_delayed = service.restart_delay > Some(60) && seconds_in_state(task) > 15;
+            return (has_failed && is_delayed).then_some(task);
+        }
+
+        let max_seconds = match task.state {
+            New | Pending | Assigned | Accepted => 30,
+            Preparing => 180,
             _ => service.health_deadline.max(300),
         };
-        (seconds(task) > limit).then_some(task)
+        (seconds_in_state(task) > max_seconds).then_some(task)
     }
 
     fn is_recent(&self, event: Option<Timestamp>) -> bool {

@@ -2,7 +2,7 @@
 
 use super::missing_image::is_missing_image;
 use crate::CheckContext;
-use crate::listed::listed;
+use crate::listed::items_or_empty;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use swarm_catalogue::{Kind, shows};
@@ -20,12 +20,12 @@ pub struct Slot<'a> {
 
 /// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
 pub fn slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
-    listed_slots(service, true, ctx)
+    listed_slots(service, |slot| slot.is_wanted, ctx)
 }
 
-/// The last task of each of the other slots: it is complete or was shut down, and no task replaces it.
+/// The last task of each slot that wants none any more, because its task completed or was shut down.
 pub fn not_replaced<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
-    listed_slots(service, false, ctx)
+    listed_slots(service, |slot| !slot.is_wanted, ctx)
         .into_iter()
         .filter_map(|slot| slot.tasks.first().copied())
         .filter(|task| task.desired == TaskState::Shutdown)
@@ -39,48 +39,66 @@ pub(crate) struct IndexedSlot {
     is_wanted: bool,
 }
 
-fn listed_slots<'a>(service: &Service, is_wanted: bool, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
+fn listed_slots<'a>(
+    service: &Service,
+    select: fn(&IndexedSlot) -> bool,
+    ctx: &CheckContext<'a>,
+) -> Vec<Slot<'a>> {
     if service.replicas == Some(0) {
         return Vec::new();
     }
-    let tasks = listed(&ctx.snapshot.tasks);
-    let own = ctx
-        .index
-        .slots
-        .get_or_init(|| index_slots(tasks))
+
+    let tasks = items_or_empty(&ctx.snapshot.tasks);
+    let by_service = ctx.index.slots.get_or_init(|| index_slots(tasks));
+    by_service
         .get(&service.id)
         .into_iter()
-        .flatten();
-    own.filter(|slot| slot.is_wanted == is_wanted)
+        .flatten()
+        .filter(|slot| select(slot))
         .map(|slot| Slot::new(&slot.tasks, tasks))
         .collect()
 }
 
 fn index_slots(tasks: &[Task]) -> HashMap<ServiceId, Vec<IndexedSlot>> {
     let mut by_service: HashMap<&ServiceId, Vec<usize>> = HashMap::new();
-    for (at, task) in tasks.iter().enumerate() {
-        by_service.entry(&task.service).or_default().push(at);
+    for (position, task) in tasks.iter().enumerate() {
+        by_service.entry(&task.service).or_default().push(position);
     }
-    let slot_of = |at: &usize| match &tasks[*at] {
-        Task { slot: 0, node, .. } => (0, node.as_ref()),
-        task => (task.slot, None),
-    };
-    let indexed = |own: &[usize]| IndexedSlot {
-        tasks: own.to_vec(),
-        is_wanted: Slot::new(own, tasks).is_wanted(),
-    };
-    let slots = by_service.into_iter().map(|(service, mut own)| {
-        own.sort_by_key(|at| (slot_of(at), Reverse((tasks[*at].created, &tasks[*at].id))));
-        let groups = own.chunk_by(|one, other| slot_of(one) == slot_of(other));
-        (service.clone(), groups.map(indexed).collect())
+    by_service
+        .into_iter()
+        .map(|(service, positions)| (service.clone(), group_by_slot(positions, tasks)))
+        .collect()
+}
+
+fn group_by_slot(mut positions: Vec<usize>, tasks: &[Task]) -> Vec<IndexedSlot> {
+    positions.sort_by_key(|&position| {
+        let task = &tasks[position];
+        (slot_key(task), Reverse((task.created, &task.id)))
     });
-    slots.collect()
+
+    positions
+        .chunk_by(|&left, &right| slot_key(&tasks[left]) == slot_key(&tasks[right]))
+        .map(|group| IndexedSlot {
+            tasks: group.to_vec(),
+            is_wanted: Slot::new(group, tasks).is_wanted(),
+        })
+        .collect()
+}
+
+/// All tasks of a global service have slot 0, so their node tells them apart.
+fn slot_key(task: &Task) -> impl Ord {
+    let node = if task.slot == 0 {
+        task.node.as_ref()
+    } else {
+        None
+    };
+    (task.slot, node)
 }
 
 impl<'a> Slot<'a> {
     fn new(positions: &[usize], tasks: &'a [Task]) -> Self {
         Self {
-            tasks: positions.iter().map(|at| &tasks[*at]).collect(),
+            tasks: positions.iter().map(|position| &tasks[*position]).collect(),
         }
     }
 
@@ -94,7 +112,6 @@ impl<'a> Slot<'a> {
         self.tasks.iter().copied().find(|task| is_current(task))
     }
 
-    /// The task that runs.
     pub fn running(&self) -> Option<&'a Task> {
         self.tasks
             .iter()
@@ -104,30 +121,24 @@ impl<'a> Slot<'a> {
 
     /// The tasks of the slot that were created before this one, the newest first.
     pub fn before(&self, task: &Task) -> impl Iterator<Item = &'a Task> + use<'a> {
-        let at = self
-            .tasks
-            .iter()
-            .position(|other| other.id == task.id)
-            .map_or(self.tasks.len(), |at| at + 1);
-        self.tasks
-            .iter()
-            .copied()
-            .skip(at)
-            .collect::<Vec<_>>()
-            .into_iter()
+        let older = match self.tasks.iter().position(|other| other.id == task.id) {
+            Some(position) => self.tasks[position + 1..].to_vec(),
+            None => Vec::new(),
+        };
+        older.into_iter()
     }
 
-    /// The tasks since swarm last stopped one that ran: what came before is no longer true of the slot.
-    fn episode(&self) -> impl Iterator<Item = &'a Task> {
+    /// The tasks since swarm last stopped a running one. Anything older says nothing about the slot's present state.
+    fn since_last_stop(&self) -> impl Iterator<Item = &'a Task> {
         self.tasks
             .iter()
             .copied()
             .take_while(|task| !was_stopped(task))
     }
 
-    /// The tasks that ended by themselves in this episode, the newest first.
+    /// The tasks that have ended by themselves since swarm last stopped one, the newest first.
     pub fn ended(&self) -> impl Iterator<Item = &'a Task> {
-        self.episode()
+        self.since_last_stop()
             .filter(|task| has_failed(task) || task.state == TaskState::Complete)
     }
 
@@ -136,15 +147,19 @@ impl<'a> Slot<'a> {
         self.ended().next().is_some_and(never_started) && self.refused(ctx).is_empty()
     }
 
-    /// The tasks that no container could be started for, where that is what keeps the slot empty now.
+    /// The tasks for which no container could be started, if that is what keeps the slot empty now.
     pub fn refused(&self, ctx: &CheckContext<'_>) -> Vec<&'a Task> {
         if self.running().is_some() {
             return Vec::new();
         }
+
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
+        let Some(newest) = refused.first() else {
+            return Vec::new();
+        };
         let in_a_row = self.ended().take_while(|task| never_started(task)).count();
 
-        // A node on which the last task has run is no longer one that rejects them.
+        // If the last task has run on the node that rejected the earlier ones, the problem is over.
         if in_a_row == 0
             && let Some(last) = ran.first()
             && refused.iter().all(|task| task.node == last.node)
@@ -153,26 +168,29 @@ impl<'a> Slot<'a> {
         }
 
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
-        let lasting = refused
-            .first()
-            .is_some_and(|task| ctx.age_of(task.since) > RETRY_GRACE)
-            && !self.current().is_some_and(makes_progress);
-        let fails = in_a_row > 1 || (in_a_row > 0 && lasting) || refused.len() > ran.len();
-        let fails = fails
-            && (lasting || refused.len() > 2 || !refused.iter().all(|task| lost_a_race(task)));
-        // A container that starts has left behind what the rejections were about, unless they failed in that state, too.
-        let fails_at_start = refused
-            .first()
-            .is_some_and(|task| task.state == TaskState::Failed);
-        let starts = self
+        let is_lasting =
+            ctx.age_of(newest.since) > RETRY_GRACE && !self.current().is_some_and(makes_progress);
+        let is_pattern = in_a_row > 1 || (in_a_row > 0 && is_lasting) || refused.len() > ran.len();
+        let is_brief_race =
+            !is_lasting && refused.len() <= 2 && refused.iter().all(|task| lost_a_race(task));
+
+        if !is_pattern || is_brief_race || self.has_got_past(newest, ctx) {
+            return Vec::new();
+        }
+        refused
+    }
+
+    /// Whether the current task is starting, and so has got further than the one that was refused.
+    fn has_got_past(&self, refused: &Task, ctx: &CheckContext<'_>) -> bool {
+        let Some(task) = self
             .current()
             .filter(|task| task.state == TaskState::Starting)
-            .is_some_and(|task| !fails_at_start || ctx.age_of(task.since) > RETRY_GRACE);
-        if !starts && fails {
-            refused
-        } else {
-            Vec::new()
-        }
+        else {
+            return false;
+        };
+
+        // A `Failed` task also got as far as starting, so the new one has to last for a while.
+        refused.state != TaskState::Failed || ctx.age_of(task.since) > RETRY_GRACE
     }
 }
 
@@ -180,7 +198,7 @@ fn is_current(task: &Task) -> bool {
     (should_run(task) || task.desired == TaskState::Ready) && !has_failed(task)
 }
 
-/// Whether swarm wants the task to run. It wants that of a job to be complete in the end.
+/// Whether swarm wants the task to run. For a job, the desired state is `Complete` from the start.
 fn should_run(task: &Task) -> bool {
     task.desired == TaskState::Running
         || (task.desired == TaskState::Complete && task.state != TaskState::Complete)
@@ -205,15 +223,20 @@ fn makes_progress(task: &Task) -> bool {
 /// Whether the task ran and swarm stopped it, or is stopping it: by an update, a drain or a scale-down.
 fn was_stopped(task: &Task) -> bool {
     let stopping = matches!(task.desired, TaskState::Shutdown | TaskState::Remove);
-    stopping
-        && (task.state == TaskState::Running
-            || (task.state == TaskState::Shutdown && task.exit_code.is_some()))
+    let has_run = task.state == TaskState::Running
+        || (task.state == TaskState::Shutdown && task.exit_code.is_some());
+    stopping && has_run
 }
 
 /// Whether no container could be created or started for the task. A container that was lost with its engine did run.
 pub fn never_started(task: &Task) -> bool {
-    let ran = || shows(Kind::ProgramEnded, &task.error) || shows(Kind::ContainerGone, &task.error);
-    task.state == TaskState::Rejected || (task.state == TaskState::Failed && !ran())
+    match task.state {
+        TaskState::Rejected => true,
+        TaskState::Failed => {
+            !shows(Kind::ProgramEnded, &task.error) && !shows(Kind::ContainerGone, &task.error)
+        }
+        _ => false,
+    }
 }
 
 /// Whether another task removed a network from the node at the same moment. The next attempt does not meet that again.
@@ -234,19 +257,19 @@ pub fn is_superseded(task: &Task, refused: &[&Task]) -> bool {
         .any(|other| other.created > task.created && replaces(other) && lacks_image(other))
 }
 
-/// Seconds from a time to now; 0 where the time is not known.
-pub fn seconds_since(at: Option<Timestamp>, ctx: &CheckContext<'_>) -> i64 {
-    ctx.age_of(at).as_secs()
+/// The seconds from `time` to the examination, or 0 if the time is unknown.
+pub fn seconds_since(time: Option<Timestamp>, ctx: &CheckContext<'_>) -> i64 {
+    ctx.age_of(time).as_secs()
 }
 
-/// Whether a task is on a node that is down: swarm counts it as running, and it is unreachable.
+/// Whether a task is on a node that is down. Swarm still counts such a task as running.
 pub fn is_on_down_node(task: &Task, nodes: &[swarm_facts::swarm::Node]) -> bool {
     nodes
         .iter()
         .any(|node| task.node.as_ref() == Some(&node.id) && node.state == NodeState::Down)
 }
 
-/// The nodes of these tasks, by name where the node list has them.
+/// The names of these tasks' nodes. A node that is not listed appears with its ID.
 pub fn nodes_of<'a>(
     tasks: impl IntoIterator<Item = &'a Task>,
     ctx: &CheckContext<'_>,

@@ -1,20 +1,20 @@
-//! What the examined tasks of a service use of their limits.
+//! The resource usage of tasks, compared with their limits.
 
 use crate::CheckContext;
 use swarm_facts::NodeName;
 use swarm_facts::usage::{Gauge, Resource, Usage};
 
-/// What the examined tasks of a service use, each with its node.
+/// The usage of each examined task of a service, with its node.
 pub fn usage_of<'a>(
     service: &str,
     ctx: &CheckContext<'a>,
 ) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
-    let all = ctx
+    let all_tasks = ctx
         .snapshot
         .hosts
         .iter()
         .flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
-    all.filter(move |(_, usage)| usage.service == service)
+    all_tasks.filter(move |(_, usage)| usage.service == service)
 }
 
 /// A limit that has killed the program, or that leaves it too little CPU time to start.

@@ -1,4 +1,4 @@
-//! What the load balancers of the examined nodes show of a service.
+//! Observations about a service from the load balancers of the examined nodes.
 
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, Observation, State};
@@ -22,7 +22,7 @@ pub(super) struct Balancer<'a> {
 
 impl<'a> Balancer<'a> {
     pub(super) fn all(ctx: &CheckContext<'a>) -> Vec<Self> {
-        let mut all = Vec::new();
+        let mut balancers = Vec::new();
         for host in &ctx.snapshot.hosts {
             let (Some(sandboxes), Some(networks)) = (host.sandboxes.peek(), host.networks.peek())
             else {
@@ -34,7 +34,7 @@ impl<'a> Balancer<'a> {
                     .iter()
                     .map(|server| (server.service.as_str(), server))
                     .collect();
-                all.push(Self {
+                balancers.push(Self {
                     host,
                     network,
                     sandbox,
@@ -42,10 +42,10 @@ impl<'a> Balancer<'a> {
                 });
             }
         }
-        all
+        balancers
     }
 
-    /// Where IPVS sends the connections for a service.
+    /// Observes where IPVS sends the connections for a service. Returns `None` if the IPVS table was not read.
     pub(super) fn backends(&self, service: &str) -> Option<Observation> {
         self.sandbox.backends.as_ref()?;
         let server = self.servers.get(service)?;
@@ -54,6 +54,7 @@ impl<'a> Balancer<'a> {
         } else {
             format!("VIP {}", server.vip)
         };
+
         let active = self
             .sandbox
             .backends_of(server)
@@ -62,20 +63,21 @@ impl<'a> Balancer<'a> {
             [] => (State::Broken, format!("{entry} to no backend")),
             addrs => (State::Holds, format!("{entry} to {}", join_names(addrs))),
         };
-        Some(
-            self.reads(Condition::Backends, service, reading)
-                .about(&self.network.name),
-        )
+        let observation = self.observe(Condition::Backends, service, reading);
+        Some(observation.about(&self.network.name))
     }
 
     /// Whether each task answers the routing mesh of this node at a published port.
     pub(super) fn delivery(&self, service: &str, port: u16) -> Option<Observation> {
         let tried = self.connects(port).count();
-        let reading = match self
+        if tried == 0 {
+            return None;
+        }
+
+        let failed = self
             .connects(port)
-            .find(|connect| connect.outcome != Outcome::Open)
-        {
-            None if tried == 0 => return None,
+            .find(|connect| connect.outcome != Outcome::Open);
+        let reading = match failed {
             None => (State::Holds, format!("{tried} of {tried} tasks answer")),
             Some(failed) if is_unused(self.sandbox, failed) => (
                 State::Unknown,
@@ -88,7 +90,7 @@ impl<'a> Balancer<'a> {
         };
         Some(Observation {
             basis: Basis::Probe,
-            ..self.reads(Condition::Mesh, service, reading)
+            ..self.observe(Condition::Mesh, service, reading)
         })
     }
 
@@ -106,7 +108,12 @@ impl<'a> Balancer<'a> {
             .filter(move |connect| connect.port == port)
     }
 
-    fn reads(&self, condition: Condition, service: &str, reading: (State, String)) -> Observation {
+    fn observe(
+        &self,
+        condition: Condition,
+        service: &str,
+        reading: (State, String),
+    ) -> Observation {
         Observer::on(self.host).reads(condition, Subject::workload(service), Ok(reading))
     }
 }

@@ -1,30 +1,30 @@
-//! Which findings account for a vital that does not hold.
+//! Matches findings with the failing vitals that they account for.
 
-use super::{Health, Outage, Part, Vital, Vitals};
+use super::{Connection, Health, Outage, Part, Vital, Vitals};
 use crate::conditions::Layer;
 use crate::{Condition, Finding, Flow, Severity, Subject};
 use std::collections::BTreeMap;
 use swarm_facts::Gap;
 use swarm_facts::host::Protocol;
 
-/// What keeps a service from running its tasks.
-const OF_TASKS: &[Condition] = {
+/// The conditions that a service needs to run its tasks.
+const TASK_CONDITIONS: &[Condition] = {
     use Condition::*;
     &[
         Scheduled, Image, Started, Healthy, Running, Update, Replicas,
     ]
 };
 
-/// What keeps a running task from accepting connections at a published port.
-const OF_LISTENER: &[Condition] = {
+/// The conditions that a running task needs to accept connections at a published port.
+const LISTENER_CONDITIONS: &[Condition] = {
     use Condition::*;
     &[
         Settings, Bind, Advertise, Listening, Published, Entrance, Mesh,
     ]
 };
 
-/// What a connection passes on a node before it gets to a task.
-const ON_THE_WAY: &[Condition] = {
+/// The conditions that a connection needs on a node, before it gets to a task.
+const NODE_PATH_CONDITIONS: &[Condition] = {
     use Condition::*;
     &[
         Ipvs,
@@ -47,39 +47,20 @@ impl Vital {
     /// Whether a finding says that this vital fails, or why.
     pub fn is_explained_by(&self, finding: &Finding) -> bool {
         let subject = self.part.subject();
-        let is_below = |layer: Layer| finding.role.layer().is_some_and(|own| own <= layer);
-        let is_its_reason =
-            !finding.role.explains.is_empty() && finding.places().any(|place| *place == subject);
+        let is_at_or_below =
+            |limit: Layer| finding.role.layer().is_some_and(|layer| layer <= limit);
+
         match &self.part {
-            Part::Node(_) => is_below(Layer::Control) && finding.affected_by(&subject),
-            Part::Control => finding.shows(Condition::Quorum) || is_below(Layer::Engine),
+            Part::Node(_) => is_at_or_below(Layer::Control) && finding.affected_by(&subject),
+            Part::Control => finding.shows(Condition::Quorum) || is_at_or_below(Layer::Engine),
             Part::Link { .. } => {
-                is_below(Layer::Data) && finding.places().any(|place| place.overlaps(&subject))
+                is_at_or_below(Layer::Data)
+                    && finding.places().any(|place| place.overlaps(&subject))
             }
-            Part::Service(_) => finding.subject == subject && finding.breaks_any(OF_TASKS),
-            Part::Port { port, .. } => {
-                let is_of_workload = finding.subject == subject
-                    || finding.leads_to.contains(&subject) && finding.shows(Condition::Published);
-                let mut closed = self
-                    .failed_hops()
-                    .filter(|hop| hop.condition == Condition::Entrance);
-                self.is_bypassed_by(finding)
-                    || finding.concerns(*port)
-                        && (is_of_workload
-                            && (finding.breaks_any(OF_TASKS) || finding.breaks_any(OF_LISTENER))
-                            || is_its_reason && finding.breaks_any(OF_LISTENER)
-                            || finding.breaks_any(ON_THE_WAY)
-                                && closed.any(|hop| finding.affected_by(&hop.subject)))
-            }
-            Part::Route(to) | Part::Dependency(to) => {
-                let is_own = |(client, target): &(String, String)| {
-                    (client, target) == (&to.client, &to.target)
-                };
-                finding.connections.iter().any(is_own)
-                    || finding.connections.is_empty()
-                        && finding.cuts_off(&Subject::workload(&to.server))
-                    || finding.subject == subject
-                        && finding.role.explains.contains(&Condition::Name)
+            Part::Service(_) => finding.subject == subject && finding.breaks_any(TASK_CONDITIONS),
+            Part::Port { port, .. } => self.is_port_explained_by(finding, *port),
+            Part::Route(connection) | Part::Dependency(connection) => {
+                finding.explains_connection(connection)
             }
             Part::Site(site) => finding.urls.contains(&site.digest),
             Part::Member { .. } => {
@@ -89,14 +70,44 @@ impl Vital {
         }
     }
 
+    fn is_port_explained_by(&self, finding: &Finding, port: Flow) -> bool {
+        if self.is_bypassed_by(finding) {
+            return true;
+        }
+        if !finding.may_affect_port(port) {
+            return false;
+        }
+
+        let workload = self.part.subject();
+        let is_about_workload = finding.subject == workload
+            || (finding.leads_to.contains(&workload) && finding.shows(Condition::Published));
+        if is_about_workload && finding.breaks_any(TASK_CONDITIONS) {
+            return true;
+        }
+
+        let gives_reason =
+            !finding.role.explains.is_empty() && finding.places().any(|place| *place == workload);
+        if (is_about_workload || gives_reason) && finding.breaks_any(LISTENER_CONDITIONS) {
+            return true;
+        }
+
+        // Otherwise the finding has to be about a node on which the port is closed.
+        finding.breaks_any(NODE_PATH_CONDITIONS)
+            && self.failed_hops().any(|hop| {
+                hop.condition == Condition::Entrance && finding.affected_by(&hop.subject)
+            })
+    }
+
     /// Whether a finding shows that the probes of this port did not get into the routing mesh.
     fn is_bypassed_by(&self, finding: &Finding) -> bool {
-        let Part::Port { port: own, .. } = &self.part else {
+        let Part::Port { port: own_port, .. } = &self.part else {
             return false;
         };
-        let is_of_port =
-            |outage: &Outage| matches!(outage, Outage::MeshBypassed { port, .. } if port == own);
-        self.is_in_mesh && finding.outages.iter().any(is_of_port)
+        self.is_in_mesh
+            && finding.outages.iter().any(|outage| match outage {
+                Outage::MeshBypassed { port, .. } => port == own_port,
+                _ => false,
+            })
     }
 }
 
@@ -106,8 +117,22 @@ impl Finding {
             .any(|condition| conditions.contains(&condition))
     }
 
-    /// Whether it may be about connections to this published port. Those of the mesh also travel in overlay packets.
-    fn concerns(&self, port: Flow) -> bool {
+    pub(super) fn names_connection(&self, connection: &Connection) -> bool {
+        self.connections
+            .iter()
+            .any(|(client, target)| *client == connection.client && *target == connection.target)
+    }
+
+    fn explains_connection(&self, connection: &Connection) -> bool {
+        let cuts_off_server =
+            self.connections.is_empty() && self.cuts_off(&Subject::workload(&connection.server));
+        let breaks_client_lookups = self.role.explains.contains(&Condition::Name)
+            && self.subject == Subject::workload(&connection.client);
+        self.names_connection(connection) || cuts_off_server || breaks_client_lookups
+    }
+
+    /// Whether the finding may affect this published port. A flow other than TCP may, because the mesh uses overlay packets.
+    fn may_affect_port(&self, port: Flow) -> bool {
         self.flows.is_empty()
             || self
                 .flows
@@ -116,39 +141,37 @@ impl Finding {
     }
 }
 
-/// Findings by what they are about. There may be thousands of them, and as many vitals.
+/// An index of findings, each with its position. There may be thousands of them, and as many vitals.
 struct BySubject<'f> {
     of_workloads: BTreeMap<Subject, Vec<(usize, &'f Finding)>>,
+    /// The findings that may also explain the vitals of other subjects.
     others: Vec<(usize, &'f Finding)>,
 }
 
 impl<'f> BySubject<'f> {
     fn new(findings: impl Iterator<Item = (usize, &'f Finding)>) -> Self {
-        let mut all = Self {
+        let mut index = Self {
             of_workloads: BTreeMap::new(),
             others: Vec::new(),
         };
-        for (at, finding) in findings {
+        for (position, finding) in findings {
             let clients = finding
                 .connections
                 .iter()
                 .map(|(client, _)| Subject::workload(client));
-            for place in finding
-                .places()
-                .chain(&finding.leads_to)
-                .cloned()
-                .chain(clients)
-            {
-                all.of_workloads
+            let places = finding.places().chain(&finding.leads_to).cloned();
+            for place in places.chain(clients) {
+                index
+                    .of_workloads
                     .entry(place)
                     .or_default()
-                    .push((at, finding));
+                    .push((position, finding));
             }
             if !matches!(finding.subject, Subject::Service(_)) || !finding.urls.is_empty() {
-                all.others.push((at, finding));
+                index.others.push((position, finding));
             }
         }
-        all
+        index
     }
 
     fn explaining<'v>(
@@ -185,6 +208,7 @@ impl Vitals {
         if broken.peek().is_none() {
             return BTreeMap::new();
         }
+
         let reasons = findings.iter().copied().enumerate();
         let reasons = BySubject::new(reasons.filter(|(_, finding)| {
             finding.restates.is_none() && finding.severity > Severity::Info
@@ -193,7 +217,10 @@ impl Vitals {
             .map(|vital| {
                 (
                     &vital.part,
-                    reasons.explaining(vital).map(|(at, _)| at).collect(),
+                    reasons
+                        .explaining(vital)
+                        .map(|(position, _)| position)
+                        .collect(),
                 )
             })
             .collect()
@@ -201,27 +228,26 @@ impl Vitals {
 
     /// Stops waiting for the vitals that an ignored finding is about, and returns the gaps that they had.
     pub fn accept_doubts(&mut self, ignored: &Finding) -> Vec<Gap> {
-        let doubted = self.all.iter_mut().filter(|vital| {
-            vital.is_open
+        let mut gaps = Vec::new();
+        for vital in &mut self.all {
+            if vital.is_open
                 && vital.health == Health::NotTried
                 && ignored.doubts.contains(&vital.part)
-        });
-        let accept = |vital: &mut Vital| {
-            vital.is_open = false;
-            vital.as_gap()
-        };
-        doubted.map(accept).collect()
+            {
+                vital.is_open = false;
+                gaps.push(vital.as_gap());
+            }
+        }
+        gaps
     }
 
-    /// Marks the connections of this finding as broken where their probe has failed. Returns whether there was one.
+    /// Marks each connection of this finding as broken if its probe has failed. Returns whether there was any.
     pub fn confirm_connections_of(&mut self, finding: &Finding) -> bool {
         let mut is_confirmed = false;
         for vital in &mut self.all {
             if let Part::Route(to) | Part::Dependency(to) = &vital.part
-                && vital.failed_hops().next().is_some()
-                && finding
-                    .connections
-                    .contains(&(to.client.clone(), to.target.clone()))
+                && vital.has_failed_hop()
+                && finding.names_connection(to)
             {
                 vital.health = Health::Broken;
                 is_confirmed = true;
@@ -230,10 +256,7 @@ impl Vitals {
         is_confirmed
     }
 
-    /// Settles what the facts alone left open, by the findings that count.
-    ///
-    /// An error shows that a failure matters, and that waiting will not help. A broken vital that is left without any error is
-    /// postponed after a restart, or else the user has chosen to ignore it.
+    /// Decides the vitals that the facts alone left open, using the findings that the user does not ignore.
     pub fn settle(&mut self, findings: &[&Finding], has_postponed: bool) {
         let errors = BySubject::new(
             findings
@@ -242,25 +265,29 @@ impl Vitals {
                 .enumerate()
                 .filter(|(_, finding)| finding.severity == Severity::Error),
         );
+
         for vital in &mut self.all {
             let is_in_doubt = vital.health >= Health::Starting
-                || vital.failed_hops().next().is_some()
+                || vital.has_failed_hop()
                 || errors
                     .others
                     .iter()
                     .any(|(_, error)| vital.is_bypassed_by(error));
-            // Between two exits, a task that keeps crashing is listed as running.
+            // A service is always in doubt, because a task that keeps crashing is listed as running between two exits.
             if !is_in_doubt && !matches!(vital.part, Part::Service(_)) {
                 continue;
             }
+
             let error = errors
                 .explaining(vital)
                 .next()
                 .map(|(_, finding)| finding.summary.clone());
             match (vital.health, error) {
+                // No error is left for a broken vital, so its finding was either postponed after a restart, or ignored.
                 (Health::Broken, None) if has_postponed => vital.health = Health::Starting,
                 (Health::Broken, None) => vital.is_excused = true,
                 (Health::Broken, Some(_)) | (_, None) => {}
+                // An error shows that the failure matters, and that waiting will not help.
                 (health, Some(summary)) => {
                     vital.health = Health::Broken;
                     if health != Health::NotTried {

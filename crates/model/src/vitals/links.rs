@@ -1,18 +1,19 @@
 //! Whether two nodes exchange gossip and overlay packets.
 
 use super::{Channel, Health, Part, Vital};
+use crate::conditions::State;
 use crate::conditions::observe::Observer;
 use crate::links::overlay_echo::{JOIN_GRACE, Joins, REJOIN_GRACE, is_up};
-use crate::links::path_tests::row;
+use crate::links::path_tests::test_path;
 use crate::links::tested::{self, Layer};
 use crate::{CheckContext, Path, paths};
 use swarm_facts::Host;
 use swarm_facts::link::Outcome;
 
-/// Up to how many examined nodes each link is kept. Of a larger swarm, those that fail are kept with a sample of the others.
-const KEPT_WHOLE: usize = 64;
+/// Up to this many examined nodes, every link is kept. Above it, only the broken ones and a sample of the others are.
+const MAX_UNSAMPLED_NODES: usize = 64;
 /// The size of that sample for each node.
-const SAMPLED: usize = 12;
+const SAMPLE_SIZE: usize = 12;
 
 const CHANNELS: [(Layer, Channel); 4] = [
     (Layer::Manager, Channel::Manager),
@@ -21,15 +22,15 @@ const CHANNELS: [(Layer, Channel); 4] = [
     (Layer::Vxlan, Channel::Overlay),
 ];
 
-/// The links of a host that a diagnosis of so many nodes keeps, to bound the memory.
+/// The links of a host, thinned out in a large swarm to limit the use of memory.
 pub fn sampled_links(host: &Host, ctx: &CheckContext<'_>, nodes: usize) -> Vec<Vital> {
     let mut links = measure(host, ctx);
-    if nodes > KEPT_WHOLE {
-        let mut position = 0;
-        links.retain(|link| {
-            position += 1;
-            position <= SAMPLED || link.health == Health::Broken
-        });
+    if nodes > MAX_UNSAMPLED_NODES {
+        let rest = links.split_off(SAMPLE_SIZE.min(links.len()));
+        links.extend(
+            rest.into_iter()
+                .filter(|link| link.health == Health::Broken),
+        );
         links.shrink_to_fit();
     }
     links
@@ -39,25 +40,29 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
     let (Ok(probes), Ok(paths)) = (host.probes.get(), paths(host)) else {
         return Vec::new();
     };
+
     let mut vitals = Vec::new();
     for path in &paths {
-        let (to, tests) = (
-            ctx.name_of_peer(path.reach.peer),
-            row(host, path, ctx.thresholds).paths,
-        );
+        let to = ctx.name_of_peer(path.reach.peer);
+        let tests = test_path(host, path, ctx.thresholds).paths;
         let has_echo = tests
             .iter()
             .any(|test| test.layer == Layer::Vxlan && test.state == tested::State::Proven);
+
         for (layer, channel) in CHANNELS {
             let Some(test) = tests.iter().find(|test| test.layer == layer) else {
                 continue;
             };
             let health = match test.state {
+                // This peer has no such channel.
                 tested::State::None => continue,
                 tested::State::Proven => Health::Holds,
                 tested::State::Unknown => Health::NotTried,
-                tested::State::Refuted => after_lost_probe(host, path, channel, has_echo, ctx),
+                tested::State::Refuted => {
+                    health_after_lost_probe(host, path, channel, has_echo, ctx)
+                }
             };
+
             let part = Part::Link {
                 from: host.name.clone(),
                 to: to.clone(),
@@ -66,8 +71,12 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
             let mut vital =
                 Vital::new(part, Observer::on(host), &probes.source).with(health, &test.why);
             if test.state == tested::State::Refuted {
-                let (condition, link) = (vital.part.condition(), vital.part.subject());
-                vital.saw(condition, link, crate::conditions::State::Broken, &test.why);
+                vital.saw(
+                    vital.part.condition(),
+                    vital.part.subject(),
+                    State::Broken,
+                    &test.why,
+                );
             }
             vitals.push(vital);
         }
@@ -75,8 +84,8 @@ pub(super) fn measure(host: &Host, ctx: &CheckContext<'_>) -> Vec<Vital> {
     vitals
 }
 
-/// A node that is down, or has just come back, loses probes too. That says nothing about the link.
-fn after_lost_probe(
+/// A node that is down or has just come back loses probes too, so the link is broken only if the node is known to be up.
+fn health_after_lost_probe(
     host: &Host,
     path: &Path<'_>,
     channel: Channel,
@@ -84,10 +93,11 @@ fn after_lost_probe(
     ctx: &CheckContext<'_>,
 ) -> Health {
     let reach = &path.reach;
+    let is_engine_up = reach.engine_answers() || has_echo;
     let is_blocked = |outcome: Option<&Outcome>| {
-        (reach.engine_answers() || has_echo)
-            && outcome.is_some_and(|outcome| reach.is_blocked(outcome))
+        is_engine_up && outcome.is_some_and(|outcome| reach.is_blocked(outcome))
     };
+
     match channel {
         Channel::Manager if is_blocked(reach.manager()) => Health::Broken,
         Channel::GossipTcp if is_blocked(reach.gossip()) => Health::Broken,

@@ -15,12 +15,13 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
     members.retain(|member| member.app.is_none_or(|app| app.running));
     members
         .iter()
-        .map(|member| of_member(member, ctx))
+        .map(|member| member_vital(member, ctx))
         .collect()
 }
 
-fn of_member(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
-    let (name, program) = (member.name().to_owned(), member.program.title);
+fn member_vital(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
+    let name = member.name().to_owned();
+    let program = member.program.title;
     let observer = member
         .host(ctx)
         .map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
@@ -40,7 +41,7 @@ fn of_member(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
         Standing::Serves => {
             return vital.with(Health::Holds, format!("{program} listens on its web port"));
         }
-        Standing::Joined => (Health::Holds, joined(app)),
+        Standing::Joined => (Health::Holds, describe_cluster(app)),
         Standing::NotStarted { is_late: false } => (
             Health::Starting,
             format!("{program} in {service} has not started yet"),
@@ -66,6 +67,7 @@ fn of_member(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
             );
         }
     };
+
     let state = if health == Health::Holds {
         State::Holds
     } else {
@@ -82,7 +84,7 @@ fn of_member(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vital {
         .open_if(health == Health::Starting)
 }
 
-fn joined(app: &App) -> String {
+fn describe_cluster(app: &App) -> String {
     match app.membership().filter(|cluster| cluster.clustered) {
         Some(cluster) => {
             format!(
@@ -94,28 +96,32 @@ fn joined(app: &App) -> String {
     }
 }
 
-/// Notes at which of its names and addresses it answers over HTTP.
+fn url_path(probe: &HttpProbe) -> Option<&str> {
+    probe.url.splitn(4, '/').nth(3)
+}
+
+/// Notes at which of its names and addresses the member answers over HTTP.
 fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
-    let path = |probe: &HttpProbe| probe.url.splitn(4, '/').nth(3).map(str::to_owned);
-    let first_path = app.http_probes.first().and_then(path);
-    let mut silent = Vec::new();
-    for probe in app
+    let first_path = app.http_probes.first().and_then(url_path);
+    let probes = app
         .http_probes
         .iter()
-        .filter(|probe| probe.host.is_none() && path(probe) == first_path)
-    {
+        .filter(|probe| probe.host.is_none() && url_path(probe) == first_path);
+
+    let mut silent = Vec::new();
+    for probe in probes {
         match &probe.result {
             Ok(reply) => {
                 let evidence = format!("{}: HTTP {}", probe.target, reply.status);
-                vital
-                    .saw(Condition::Serving, member.subject(), State::Holds, evidence)
-                    .object = Some(probe.authority().to_owned());
+                let hop = vital.saw(Condition::Serving, member.subject(), State::Holds, evidence);
+                hop.object = Some(probe.authority().to_owned());
             }
             Err(_) => silent.push(probe.authority()),
         }
     }
+
     if !silent.is_empty() {
-        // A busy server answers too late, and one that wants a client certificate never does.
+        // A busy server answers too late, and one that wants a client certificate never does. So silence is no fault.
         let (condition, state) = match vital.raw_hops() {
             [] => (Condition::Serving, State::Unknown),
             _ => (Condition::Listening, State::Holds),
@@ -130,7 +136,7 @@ fn note_answers(vital: &mut Vital, member: &Member<'_>, app: &App) {
 }
 
 impl Member<'_> {
-    /// Why a run cannot pass yet, while it starts or joins.
+    /// The gap that keeps a run from passing while this member starts or joins.
     pub fn gap(&self, ctx: &CheckContext<'_>) -> Option<swarm_facts::Gap> {
         let is_own = |part: &Part| matches!(part, Part::Member { name, .. } if name == self.name());
         ctx.member_vitals()

@@ -14,10 +14,10 @@ pub const NODE_LIST: &str = "/nifi-api/controller/cluster";
 /// Members that start together miss each other for a while.
 const FORMATION_TIME: SignedDuration = SignedDuration::from_mins(1);
 
-/// How far a member has come. `is_late` says that waiting will not help.
+/// How far a member has come. `is_late` means that waiting will not help.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It runs alone, and has started.
+    /// The member is not clustered, and has started.
     Serves,
     Joined,
     NotStarted {
@@ -35,8 +35,9 @@ pub enum Standing {
 
 pub fn standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
     if member.is_nifi() {
-        return of_nifi(member, app, ctx);
+        return nifi_standing(member, app, ctx);
     }
+
     match last_sign(member.program.name, &app.log) {
         Some(Sign::Joined) => Standing::Joined,
         Some(Sign::Alone(..)) => Standing::NotJoined {
@@ -48,13 +49,15 @@ pub fn standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Stand
     }
 }
 
-fn of_nifi(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
+fn nifi_standing(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
     if let Some(probe) = uncertified(member, app) {
         return Standing::Uncertified {
             name: probe.name().to_owned(),
         };
     }
-    let (is_late, is_listening) = (!is_new(app), listens(member, app, ctx));
+
+    let is_late = !is_new(app);
+    let is_listening = has_opened_web_port(member, app, ctx);
     if !member.config.clustered {
         return match is_listening {
             Some(true) => Standing::Serves,
@@ -62,59 +65,85 @@ fn of_nifi(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Standing {
             None => Standing::Unknown,
         };
     }
-    // What its API says is newer than its log.
-    let by_api = app
+
+    let lists_nodes = app
+        .answer(NODE_LIST)
+        .is_some_and(|(_, reply)| reply.status == 200);
+    if lists_nodes {
+        return Standing::Joined;
+    }
+
+    let is_connected = app
         .membership()
         .filter(|cluster| cluster.clustered)
         .map(|cluster| cluster.connected_to_cluster);
-    if app
-        .answer(NODE_LIST)
-        .is_some_and(|(_, reply)| reply.status == 200)
-    {
-        return Standing::Joined;
+    if let Some(standing) = standing_by_log(app, is_connected) {
+        return standing;
     }
-    match (logged_by_nifi(&app.log), by_api) {
-        (Some((line, _)), None)
-            if line.is(Kind::Connected) && !is_late && awaits_admission(&app.log) =>
-        {
-            Standing::NotJoined { is_late }
-        }
-        (Some((line, _)), None | Some(true)) if line.is(Kind::Connected) => Standing::Joined,
-        (Some((line, _)), _) if line.row.ambiguous => Standing::Unknown,
-        (Some((line, _)), _) if !line.is(Kind::Connected) => Standing::NotJoined {
-            is_late: is_late || !line.is(Kind::Joining),
-        },
-        (_, Some(true)) => Standing::Joined,
+
+    match is_connected {
+        Some(true) => Standing::Joined,
         _ if is_listening == Some(false) => Standing::NotStarted { is_late },
-        (_, Some(false)) => Standing::NotJoined { is_late },
-        _ if is_late || app.unseen.is_some() => Standing::Unknown,
-        _ => Standing::NotJoined { is_late: false },
+        None if is_late || app.unseen.is_some() => Standing::Unknown,
+        Some(false) | None => Standing::NotJoined { is_late },
     }
 }
 
-/// A node also sends heartbeats while the coordinator lists it as CONNECTING.
+/// `is_connected` is what NiFi's API says, if it answered.
+fn standing_by_log(app: &App, is_connected: Option<bool>) -> Option<Standing> {
+    let (line, _) = logged_by_nifi(&app.log)?;
+    let is_late = !is_new(app);
+    let is_heartbeat = line.is(Kind::Connected);
+
+    // The API is newer than the log, so it overrules a heartbeat.
+    if is_heartbeat && is_connected != Some(false) {
+        let is_waiting = is_connected.is_none() && !is_late && awaits_admission(&app.log);
+        return Some(if is_waiting {
+            Standing::NotJoined { is_late }
+        } else {
+            Standing::Joined
+        });
+    }
+
+    if line.row.ambiguous {
+        Some(Standing::Unknown)
+    } else if is_heartbeat {
+        None
+    } else {
+        Some(Standing::NotJoined {
+            is_late: is_late || !line.is(Kind::Joining),
+        })
+    }
+}
+
+/// A node also sends heartbeats while the coordinator still lists it as CONNECTING, so those alone do not show that it has joined.
 fn awaits_admission(log: &[String]) -> bool {
-    log.iter().enumerate().any(|(at, line)| {
+    log.iter().enumerate().any(|(index, line)| {
         let found = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line);
         found.is_some_and(|found| {
             found.is(Kind::Joining)
                 && !found.row.over.is_empty()
-                && !log[at..].iter().any(|later| found.row.is_ended_by(later))
+                && !is_resolved(found.row, &log[index..])
         })
     })
 }
 
-/// Whether it may still be starting.
+fn is_resolved(row: &Row, later_lines: &[String]) -> bool {
+    later_lines.iter().any(|line| row.is_ended_by(line))
+}
+
+/// Whether a NiFi container is so new that it may still be starting.
 pub fn is_new(app: &App) -> bool {
     app.running_seconds
         .is_some_and(|seconds| seconds < start_time("nifi").as_secs())
 }
 
-/// Whether it has opened its web port; `None` if its sockets were not seen.
-fn listens(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Option<bool> {
+/// Whether the member has opened its web port. Returns `None` if its sockets were not read.
+fn has_opened_web_port(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Option<bool> {
     if app.http_probes.iter().any(|probe| probe.result.is_ok()) {
         return Some(true);
     }
+
     let containers = member.host(ctx)?.containers.peek()?;
     let netns = containers
         .iter()
@@ -125,41 +154,43 @@ fn listens(member: &Member<'_>, app: &App, ctx: &CheckContext<'_>) -> Option<boo
     Some(sockets(&netns.listeners).any(|socket| socket.port == port))
 }
 
-/// The request that met a certificate without the name that the member gives its peers.
+/// Finds a probe that got a certificate without the name that the member advertises to its peers.
 pub fn uncertified<'a>(member: &Member<'_>, app: &'a App) -> Option<&'a HttpProbe> {
-    let is_advertised = |probe: &HttpProbe| {
-        member
+    if !member.config.clustered {
+        return None;
+    }
+
+    app.http_probes.iter().find(|probe| {
+        let reached_member = app
+            .addresses
+            .iter()
+            .any(|address| Some(address.addr) == probe.addr);
+        let used_advertised_name = member
             .advertised()
-            .any(|(_, own)| own.host.eq_ignore_ascii_case(probe.name()))
-    };
-    let is_own = |probe: &HttpProbe| app.addresses.iter().any(|own| Some(own.addr) == probe.addr);
-    let mut probes = app
-        .http_probes
-        .iter()
-        .filter(|probe| !probe.certified_instead.is_empty());
-    probes.find(|probe| member.config.clustered && is_own(probe) && is_advertised(probe))
+            .any(|(_, setting)| setting.host.eq_ignore_ascii_case(probe.name()));
+        reached_member && used_advertised_name && !probe.certified_instead.is_empty()
+    })
 }
 
-/// The state in the log of NiFi: of the lines from its last heartbeat on that no later line ended, the one whose row comes first.
+/// Finds the line that describes NiFi's present state.
+///
+/// It considers the unresolved lines from the last heartbeat on, and picks the one that comes first in the catalogue.
 pub fn logged_by_nifi(log: &[String]) -> Option<(ErrorMatch, &String)> {
-    let mut open = Vec::new();
-    for (at, line) in log.iter().enumerate().rev() {
+    let mut unresolved = Vec::new();
+    for (index, line) in log.iter().enumerate().rev() {
         let Some(found) = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line) else {
             continue;
         };
-        let is_last = found.is(Kind::Connected);
-        if !log
-            .iter()
-            .skip(at + 1)
-            .any(|later| found.row.is_ended_by(later))
-        {
-            open.push((found, line));
+        let is_heartbeat = found.is(Kind::Connected);
+        if !is_resolved(found.row, &log[index + 1..]) {
+            unresolved.push((found, line));
         }
-        if is_last {
+        if is_heartbeat {
             break;
         }
     }
-    open.into_iter().min_by_key(|(found, _)| {
+
+    unresolved.into_iter().min_by_key(|(found, _)| {
         ErrorSource::Nifi
             .rows()
             .iter()
@@ -175,18 +206,18 @@ pub enum Sign<'a> {
 
 /// The newest line that tells whether a program has its cluster.
 pub fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<Sign<'a>> {
-    let is_own = |row: &&Row| row.programs.iter().any(|name| name == program);
+    let is_for_program = |row: &&Row| row.programs.iter().any(|name| name == program);
     for line in log.iter().rev() {
         if let Some(row) = KnownErrors::BUILT_IN
             .matching(ErrorSource::AppCluster, line)
-            .find(is_own)
+            .find(is_for_program)
         {
             return Some(Sign::Alone(ErrorMatch::of(row, line), line));
         }
         if ErrorSource::AppCluster
             .rows()
             .iter()
-            .filter(is_own)
+            .filter(is_for_program)
             .any(|row| row.is_ended_by(line))
         {
             return Some(Sign::Joined);

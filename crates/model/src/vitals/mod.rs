@@ -1,4 +1,4 @@
-//! What users of the swarm rely on, and whether it was seen to work.
+//! A *vital* is something that users of the swarm rely on, such as a node, a service or a published port.
 //!
 //! Each kind of vital is measured from the facts, once, and before any check looks for a reason. Checks, `why`, the gates and
 //! `--fix` read the result.
@@ -103,7 +103,7 @@ pub struct Vitals {
 }
 
 impl Vitals {
-    /// Those of a snapshot. The `links` are measured on each host, while all its facts are at hand.
+    /// Measures all vitals of a snapshot. The `links` are passed in, because they are measured while each host's facts are loaded.
     pub fn new(ctx: &CheckContext<'_>, links: Vec<Vital>) -> Self {
         let mut all: Vec<Vital> = ctx
             .node_vitals()
@@ -112,9 +112,15 @@ impl Vitals {
             .cloned()
             .collect();
         all.extend(links);
-        // Several settings and replicas may lead to one vital. The worst result stands for all.
-        all.sort_by(|one, other| (&one.part, other.rank()).cmp(&(&other.part, one.rank())));
+
+        // Several settings and replicas may lead to one vital, so keep only the result with the highest rank.
+        all.sort_by(|left, right| {
+            left.part
+                .cmp(&right.part)
+                .then_with(|| right.rank().cmp(&left.rank()))
+        });
         all.dedup_by(|later, first| later.part == first.part);
+
         Self {
             all,
             data_port: ctx.snapshot.hosts.first().map_or(
@@ -129,7 +135,7 @@ impl Vitals {
         self.data_port
     }
 
-    /// By kind, and then by name.
+    /// All vitals, sorted by kind and then by name.
     pub fn iter(&self) -> impl Iterator<Item = &Vital> + Clone {
         self.all.iter()
     }
@@ -138,7 +144,7 @@ impl Vitals {
         self.all
             .binary_search_by(|vital| vital.part.cmp(part))
             .ok()
-            .map(|at| &self.all[at])
+            .map(|index| &self.all[index])
     }
 
     pub fn of_service(&self, name: &str) -> Option<&Vital> {
@@ -163,8 +169,8 @@ impl Vitals {
 
     /// Takes withheld words out of all evidence.
     pub fn withhold(&mut self, withheld: &swarm_facts::hidden::Withheld) {
-        self.all
-            .iter_mut()
-            .for_each(|vital| vital.withhold(withheld));
+        for vital in &mut self.all {
+            vital.withhold(withheld);
+        }
     }
 }

@@ -7,47 +7,44 @@ use crate::{CheckContext, Condition, Subject};
 use std::collections::BTreeSet;
 use swarm_catalogue::{Kind, shows};
 use swarm_facts::swarm::{LocalState, Node, NodeState};
-use swarm_facts::{Availability, Fact, GapReason, Host, SignedDuration, Source};
+use swarm_facts::{Availability, Fact, Gap, GapReason, Host, SignedDuration, Source};
 
 /// How long after a boot systemd may take to start dockerd.
 const BOOT_TIME: SignedDuration = SignedDuration::from_mins(5);
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
     let snapshot = ctx.snapshot;
-    let mut vitals = Vec::from_iter(control(ctx));
+    let mut vitals = Vec::from_iter(control_vital(ctx));
+
     let mut listed = BTreeSet::new();
     if let Ok(nodes) = snapshot.nodes.get() {
         let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);
         let ready: BTreeSet<_> = ready.map(|node| &node.name).collect();
-        // A node that has joined again has an old entry, too.
+        // Skip the old entry of a node that has joined again.
         for node in nodes
             .iter()
             .filter(|node| node.state == NodeState::Ready || !ready.contains(&node.name))
         {
             listed.insert(&node.name);
-            vitals.push(as_listed(node, &nodes.source, ctx));
+            vitals.push(vital_from_node_list(node, &nodes.source, ctx));
         }
     }
+
+    // A host's own view stands alone if it shows a failure, or if the host is not listed. Otherwise it only adds details.
     for host in &snapshot.hosts {
-        match from_inside(host, ctx) {
-            Some(inside)
-                if inside.failed_hops().next().is_some() || !listed.contains(&host.name) =>
-            {
-                vitals.push(inside);
-            }
-            Some(inside) => {
-                let entry = vitals.iter_mut().find(|vital| vital.part == inside.part);
-                entry
-                    .into_iter()
-                    .for_each(|entry| inside.hops().for_each(|hop| _ = entry.add(hop)));
-            }
-            None => {}
+        let Some(inside) = vital_from_host(host, ctx) else {
+            continue;
+        };
+        if inside.has_failed_hop() || !listed.contains(&host.name) {
+            vitals.push(inside);
+        } else if let Some(entry) = vitals.iter_mut().find(|vital| vital.part == inside.part) {
+            entry.hops.extend(inside.hops());
         }
     }
     vitals
 }
 
-fn as_listed(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
+fn vital_from_node_list(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
     let vital = Vital::new(
         Part::Node(node.name.clone()),
         Observer::of_swarm(ctx.snapshot),
@@ -56,7 +53,7 @@ fn as_listed(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
     let evidence = format!("the managers list {} as {}", node.name, node.state.as_str());
     match node.state {
         NodeState::Ready => vital.with(Health::Holds, evidence),
-        // It has no hostname before its first session.
+        // Before its first session a node has no hostname, so its ID stands in.
         _ if node.name.as_str() == node.id.as_str() => {
             vital.with(Health::NotTried, "it has never connected")
         }
@@ -68,41 +65,19 @@ fn as_listed(node: &Node, source: &Source, ctx: &CheckContext<'_>) -> Vital {
     }
 }
 
-/// What an examined host shows itself; `None` for one that is in no swarm.
-fn from_inside(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
+/// The vital of an examined host according to its own engine. Returns `None` if the host is in no swarm.
+fn vital_from_host(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
     host.own_id()?;
-    let new = |source| Vital::new(Part::Node(host.name.clone()), Observer::on(host), source);
     let info = match host.ping.get().and_then(|_| host.info.get()) {
         Ok(info) => info,
-        Err(gap) => {
-            let is_silent = matches!(
-                gap.why,
-                GapReason::Unreachable { .. } | GapReason::TimedOut { .. }
-            );
-            let health = if is_silent && is_stopped(host, ctx) {
-                Health::Broken
-            } else {
-                Health::NotTried
-            };
-            let mut vital = new(&gap.source).with(health, format!("its engine: {}", gap.why));
-            if is_silent {
-                vital.saw(
-                    Condition::Engine,
-                    host.into(),
-                    State::Broken,
-                    gap.why.to_string(),
-                );
-            }
-            return Some(vital);
-        }
+        Err(gap) => return Some(vital_without_engine(host, &gap, ctx)),
     };
-    let mut vital = new(&info.source);
+
+    let mut vital = new_host_vital(host, &info.source);
     let reported = format!("its engine reports the state {}", info.swarm.state.as_str());
     let health = match info.swarm.state {
         LocalState::Active => {
-            observe::set_up(host)
-                .into_iter()
-                .for_each(|hop| _ = vital.add(hop));
+            vital.hops.extend(observe::prerequisites(host));
             return Some(vital.with(
                 Health::NotTried,
                 "its engine answers, and only a leader knows if it is Ready",
@@ -121,6 +96,32 @@ fn from_inside(host: &Host, ctx: &CheckContext<'_>) -> Option<Vital> {
     Some(vital.with(health, reported))
 }
 
+fn new_host_vital(host: &Host, source: &Source) -> Vital {
+    Vital::new(Part::Node(host.name.clone()), Observer::on(host), source)
+}
+
+fn vital_without_engine(host: &Host, gap: &Gap, ctx: &CheckContext<'_>) -> Vital {
+    let mut vital = new_host_vital(host, &gap.source)
+        .with(Health::NotTried, format!("its engine: {}", gap.why));
+
+    let is_silent = matches!(
+        gap.why,
+        GapReason::Unreachable { .. } | GapReason::TimedOut { .. }
+    );
+    if is_silent {
+        vital.saw(
+            Condition::Engine,
+            host.into(),
+            State::Broken,
+            gap.why.to_string(),
+        );
+        if is_stopped(host, ctx) {
+            vital.health = Health::Broken;
+        }
+    }
+    vital
+}
+
 /// Whether no dockerd runs, long after the boot.
 fn is_stopped(host: &Host, ctx: &CheckContext<'_>) -> bool {
     host.engine.get().is_ok_and(|engine| {
@@ -131,8 +132,8 @@ fn is_stopped(host: &Host, ctx: &CheckContext<'_>) -> bool {
     })
 }
 
-/// A manager lists the nodes only if the leader answers.
-fn control(ctx: &CheckContext<'_>) -> Option<Vital> {
+/// A manager lists the nodes only if the leader answers, so the node list serves as the test.
+fn control_vital(ctx: &CheckContext<'_>) -> Option<Vital> {
     let new = |source| Vital::new(Part::Control, Observer::of_swarm(ctx.snapshot), source);
     let gap = match &ctx.snapshot.nodes {
         Fact::Unseen(gap) => gap,
@@ -144,6 +145,8 @@ fn control(ctx: &CheckContext<'_>) -> Option<Vital> {
             return Some(new(&nodes.source).with(Health::Holds, format!("{leader} answers")));
         }
     };
+
+    // A host that is in no swarm has no leader to miss.
     ctx.snapshot.hosts.first()?.own_id()?;
     let mut vital = new(&gap.source).with(Health::NotTried, gap.why.to_string());
     if matches!(

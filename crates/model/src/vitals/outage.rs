@@ -1,4 +1,4 @@
-//! What a finding says does not work, where it has not tried that itself. A measurement on the same path overrules it.
+//! Some findings infer an outage without testing it. This module finds the vitals that did test it, and so can overrule them.
 
 use super::{Channel, Health, Part, Vital, Vitals};
 use crate::{CheckContext, Finding};
@@ -8,12 +8,12 @@ use swarm_facts::NodeName;
 /// The failure that a finding infers from a table, a file or a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outage {
-    /// Clients do not get through the routing mesh of a node at this port, or at any.
+    /// Clients do not get through the routing mesh of a node. `None` means all ports.
     Mesh { node: NodeName, port: Option<Flow> },
-    /// Connections to this port of a node end outside the routing mesh. What gets them there may complete the handshake, as the socket
-    /// with which dockerd reserves the port does, so a probe that passes proves nothing.
+    /// Connections to this port of a node end outside the routing mesh. A successful probe does not disprove that, because the socket
+    /// with which dockerd reserves the port also completes the handshake.
     MeshBypassed { node: NodeName, port: Flow },
-    /// A node cannot send or receive this, to or from these peers or any.
+    /// A channel between a node and these peers is blocked. An empty list means all peers.
     Link {
         node: NodeName,
         peers: Vec<NodeName>,
@@ -34,7 +34,7 @@ impl Outage {
         }
     }
 
-    /// The node whose tables or log it was inferred from.
+    /// The node whose tables or log the outage was inferred from.
     pub fn node(&self) -> Option<&NodeName> {
         match self {
             Self::Mesh { node, .. }
@@ -47,8 +47,7 @@ impl Outage {
 }
 
 impl Vitals {
-    /// For each outage that a finding infers, the vitals that would show it. A finding that names none is held to the
-    /// conditions that it says are broken.
+    /// For each outage that a finding infers, the vitals that test it. If it names no outage, its broken conditions are used instead.
     pub fn trials_of(&self, finding: &Finding) -> Vec<Vec<(&Vital, Health)>> {
         if finding.outages.is_empty() {
             finding
@@ -64,7 +63,7 @@ impl Vitals {
         }
     }
 
-    /// It is empty where no probe covers all that the condition stands for, such as each task's interface.
+    /// Returns nothing for a condition that no probe covers completely, such as one about each task's interface.
     fn tried_for_condition(
         &self,
         condition: Condition,
@@ -79,11 +78,9 @@ impl Vitals {
             }
             (Condition::Ipvs, Subject::Node(node)) => self.through_mesh(node, None),
             (Condition::Reach, _) => {
-                let named = self.connections().filter(|(_, to)| {
-                    finding
-                        .connections
-                        .contains(&(to.client.clone(), to.target.clone()))
-                });
+                let named = self
+                    .connections()
+                    .filter(|(_, connection)| finding.names_connection(connection));
                 named.map(|(vital, _)| (vital, vital.health)).collect()
             }
             _ => Vec::new(),
@@ -93,18 +90,9 @@ impl Vitals {
     /// The broken link that keeps a client from its server, unless a probe has got through.
     pub fn broken_link_of(&self, connection: &Vital, ctx: &CheckContext<'_>) -> Option<&Vital> {
         let links = self.links_under(connection, ctx);
-        let is_overlay = |link: &Vital| {
-            matches!(
-                link.part,
-                Part::Link {
-                    channel: Channel::Overlay,
-                    ..
-                }
-            )
-        };
 
-        // Names and routes outlast the gossip that brought them, so gossip counts only with a second sign.
-        let has_failed = connection.failed_hops().next().is_some();
+        // Names and routes outlast the gossip that brought them, so broken gossip counts only with a second sign of trouble.
+        let has_failed = connection.has_failed_hop();
         let carries_traffic = links
             .iter()
             .any(|link| is_overlay(link) && link.health == Health::Holds);
@@ -125,28 +113,20 @@ impl Vitals {
             return Vec::new();
         }
 
-        let nodes_of = |name: &str| {
-            let service = ctx
-                .known_services()
-                .iter()
-                .find(|service| service.name == name)?;
-            Some(ctx.state_of(service).nodes.clone())
-        };
-        let clients = nodes_of(&to.client).unwrap_or_default();
-        let servers = nodes_of(&to.server).unwrap_or_default();
-
-        let is_under = |link: &&Vital| {
-            let Part::Link { from, to, channel } = &link.part else {
-                return false;
-            };
-            let is_between = clients.contains(from) && servers.contains(to)
-                || clients.contains(to) && servers.contains(from);
-            is_between && *channel != Channel::Manager
-        };
-        self.iter().filter(is_under).collect()
+        let clients = nodes_running(&to.client, ctx);
+        let servers = nodes_running(&to.server, ctx);
+        let connects = |from, to| clients.contains(from) && servers.contains(to);
+        self.iter()
+            .filter(|link| match &link.part {
+                Part::Link { from, to, channel } => {
+                    *channel != Channel::Manager && (connects(from, to) || connects(to, from))
+                }
+                _ => false,
+            })
+            .collect()
     }
 
-    /// The vitals that an outage would break, as far as they were tried on its path. The result is empty if none was.
+    /// The vitals that tested the path of an outage, each with its result on that path.
     pub fn tried_for(&self, outage: &Outage) -> Vec<(&Vital, Health)> {
         match outage {
             Outage::Mesh { node, port } => self.through_mesh(node, *port),
@@ -160,37 +140,35 @@ impl Vitals {
                 peers,
                 channel,
             } => self.over_link(node, peers, *channel),
-            Outage::Vip { node, service } => {
-                let of_node = self
-                    .connections()
-                    .filter(|(vital, to)| vital.vantage == *node && to.server == *service);
-                let by_vip = of_node.filter(|(vital, _)| {
-                    vital
-                        .raw_hops()
-                        .iter()
-                        .any(|hop| hop.condition == Condition::Vip)
-                });
-                by_vip.map(|(vital, _)| (vital, vital.health)).collect()
-            }
+            Outage::Vip { node, service } => self.through_vip(node, service),
             Outage::Service(name) => {
                 Vec::from_iter(self.of_service(name).map(|vital| (vital, vital.health)))
             }
         }
     }
 
+    fn through_vip(&self, node: &NodeName, service: &str) -> Vec<(&Vital, Health)> {
+        self.connections()
+            .filter(|(vital, connection)| vital.vantage == *node && connection.server == service)
+            .filter(|(vital, _)| vital.hops.iter().any(|hop| hop.condition == Condition::Vip))
+            .map(|(vital, _)| (vital, vital.health))
+            .collect()
+    }
+
     /// A probe from the node itself says nothing about the way in from outside, unless it fails.
     fn through_mesh(&self, node: &NodeName, port: Option<Flow>) -> Vec<(&Vital, Health)> {
         let place = Subject::Node(node.clone());
+        let ports = self.ports().filter(|(vital, _, published)| {
+            !vital.is_unused && port.is_none_or(|port| port == *published)
+        });
+
         let mut tried = Vec::new();
-        for (vital, _, _) in self
-            .ports()
-            .filter(|(vital, _, own)| port.is_none_or(|port| port == *own) && !vital.is_unused)
-        {
+        for (vital, _, _) in ports {
             if vital.failed_hops().any(|hop| hop.subject == place) {
                 tried.push((vital, Health::Broken));
             } else if vital.is_in_mesh
                 && vital.vantage != *node
-                && vital.probe_passed(Condition::Entrance, &place).is_some()
+                && vital.probe_passed(Condition::Entrance, &place)
             {
                 tried.push((vital, Health::Holds));
             }
@@ -198,7 +176,6 @@ impl Vitals {
         tried
     }
 
-    /// An echo over an overlay passes the rules of both nodes in both directions. A connection shows only its own direction.
     fn over_link(
         &self,
         node: &NodeName,
@@ -206,28 +183,49 @@ impl Vitals {
         wanted: Channel,
     ) -> Vec<(&Vital, Health)> {
         let is_meant = |peer: &NodeName| peers.is_empty() || peers.contains(peer);
-        let (mut tried, mut has_inbound) = (Vec::new(), false);
+        let mut tried = Vec::new();
+        let mut has_inbound = false;
         for vital in self.iter() {
-            let Part::Link { from, to, channel } = &vital.part else {
-                continue;
-            };
-            if *channel == wanted && (from == node && is_meant(to) || to == node && is_meant(from))
+            if let Part::Link { from, to, channel } = &vital.part
+                && *channel == wanted
             {
-                has_inbound |= to == node;
-                let has_failed = vital.failed_hops().next().is_some();
-                tried.push((
-                    vital,
-                    if has_failed {
+                let is_outbound = from == node && is_meant(to);
+                let is_inbound = to == node && is_meant(from);
+                if is_outbound || is_inbound {
+                    let health = if vital.has_failed_hop() {
                         Health::Broken
                     } else {
                         vital.health
-                    },
-                ));
+                    };
+                    tried.push((vital, health));
+                }
+                has_inbound |= is_inbound;
             }
         }
+
+        // An overlay echo passes both firewalls in both directions. Other probes test only one direction, so without an inbound one,
+        // only failures count.
         if wanted != Channel::Overlay && !has_inbound {
             tried.retain(|(_, health)| *health == Health::Broken);
         }
         tried
+    }
+}
+
+fn is_overlay(link: &Vital) -> bool {
+    matches!(
+        link.part,
+        Part::Link {
+            channel: Channel::Overlay,
+            ..
+        }
+    )
+}
+
+fn nodes_running(name: &str, ctx: &CheckContext<'_>) -> Vec<NodeName> {
+    let mut services = ctx.known_services().iter();
+    match services.find(|service| service.name == name) {
+        Some(service) => ctx.state_of(service).nodes.clone(),
+        None => Vec::new(),
     }
 }

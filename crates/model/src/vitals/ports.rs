@@ -13,20 +13,30 @@ use crate::settling::Settling;
 use crate::{CheckContext, Condition, Flow, Subject};
 use std::collections::{BTreeSet, HashMap};
 use swarm_facts::connection::{Client, PortProbe};
+use swarm_facts::container::Netns;
 use swarm_facts::host::Protocol;
 use swarm_facts::link::Outcome;
-use swarm_facts::service::{PublishedPort, Service};
+use swarm_facts::service::{PublishedPort, Service, Task};
 use swarm_facts::{Host, NodeName, ServiceId, Source, TaskState};
 
-/// Other ports are often closed to the nodes on purpose.
+/// These ports are expected to be open. Others are often closed between nodes on purpose.
 const WEB_PORTS: [u16; 2] = [80, 443];
 
 /// A published port, with the probes that failed.
 #[derive(Debug)]
 pub struct TriedPort {
     pub vital: Vital,
-    /// `None` while it may be starting, and if the service does not seem to use the port.
+    /// `None` if the port works, may still be starting, or does not seem to be used.
     pub failure: Option<PortFailure>,
+}
+
+impl TriedPort {
+    fn without_failure(vital: Vital) -> Self {
+        Self {
+            vital,
+            failure: None,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -38,7 +48,7 @@ pub struct PortFailure {
     pub is_refused: bool,
     /// Where the program listens instead.
     pub mismatch: Option<ListenerMismatch>,
-    /// Whether its sockets show that, and not only its output or its settings.
+    /// Whether the program's sockets were read, rather than only its log or its settings.
     pub is_seen_inside: bool,
 }
 
@@ -52,70 +62,88 @@ impl PortFailure {
             .into_iter()
             .collect()
     }
+
+    /// Whether the program refuses the connection, as opposed to something on the way to its open socket.
+    fn is_refused_by_program(&self) -> bool {
+        let has_open_socket = self.is_seen_inside && self.mismatch.is_none();
+        self.is_refused && !has_open_socket
+    }
 }
+
+type ProbesByWorkload<'a> = HashMap<&'a str, Vec<&'a PortProbe>>;
 
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<TriedPort> {
     let Some(manager) = ctx.snapshot.hosts.first() else {
         return Vec::new();
     };
-    let mut probes: HashMap<&str, Vec<&PortProbe>> = HashMap::new();
-    for probe in manager
-        .port_probes
-        .items()
-        .iter()
-        .filter(|probe| !probe.outcome.is_untested())
-    {
-        probes.entry(&probe.service).or_default().push(probe);
+    let mut probes = ProbesByWorkload::new();
+    for probe in manager.port_probes.items() {
+        if !probe.outcome.is_untested() {
+            probes.entry(&probe.service).or_default().push(probe);
+        }
     }
-    let probes_of = |name: &str| probes.get(name).map_or(&[][..], Vec::as_slice);
+
+    let mut tried = measure_services(manager, &probes, ctx);
+    for host in &ctx.snapshot.hosts {
+        // The manager probes only its own containers.
+        let probes = if host.name == manager.name {
+            &probes
+        } else {
+            &HashMap::new()
+        };
+        tried.extend(measure_plain_containers(host, probes));
+    }
+    tried
+}
+
+fn measure_services<'a>(
+    manager: &'a Host,
+    probes: &ProbesByWorkload<'a>,
+    ctx: &CheckContext<'a>,
+) -> Vec<TriedPort> {
+    let Ok(services) = ctx.snapshot.services.get() else {
+        return Vec::new();
+    };
+    let source = manager
+        .port_probes
+        .get()
+        .map_or(&services.source, |probes| &probes.source);
     let mut mesh = Balancer::all(ctx);
     mesh.retain(|balancer| balancer.network.ingress);
 
     let mut tried = Vec::new();
-    if let Ok(services) = ctx.snapshot.services.get() {
-        let source = manager
-            .port_probes
-            .get()
-            .map_or(&services.source, |probes| &probes.source);
-        for service in services.iter().filter(|service| !service.ports.is_empty()) {
-            let server = Server::of(service, &[], ctx);
-            let publisher = Publisher {
-                service,
-                server,
-                probes: probes_of(&service.name),
-                manager,
-                mesh: &mesh,
-                ctx,
-            };
-            tried.extend(
-                service
-                    .ports
-                    .iter()
-                    .filter_map(|port| publisher.measure(port, source)),
-            );
+    for service in services.iter().filter(|service| !service.ports.is_empty()) {
+        let publisher = Publisher {
+            service,
+            server: Server::of(service, &[], ctx),
+            probes: probes.get(service.name.as_str()).map_or(&[], Vec::as_slice),
+            manager,
+            mesh: &mesh,
+            ctx,
+        };
+        for port in &service.ports {
+            tried.extend(publisher.measure(port, source));
         }
     }
-    for host in &ctx.snapshot.hosts {
-        let Ok(clients) = host.clients.get() else {
-            continue;
-        };
-        for container in clients
-            .iter()
-            .filter(|client| client.service.is_empty() && client.unseen.is_none())
-        {
-            let probes = if host.name == manager.name {
-                probes_of(&container.name)
-            } else {
-                &[]
-            };
-            let vitals = container
-                .published
-                .keys()
-                .map(|port| of_container(container, *port, probes, host, &clients.source));
-            tried.extend(vitals.map(|vital| TriedPort {
-                vital,
-                failure: None,
-            }));
+    tried
+}
+
+fn measure_plain_containers(host: &Host, probes: &ProbesByWorkload<'_>) -> Vec<TriedPort> {
+    let Ok(clients) = host.clients.get() else {
+        return Vec::new();
+    };
+    let containers = clients
+        .iter()
+        .filter(|client| client.service.is_empty() && client.unseen.is_none());
+
+    let mut tried = Vec::new();
+    for container in containers {
+        let probes = probes
+            .get(container.name.as_str())
+            .map_or(&[][..], Vec::as_slice);
+        for &port in container.published.keys() {
+            let vital = container_port_vital(container, port, probes, host, &clients.source);
+            tried.push(TriedPort::without_failure(vital));
         }
     }
     tried
@@ -125,7 +153,7 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<TriedPort> {
 struct Publisher<'a, 'p> {
     service: &'a Service,
     server: Server<'a>,
-    /// Those of all its ports.
+    /// The probes of all of the service's ports.
     probes: &'p [&'a PortProbe],
     manager: &'a Host,
     mesh: &'p [Balancer<'a>],
@@ -135,7 +163,8 @@ struct Publisher<'a, 'p> {
 impl Publisher<'_, '_> {
     /// `None` for a port of SCTP.
     fn measure(&self, port: &PublishedPort, source: &Source) -> Option<TriedPort> {
-        let (name, protocol) = (&self.service.name, port.protocol?);
+        let name = &self.service.name;
+        let protocol = port.protocol?;
         let part = Part::Port {
             workload: name.clone(),
             port: Flow {
@@ -156,14 +185,34 @@ impl Publisher<'_, '_> {
             State::Holds,
             format!("by {name}, {nodes}"),
         );
-        let untried = |vital: Vital, why: &str| {
-            Some(TriedPort {
-                vital: vital.with(Health::NotTried, why),
-                failure: None,
-            })
-        };
+
+        if let Some(reason) = self.reason_not_to_try(&mut vital, protocol) {
+            return Some(TriedPort::without_failure(
+                vital.with(Health::NotTried, reason),
+            ));
+        }
+
+        let probes = probes_of_port(self.probes, port.published);
+        for balancer in self.balancers_of(port) {
+            vital.hops.extend(balancer.backends(name));
+            vital.hops.extend(balancer.delivery(name, port.published));
+        }
+        note_probes(&mut vital, &probes);
+        self.note_listener(&mut vital, port, &probes);
+
+        if probes.iter().all(|probe| probe.outcome == Outcome::Open) {
+            Some(TriedPort::without_failure(
+                self.judge_passed_probes(vital, port, &probes),
+            ))
+        } else {
+            Some(self.judge_failed_probes(vital, port, &probes))
+        }
+    }
+
+    /// Says why probes cannot show whether the port works. If no task runs, also notes that in the vital.
+    fn reason_not_to_try(&self, vital: &mut Vital, protocol: Protocol) -> Option<&'static str> {
         if self.ctx.snapshot.tasks.get().is_err() {
-            return untried(vital, "its tasks were not seen");
+            return Some("its tasks were not seen");
         }
         if self.server.instances.is_empty() {
             vital.saw(
@@ -173,120 +222,78 @@ impl Publisher<'_, '_> {
                 "no task runs",
             );
             vital.is_unused = !self.ctx.state_of(self.service).lacks_tasks();
-            return untried(vital, "no task runs");
+            return Some("no task runs");
         }
         if protocol != Protocol::Tcp {
-            return untried(
-                vital,
-                "only a request in its own protocol gets an answer from a UDP port",
-            );
+            return Some("only a request in its own protocol gets an answer from a UDP port");
         }
-
-        let own: Vec<&PortProbe> = self
-            .probes
-            .iter()
-            .copied()
-            .filter(|probe| probe.addr.port() == port.published)
-            .collect();
-        if port.ingress {
-            for balancer in self.mesh.iter() {
-                let hops = [
-                    balancer.backends(name),
-                    balancer.delivery(name, port.published),
-                ];
-                hops.into_iter()
-                    .flatten()
-                    .for_each(|hop| _ = vital.add(hop));
-            }
-        }
-        note_probes(&mut vital, &own);
-        self.note_listener(&mut vital, port, &own);
-        Some(if own.iter().all(|probe| probe.outcome == Outcome::Open) {
-            TriedPort {
-                vital: self.without_failed_probe(vital, port, &own),
-                failure: None,
-            }
-        } else {
-            self.with_failed_probe(vital, port, &own)
-        })
+        None
     }
 
-    /// Notes whether the tasks listen where the port leads.
+    fn balancers_of(&self, port: &PublishedPort) -> &[Balancer<'_>] {
+        if port.ingress { self.mesh } else { &[] }
+    }
+
+    /// Notes whether the tasks listen on the target port.
     fn note_listener(&self, vital: &mut Vital, port: &PublishedPort, probes: &[&PortProbe]) {
-        let seen: Vec<_> = self
+        let namespaces: Vec<_> = self
             .server
             .instances
             .iter()
-            .filter_map(|task| mismatch_in(task, port))
+            .filter_map(|task| task.netns)
             .collect();
-        let is_answered = !probes.is_empty()
-            && probes.iter().all(|probe| probe.outcome == Outcome::Open)
-            || vital
-                .probe_passed(Condition::Mesh, &self.service.into())
-                .is_some();
-        let (state, evidence) = match seen.iter().flatten().next() {
+        let all_probes_pass =
+            !probes.is_empty() && probes.iter().all(|probe| probe.outcome == Outcome::Open);
+        let is_answered =
+            all_probes_pass || vital.probe_passed(Condition::Mesh, &self.service.into());
+
+        let (state, evidence) = match namespaces.iter().find_map(|netns| mismatch_in(netns, port)) {
             Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
-            None if seen.is_empty() && !is_answered => (
+            None if namespaces.is_empty() && !is_answered => (
                 State::Unknown,
-                super::connections::unexamined(&self.server, vital, self.ctx),
+                super::connections::note_unexamined_node(&self.server, vital, self.ctx),
             ),
             None => (State::Holds, format!("published as {}", port.published)),
         };
-        vital
-            .saw(Condition::Published, self.service.into(), state, evidence)
-            .object = Some(port.target.to_string());
+        let hop = vital.saw(Condition::Published, self.service.into(), state, evidence);
+        hop.object = Some(port.target.to_string());
     }
 
-    /// A probe of the mesh reaches only one task, so a task that refuses the load balancer counts too.
-    fn without_failed_probe(
+    fn judge_passed_probes(
         &self,
-        vital: Vital,
+        mut vital: Vital,
         port: &PublishedPort,
         probes: &[&PortProbe],
     ) -> Vital {
-        let (name, number) = (&self.service.name, port.published);
-        let balancers = if port.ingress { self.mesh } else { &[] };
-        let refusals = balancers
-            .iter()
-            .flat_map(|balancer| balancer.refusals(number));
-        let mut refusing = refusals.filter_map(|refusal| {
-            let mut running = self
-                .ctx
-                .tasks_of(self.service)
-                .filter(|task| task.desired == TaskState::Running);
-            running.find(|task| {
-                task.state == TaskState::Running && task.addresses.contains(&refusal.addr)
-            })
-        });
-        if let Some(task) = refusing.next() {
+        let name = &self.service.name;
+        let number = port.published;
+
+        // A probe through the mesh reaches only one task, so a task that refuses the load balancer counts too.
+        if let Some(task) = self.find_refusing_task(port) {
             if self.ctx.age_of(task.since) < time_to_open(&self.service.image, port.target, None) {
                 return vital.with(
                     Health::Starting,
                     format!("a new task of {name} does not listen yet"),
                 );
             }
-            let vital = Vital {
-                may_recover: true,
-                ..vital
-            };
+            vital.may_recover = true;
             return vital.with(
                 Health::Broken,
                 format!("a task of {name} refuses connections to port {number}"),
             );
         }
+
         // The probes use IPv4. Only the operator knows whether the clients that use IPv6 matter.
-        for host in &self.ctx.snapshot.hosts {
-            let mut listeners = host.listeners.peek().into_iter().flatten();
-            if port.ingress
-                && listeners.any(|socket| socket.port == number && has_hanging_request(socket))
-            {
-                let why = format!(
-                    "a request over IPv6 has just got no answer from port {number} on {}",
-                    host.name
-                );
-                return vital.with(Health::NotTried, why).open_if(true);
-            }
+        if port.ingress
+            && let Some(host) = self.find_hanging_ipv6_request(number)
+        {
+            let why = format!(
+                "a request over IPv6 has just got no answer from port {number} on {}",
+                host.name
+            );
+            return vital.with(Health::NotTried, why).open_if(true);
         }
+
         let nodes = match probes.len() {
             0 if port.ingress && self.mesh.is_empty() => return vital,
             0 => return vital.with(Health::NotTried, "no node was probed"),
@@ -299,224 +306,263 @@ impl Publisher<'_, '_> {
         )
     }
 
-    fn with_failed_probe(
+    fn find_refusing_task(&self, port: &PublishedPort) -> Option<&Task> {
+        let running = self
+            .ctx
+            .tasks_of(self.service)
+            .filter(|task| task.desired == TaskState::Running && task.state == TaskState::Running);
+        self.balancers_of(port)
+            .iter()
+            .flat_map(|balancer| balancer.refusals(port.published))
+            .find_map(|refusal| {
+                running
+                    .clone()
+                    .find(|task| task.addresses.contains(&refusal.addr))
+            })
+    }
+
+    fn find_hanging_ipv6_request(&self, port: u16) -> Option<&Host> {
+        self.ctx.snapshot.hosts.iter().find(|host| {
+            let mut listeners = host.listeners.peek().into_iter().flatten();
+            listeners.any(|socket| socket.port == port && has_hanging_request(socket))
+        })
+    }
+
+    fn judge_failed_probes(
         &self,
         mut vital: Vital,
         port: &PublishedPort,
         probes: &[&PortProbe],
     ) -> TriedPort {
-        let (name, number) = (&self.service.name, port.published);
+        let name = &self.service.name;
+        let number = port.published;
         let (open, mut failed): (Vec<&PortProbe>, Vec<&PortProbe>) = probes
             .iter()
             .partition(|probe| probe.outcome == Outcome::Open);
+        // The first probe stands for all, so put refusals in front.
         failed.sort_by_key(|probe| !matches!(probe.outcome, Outcome::Refused { .. }));
-        let first = failed[0];
-        let is_refused = matches!(first.outcome, Outcome::Refused { .. });
-        let behind = self
+
+        let node = &failed[0].node;
+        let tasks = self
             .server
             .instances
             .iter()
-            .filter(|task| port.ingress || task.node.as_ref() == Some(&first.node));
-        let Some(task) = behind.min_by_key(|task| task.age) else {
-            return TriedPort {
-                vital,
-                failure: None,
-            };
+            .filter(|task| port.ingress || task.node.as_ref() == Some(node));
+        let Some(youngest) = tasks.min_by_key(|task| task.age) else {
+            return TriedPort::without_failure(vital);
         };
+        let failure = self.analyse_failure(port, &failed, youngest);
 
-        // Any address stands for the one at which the connection arrives.
+        if self.may_be_unused(&failure, node) {
+            vital.is_unused = true;
+            let why = format!("{name} serves another port, and may not use port {number}");
+            return TriedPort::without_failure(vital.with(Health::NotTried, why));
+        }
+        if self.may_be_starting(&failure, youngest) {
+            let why =
+                format!("{name} has just started, and its port {number} accepts no connection yet");
+            return TriedPort::without_failure(
+                vital.with(Health::Starting, why).open_if(open.is_empty()),
+            );
+        }
+
+        TriedPort {
+            vital: self.judge_failure(vital, &failure, &open),
+            failure: Some(failure),
+        }
+    }
+
+    fn analyse_failure(
+        &self,
+        port: &PublishedPort,
+        failed: &[&PortProbe],
+        task: &Instance<'_>,
+    ) -> PortFailure {
+        let first = failed[0];
+        let is_refused = matches!(first.outcome, Outcome::Refused { .. });
+        let netns = self.server.instances.iter().find_map(|task| task.netns);
+
+        // The node's address stands in for the one at which the connection arrives in the task.
         let task = Instance {
             addrs: vec![first.addr.ip()],
             ..task.clone()
         };
-        let inside = self.server.instances.iter().find_map(|task| task.netns);
-        let sockets = inside.map(|netns| deaf(&netns.listeners, &task.addrs, port.target));
-        let mismatch = match &sockets {
+        let mismatch = match netns {
             _ if !is_refused => None,
-            Some(seen) => seen.clone(),
+            Some(netns) => deaf(&netns.listeners, &task.addrs, port.target),
             None => unseen_reason(&self.server, &task, port.target),
         };
-        // A proxy may publish a port that it does not use yet, such as 443 before it has a certificate.
-        let serves_another = self
-            .probes
-            .iter()
-            .any(|other| other.node == first.node && other.outcome == Outcome::Open);
-        if is_refused
-            && serves_another
-            && sockets != Some(None)
-            && !matches!(mismatch, Some(ListenerMismatch::Elsewhere(_)))
-        {
-            vital.is_unused = true;
-            let why = format!("{name} serves another port, and may not use port {number}");
-            return TriedPort {
-                vital: vital.with(Health::NotTried, why),
-                failure: None,
-            };
-        }
 
-        let is_of_program = is_refused && sockets != Some(None);
-        let time = if is_of_program {
-            time_to_open(&self.service.image, port.target, mismatch.as_ref())
-        } else {
-            SET_UP_TIME
-        };
-        if task.age < Some(time.as_secs()) || mismatch.is_none() && self.is_in_flux(&failed) {
-            let what =
-                format!("{name} has just started, and its port {number} accepts no connection yet");
-            return TriedPort {
-                vital: vital.with(Health::Starting, what).open_if(open.is_empty()),
-                failure: None,
-            };
-        }
-
-        let failure = PortFailure {
+        PortFailure {
             service: self.service.id.clone(),
             port: port.clone(),
             probes: failed.iter().copied().cloned().collect(),
             is_refused,
             mismatch,
-            is_seen_inside: sockets.is_some(),
+            is_seen_inside: netns.is_some(),
+        }
+    }
+
+    /// A proxy may publish a port that it does not use yet, such as 443 before it has a certificate.
+    fn may_be_unused(&self, failure: &PortFailure, node: &NodeName) -> bool {
+        let serves_other_port = self
+            .probes
+            .iter()
+            .any(|probe| probe.node == *node && probe.outcome == Outcome::Open);
+        let binds_wrong_address = matches!(failure.mismatch, Some(ListenerMismatch::Elsewhere(_)));
+        failure.is_refused_by_program() && serves_other_port && !binds_wrong_address
+    }
+
+    fn may_be_starting(&self, failure: &PortFailure, youngest: &Instance<'_>) -> bool {
+        let grace = if failure.is_refused_by_program() {
+            time_to_open(
+                &self.service.image,
+                failure.port.target,
+                failure.mismatch.as_ref(),
+            )
+        } else {
+            SET_UP_TIME
         };
-        let verb = if is_refused {
+        let is_new = youngest.age.is_none_or(|age| age < grace.as_secs());
+        is_new || (failure.mismatch.is_none() && self.is_in_flux(&failure.probes))
+    }
+
+    fn judge_failure(&self, mut vital: Vital, failure: &PortFailure, open: &[&PortProbe]) -> Vital {
+        let name = &self.service.name;
+        let number = failure.port.published;
+        let nodes = failure.nodes();
+        let verb = if failure.is_refused {
             "refuses connections"
         } else {
             "does not answer"
         };
-        let seen = format!(
-            "port {number} of {name} {verb} on {}",
-            join_names(&failure.nodes())
-        );
-        // Between two nodes, a firewall may turn away the doctor and let clients in. Nothing is between a node and itself.
-        let own_addresses = self.manager.interfaces.items();
-        let fails_here = failed
-            .iter()
-            .any(|probe| own_addresses.iter().any(|own| own.holds(probe.addr.ip())));
-        let is_broken = if is_refused {
-            !port.ingress || open.is_empty() || fails_here || failure.is_of_web()
+        let seen = format!("port {number} of {name} {verb} on {}", join_names(&nodes));
+
+        vital.may_recover = failure.is_refused_by_program()
+            && matches!(failure.mismatch, None | Some(ListenerMismatch::Silent));
+        let unexamined = nodes.into_iter().filter(|node| !self.ctx.is_examined(node));
+        vital.elsewhere.extend(unexamined.cloned());
+
+        // Between two nodes, a firewall may turn the doctor away and still let clients in. So a local failure weighs more.
+        let interfaces = self.manager.interfaces.items();
+        let fails_locally = failure.probes.iter().any(|probe| {
+            interfaces
+                .iter()
+                .any(|interface| interface.holds(probe.addr.ip()))
+        });
+        let is_broken = if failure.is_refused {
+            !failure.port.ingress || open.is_empty() || fails_locally || failure.is_of_web()
         } else {
-            fails_here && failure.is_of_web()
+            fails_locally && failure.is_of_web()
         };
-        vital.may_recover =
-            is_of_program && matches!(failure.mismatch, None | Some(ListenerMismatch::Silent));
-        vital.elsewhere.extend(
-            failure
-                .nodes()
-                .into_iter()
-                .filter(|node| !self.ctx.is_examined(node))
-                .cloned(),
-        );
-        let vital = if is_broken {
-            vital.with(Health::Broken, seen)
-        } else {
-            let why = format!("{seen}, so it is unknown whether clients reach it");
-            vital
-                .with(Health::NotTried, why)
-                .open_if(is_refused || failure.is_of_web())
-        };
-        TriedPort {
-            vital,
-            failure: Some(failure),
+        if is_broken {
+            return vital.with(Health::Broken, seen);
         }
+
+        let why = format!("{seen}, so it is unknown whether clients reach it");
+        vital
+            .with(Health::NotTried, why)
+            .open_if(failure.is_refused || failure.is_of_web())
     }
 
-    /// Whether tasks come and go, or a node of these probes has only just joined or returned.
-    fn is_in_flux(&self, failed: &[&PortProbe]) -> bool {
+    /// Whether tasks are coming and going, or the nodes of all these probes have only just joined or returned.
+    fn is_in_flux(&self, failed: &[PortProbe]) -> bool {
         let ctx = self.ctx;
-        let is_recent = |at: Option<_>| at.is_some() && ctx.age_of(at).abs() < SET_UP_TIME;
         let settling = Settling::new(ctx);
-        let is_new = |probe: &&PortProbe| {
-            let mut nodes = ctx.snapshot.nodes.items().iter();
+        let is_recent = |time: Option<_>| time.is_some() && ctx.age_of(time).abs() < SET_UP_TIME;
+
+        let are_tasks_changing = ctx.tasks_of(self.service).any(|task| {
+            let is_stopping =
+                task.state == TaskState::Running && task.desired != TaskState::Running;
+            is_stopping || is_recent(task.since)
+        });
+        if are_tasks_changing || self.service.update_state().is_in_progress() {
+            return true;
+        }
+
+        let nodes = ctx.snapshot.nodes.items();
+        failed.iter().all(|probe| {
             settling.awaits(&probe.node)
-                || nodes.any(|node| node.name == probe.node && is_recent(node.updated))
-        };
-        self.service.update_state().is_in_progress()
-            || ctx.tasks_of(self.service).any(|task| {
-                is_recent(task.since)
-                    || task.state == TaskState::Running && task.desired != task.state
-            })
-            || failed.iter().all(is_new)
+                || nodes
+                    .iter()
+                    .any(|node| node.name == probe.node && is_recent(node.updated))
+        })
     }
 }
 
-/// Why a task refuses connections for the port; `None` if its sockets were not seen.
-fn mismatch_in(task: &Instance<'_>, port: &PublishedPort) -> Option<Option<ListenerMismatch>> {
-    let netns = task.netns?;
-    let addrs = netns
+/// Says why the sockets of a task refuse connections to the target port, if they do.
+fn mismatch_in(netns: &Netns, port: &PublishedPort) -> Option<ListenerMismatch> {
+    let addrs: Vec<_> = netns
         .interfaces
         .iter()
         .flat_map(|interface| &interface.addresses)
-        .map(|own| own.addr);
-    let addrs: Vec<_> = addrs
+        .map(|address| address.addr)
         .filter(|addr| addr.is_ipv4() && !addr.is_loopback())
         .collect();
-    Some(deaf(&netns.listeners, &addrs, port.target))
+    deaf(&netns.listeners, &addrs, port.target)
+}
+
+fn probes_of_port<'a>(probes: &[&'a PortProbe], port: u16) -> Vec<&'a PortProbe> {
+    probes
+        .iter()
+        .copied()
+        .filter(|probe| probe.addr.port() == port)
+        .collect()
 }
 
 fn note_probes(vital: &mut Vital, probes: &[&PortProbe]) {
     for PortProbe { node, outcome, .. } in probes {
-        let state = if *outcome == Outcome::Open {
-            State::Holds
-        } else {
-            State::Broken
+        let (state, evidence) = match outcome {
+            Outcome::Open => (State::Holds, format!("on {node}")),
+            _ => (State::Broken, format!("on {node}: {outcome}")),
         };
-        let evidence = if state == State::Holds {
-            format!("on {node}")
-        } else {
-            format!("on {node}: {outcome}")
-        };
-        vital
-            .saw(
-                Condition::Entrance,
-                Subject::Node(node.clone()),
-                state,
-                evidence,
-            )
-            .basis = Basis::Probe;
+        let hop = vital.saw(
+            Condition::Entrance,
+            Subject::Node(node.clone()),
+            state,
+            evidence,
+        );
+        hop.basis = Basis::Probe;
     }
 }
 
-/// A port of a container outside any service. Only that of a proxy is probed, and a check has to say whether a failure matters.
-fn of_container(
+/// Measures a port of a plain container. Only the ports of proxies are probed, and a check has to say whether a failure matters.
+fn container_port_vital(
     container: &Client,
     number: u16,
     probes: &[&PortProbe],
     host: &Host,
     source: &Source,
 ) -> Vital {
-    let (name, inside) = (&container.name, container.published[&number]);
-    let part = Part::tcp_port(name, number);
-    let (mut vital, subject) = (
-        Vital::new(part, Observer::on(host), source),
-        Subject::workload(name),
-    );
+    let name = &container.name;
+    let target_port = container.published[&number];
+    let subject = Subject::workload(name);
+    let mut vital = Vital::new(Part::tcp_port(name, number), Observer::on(host), source);
     vital.saw(
         Condition::Settings,
         subject.clone(),
         State::Holds,
         format!("by the container {name}, on {}", host.name),
     );
-    let own: Vec<&PortProbe> = probes
-        .iter()
-        .copied()
-        .filter(|probe| probe.addr.port() == number)
-        .collect();
-    note_probes(&mut vital, &own);
+    let probes = probes_of_port(probes, number);
+    note_probes(&mut vital, &probes);
+
     let addrs = container
         .attachments
         .iter()
-        .filter_map(|own| own.addr)
+        .filter_map(|attachment| attachment.addr)
         .chain(container.outer_address);
-    let (state, evidence) = match deaf(&container.listeners, &Vec::from_iter(addrs), inside) {
+    let (state, evidence) = match deaf(&container.listeners, &Vec::from_iter(addrs), target_port) {
         Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
         None => (State::Holds, "its socket was seen".to_owned()),
     };
-    vital
-        .saw(Condition::Published, subject, state, evidence)
-        .object = Some(inside.to_string());
+    let hop = vital.saw(Condition::Published, subject, state, evidence);
+    hop.object = Some(target_port.to_string());
+
     let failure = vital.failed_hops().next().map(|hop| hop.evidence.clone());
     match failure {
         Some(evidence) => vital.with(Health::NotTried, evidence),
-        None if own.is_empty() => Vital {
+        None if probes.is_empty() => Vital {
             is_unused: true,
             ..vital
         },

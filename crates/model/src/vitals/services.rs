@@ -17,43 +17,45 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
         return Vec::new();
     };
     let observer = Observer::of_swarm(ctx.snapshot);
-    let new = |service: &Service, source| {
-        Vital::new(
-            Part::Service(service.name.clone()),
-            observer.clone(),
-            source,
-        )
-    };
-    // A task on a node that is down stays listed as running, so it takes both lists.
-    let tasks = match ctx.snapshot.nodes.get().and(ctx.snapshot.tasks.get()) {
-        Ok(tasks) => tasks,
-        Err(gap) => {
-            let unseen =
-                |service| new(service, &gap.source).with(Health::NotTried, gap.why.to_string());
-            return services.iter().map(unseen).collect();
-        }
-    };
+    // A task on a node that is down stays listed as running, so both lists are needed.
+    let tasks = ctx.snapshot.nodes.get().and(ctx.snapshot.tasks.get());
     let settling = LazyCell::new(|| Settling::new(ctx));
-    let measure = |service| {
-        let state = ctx.state_of(service);
-        let (health, evidence) = judge(service, &state, ctx);
-        let is_open = match state.phase {
-            Phase::AfterCrash => true,
-            Phase::Starting if purpose(service, ctx) == Purpose::Run => {
-                state.running.is_empty() || waits_for_node(service, &settling, ctx)
+
+    let mut vitals = Vec::with_capacity(services.len());
+    for service in &services.value {
+        let part = Part::Service(service.name.clone());
+        vitals.push(match &tasks {
+            Ok(tasks) => {
+                let state = ctx.state_of(service);
+                let (health, evidence) = judge_service(service, &state, ctx);
+                let must_wait = match state.phase {
+                    Phase::AfterCrash => true,
+                    Phase::Starting if purpose(service, ctx) == Purpose::Run => {
+                        state.running.is_empty() || waits_for_node(service, &settling, ctx)
+                    }
+                    _ => false,
+                };
+                Vital::new(part, observer.clone(), &tasks.source)
+                    .with(health, evidence)
+                    .open_if(must_wait)
             }
-            _ => false,
-        };
-        new(service, &tasks.source)
-            .with(health, evidence)
-            .open_if(is_open)
-    };
-    services.iter().map(measure).collect()
+            Err(gap) => Vital::new(part, observer.clone(), &gap.source)
+                .with(Health::NotTried, gap.why.to_string()),
+        });
+    }
+    vitals
 }
 
-fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (Health, String) {
-    let (name, wanted, running) = (&service.name, state.wanted, state.running.len());
+fn judge_service(
+    service: &Service,
+    state: &ServiceState,
+    ctx: &CheckContext<'_>,
+) -> (Health, String) {
+    let name = &service.name;
+    let wanted = state.wanted;
+    let running = state.running.len();
     let starting = |evidence| (Health::Starting, evidence);
+
     match (&state.phase, state.version) {
         (_, Version::Paused) => (
             Health::Broken,
@@ -67,7 +69,11 @@ fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (He
             };
             (
                 Health::Broken,
-                format!("{}, and {reason}{}", count(state), last_error(service, ctx)),
+                format!(
+                    "{}, and {reason}{}",
+                    describe_tasks(state),
+                    last_error(service, ctx)
+                ),
             )
         }
         (Phase::AfterCrash, _) => starting(format!("{name} has only just restarted after a crash")),
@@ -93,12 +99,12 @@ fn judge(service: &Service, state: &ServiceState, ctx: &CheckContext<'_>) -> (He
             starting(format!("{name} is being rolled back"))
         }
         (Phase::AtRest(reason), _) => (Health::Holds, reason.clone()),
-        (Phase::Running, _) => (Health::Holds, count(state)),
+        (Phase::Running, _) => (Health::Holds, describe_tasks(state)),
     }
 }
 
 /// `2 of 3 tasks, on node1 and node2`.
-fn count(state: &ServiceState) -> String {
+fn describe_tasks(state: &ServiceState) -> String {
     let nodes = Vec::from_iter(BTreeSet::from_iter(&state.nodes));
     let place = match nodes.len() {
         0 => String::new(),
@@ -119,5 +125,5 @@ fn waits_for_node(service: &Service, settling: &Settling, ctx: &CheckContext<'_>
     settling
         .returns
         .iter()
-        .any(|back| nodes.contains(&back.node))
+        .any(|returned| nodes.contains(&returned.node))
 }

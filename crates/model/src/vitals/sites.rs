@@ -4,7 +4,7 @@ use super::{Health, Part, Site, Vital};
 use crate::conditions::State;
 use crate::conditions::observe::Observer;
 use crate::paths::ClientService;
-use crate::requests::{PublicOutcome, Visit, describe, state_of, visits};
+use crate::requests::{FailedBackend, PublicOutcome, Visit, describe, state_of, visits};
 use crate::{CheckContext, Condition};
 use std::net::IpAddr;
 use swarm_facts::connection::request::{Backend, Exchange, Reply};
@@ -12,73 +12,81 @@ use swarm_facts::connection::request::{Backend, Exchange, Reply};
 pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<Vital> {
     visits(ctx)
         .iter()
-        .map(|visit| of_visit(visit, ctx))
+        .map(|visit| site_vital(visit, ctx))
         .collect()
 }
 
-fn of_visit<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
-    let (request, answer) = (visit.sent.request, visit.answer(ctx));
-    let proxy = visit
+fn site_vital<'a>(visit: &Visit<'a>, ctx: &CheckContext<'a>) -> Vital {
+    let request = visit.sent.request;
+    let answer = visit.answer(ctx);
+    let fails_at_proxy = answer.state == State::Broken && visit.has_arrived();
+    let failing_proxy = visit
         .workload
-        .and_then(|name| ClientService::called(name, ctx));
-    let proxy = if answer.state == State::Broken && visit.has_arrived() {
-        proxy
-    } else {
-        None
-    };
-    let failed = proxy
+        .and_then(|name| ClientService::called(name, ctx))
+        .filter(|_| fails_at_proxy);
+    let failed = failing_proxy
         .as_ref()
         .and_then(|proxy| visit.failed_backend(proxy, ctx));
-    let unreached = failed.as_ref().filter(|failed| {
-        failed
-            .answer
-            .is_none_or(|answer| matches!(answer.reply, Reply::Refused | Reply::Unreachable))
-    });
+
     let site = Site {
         host: visit.host().to_owned(),
         digest: request.digest.clone(),
         entrance: visit.subject(),
-        unreached: unreached.map(|failed| (failed.backend.host.clone(), failed.backend.port)),
+        unreached: failed.as_ref().and_then(unreached_address),
     };
     let mut vital = Vital::new(
         Part::Site(site),
         Observer::on(visit.sent.from),
         visit.sent.source,
     );
+
     if let Some((state, detail)) = visit.certificate() {
         vital.add(visit.observation(Condition::Certificate, state, format!("it {detail}")));
     }
     vital.add(answer);
     note_public_addresses(&mut vital, visit);
-    let decisive = vital
-        .raw_hops()
+    let mut vital = conclude_from_hops(vital);
+
+    // The remaining hops only add details, and do not change the verdict.
+    if let Some(failed) = failed {
+        note_backend(&mut vital, failed.backend, State::Broken, visit);
+    } else if failing_proxy.is_some()
+        && let Some(working) = request
+            .backends
+            .iter()
+            .find(|backend| backend.tasks.iter().any(Exchange::succeeded))
+    {
+        note_backend(&mut vital, working, State::Holds, visit);
+    }
+    note_unread_firewall(&mut vital, visit);
+    vital
+}
+
+/// The host and port of a backend, if it took no connection.
+fn unreached_address(failed: &FailedBackend<'_>) -> Option<(String, u16)> {
+    let is_unreached = failed
+        .answer
+        .is_none_or(|answer| matches!(answer.reply, Reply::Refused | Reply::Unreachable));
+    is_unreached.then(|| (failed.backend.host.clone(), failed.backend.port))
+}
+
+/// The worst hop decides. Among equals, that is the request itself, or else the earliest.
+fn conclude_from_hops(vital: Vital) -> Vital {
+    let worst = vital
+        .hops
         .iter()
         .rev()
         .max_by_key(|hop| (hop.state, hop.condition == Condition::Request));
-    let (state, evidence) = decisive.map_or((State::Unknown, String::new()), |hop| {
-        (hop.state, hop.evidence.clone())
-    });
+    let Some(hop) = worst.cloned() else {
+        return vital;
+    };
 
-    match failed {
-        Some(failed) => note_backend(&mut vital, failed.backend, State::Broken, visit),
-        None if proxy.is_some() => {
-            let working = request
-                .backends
-                .iter()
-                .find(|backend| backend.tasks.iter().any(Exchange::succeeded));
-            working
-                .into_iter()
-                .for_each(|backend| note_backend(&mut vital, backend, State::Holds, visit));
-        }
-        None => {}
-    }
-    note_unread_firewall(&mut vital, visit);
-    let health = match state {
+    let health = match hop.state {
         State::Holds => Health::Holds,
         State::Unknown => Health::NotTried,
         State::Broken => Health::Broken,
     };
-    vital.with(health, evidence)
+    vital.with(health, hop.evidence)
 }
 
 fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
@@ -93,13 +101,14 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
         };
         let evidence = format!("there the request {}{remark}", describe(exchange));
         let hop = visit.observation(Condition::PublicAddress, outcome.state(), evidence);
-        // An address of IPv6 that clients pass over is not one that leads to the site.
+        // Clients skip such an IPv6 address, so do not name it as one that leads to the site.
         vital.add(if outcome == PublicOutcome::FallsBack {
             hop
         } else {
             hop.about(exchange.addr.ip())
         });
     }
+
     if let Ok(addr) = visit.host().parse::<IpAddr>()
         && visit.public().next().is_none()
         && visit
@@ -121,24 +130,23 @@ fn note_public_addresses(vital: &mut Vital, visit: &Visit<'_>) {
 
 /// Notes what the tasks of a backend answered when they were asked from inside the proxy.
 fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visit<'_>) {
-    let Some(telling) = backend
+    let Some(example) = backend
         .tasks
         .iter()
         .max_by_key(|task| (state_of(task) == state, task.took_ms))
     else {
         return;
     };
-    let (alike, all) = (
-        backend
-            .tasks
-            .iter()
-            .filter(|task| task.reply == telling.reply)
-            .count(),
-        backend.tasks.len(),
-    );
+
+    let all = backend.tasks.len();
+    let alike = backend
+        .tasks
+        .iter()
+        .filter(|task| task.reply == example.reply)
+        .count();
     let evidence = format!(
         "from inside the proxy it {}, at {alike} of {all} tasks",
-        describe(telling)
+        describe(example)
     );
     vital.add(
         visit
@@ -147,7 +155,7 @@ fn note_backend(vital: &mut Vital, backend: &Backend, state: State, visit: &Visi
     );
 }
 
-/// A request from the node itself passes none of the rules for clients, so only reading them can clear it.
+/// A node's request to itself bypasses the firewall rules for clients, so it proves little if those rules were not read.
 fn note_unread_firewall(vital: &mut Vital, visit: &Visit<'_>) {
     if visit.sent.request.front.succeeded()
         && !visit.has_crossed_firewall()

@@ -1,4 +1,4 @@
-//! One vital: what it is about, how it is, and the observations behind that.
+//! One vital: what it is about, its health, and the observations behind that.
 
 use crate::conditions::observe::Observer;
 use crate::conditions::{Basis, Observation, State};
@@ -10,7 +10,7 @@ use swarm_facts::{Gap, GapReason, NodeName, Source, Timestamp};
 /// What a vital is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
-    /// Its engine answers, and it is Ready.
+    /// A node's engine answers, and the node is Ready.
     Node(NodeName),
     /// A leader answers.
     Control,
@@ -20,7 +20,7 @@ pub enum Part {
         to: NodeName,
         channel: Channel,
     },
-    /// The wanted tasks run in the present version, or it is at rest on purpose.
+    /// A service runs its wanted tasks in the present version, or is at rest on purpose.
     Service(String),
     /// A published port answers on each node that should serve it.
     Port { workload: String, port: Flow },
@@ -38,7 +38,7 @@ pub enum Part {
     },
 }
 
-/// What nodes send each other.
+/// A kind of traffic between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Channel {
@@ -64,13 +64,13 @@ pub struct Site {
     pub host: String,
     /// The digest of the URL.
     pub digest: String,
-    /// What got the request.
+    /// The workload or node that received the request.
     pub entrance: Subject,
-    /// The backend that took no connection when the request had failed.
+    /// The host and port of the backend that took no connection, if the request failed.
     pub unreached: Option<(String, u16)>,
 }
 
-/// How a vital is, from the best to the worst.
+/// The health of a vital, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
     /// It was seen to work.
@@ -91,27 +91,27 @@ pub struct Vital {
     /// The node from which it was seen.
     pub vantage: NodeName,
     pub at: Timestamp,
-    /// Whether a run cannot pass while it is starting or not tried. A service that scales up does not keep a run from passing.
+    /// If set, a run cannot pass while this vital is starting or untried. It is not set for a service that only scales up.
     pub is_open: bool,
-    /// Whether nothing shows that anyone uses it, so that only a question about it gets it as an answer.
+    /// Nothing shows that this is in use, so it appears only if the user asks about it.
     pub is_unused: bool,
-    /// Whether it is broken only because a program has not opened its port, which it may yet do.
+    /// The vital is broken only because a program has not opened its port, which it may yet do.
     pub may_recover: bool,
     /// Whether it is a port of the routing mesh.
     pub is_in_mesh: bool,
     /// Whether it is a connection that fails because /etc/hosts and DNS disagree.
     pub fails_by_hosts_file: bool,
-    /// The nodes on which more can be seen.
+    /// The unexamined nodes that would show more.
     pub elsewhere: Vec<NodeName>,
-    /// Whether it is broken, and the user's configuration says that this does not count.
+    /// The vital is broken, but the user's configuration ignores that.
     pub(super) is_excused: bool,
-    /// What was seen on the way, in order.
+    /// The observations along the path, in order.
     pub(super) hops: Vec<Observation>,
     pub(super) source: Source,
 }
 
 impl Vital {
-    /// One that was not tried so far.
+    /// Creates a vital that has not been tried yet.
     pub(super) fn new(part: Part, observer: Observer, source: &Source) -> Self {
         Self {
             part,
@@ -139,12 +139,11 @@ impl Vital {
         }
     }
 
-    /// The same where a run cannot pass until it holds.
     pub(super) fn open_if(self, is_open: bool) -> Self {
         Self { is_open, ..self }
     }
 
-    /// Notes what was seen at one hop, and returns that for further details.
+    /// Records an observation at one hop, and returns it so that details can be added.
     pub(super) fn saw(
         &mut self,
         condition: Condition,
@@ -159,9 +158,9 @@ impl Vital {
     }
 
     pub(super) fn add(&mut self, hop: Observation) -> &mut Observation {
-        let at = self.hops.len();
+        let index = self.hops.len();
         self.hops.push(hop);
-        &mut self.hops[at]
+        &mut self.hops[index]
     }
 
     fn observer(&self) -> Observer {
@@ -171,7 +170,7 @@ impl Vital {
         }
     }
 
-    /// What it means for a verdict.
+    /// The health as it counts for a verdict.
     pub fn state(&self) -> State {
         match self.health {
             Health::Holds => State::Holds,
@@ -187,7 +186,7 @@ impl Vital {
             .reads(self.part.condition(), self.part.subject(), reading)
     }
 
-    /// What was seen on the way. A hop that fails is broken only if the vital is: it may be starting, or not matter.
+    /// The observations along the path. Unless the vital is broken, a failed hop is only unknown, as it may be starting or unused.
     pub fn hops(&self) -> impl Iterator<Item = Observation> {
         let is_broken = self.state() == State::Broken;
         self.hops
@@ -196,7 +195,7 @@ impl Vital {
             .map(move |hop| if is_broken { hop } else { hop.in_doubt() })
     }
 
-    /// The same as they were seen.
+    /// Like [`Self::hops`], without downgrading failed hops.
     pub(super) fn raw_hops(&self) -> &[Observation] {
         &self.hops
     }
@@ -206,16 +205,16 @@ impl Vital {
         self.hops.iter().filter(|hop| hop.state == State::Broken)
     }
 
+    pub(super) fn has_failed_hop(&self) -> bool {
+        self.failed_hops().next().is_some()
+    }
+
     /// Whether a probe got through at this hop.
-    pub(super) fn probe_passed(
-        &self,
-        condition: Condition,
-        subject: &Subject,
-    ) -> Option<&Observation> {
-        self.hops.iter().find(|hop| {
-            (hop.condition, &hop.subject, hop.state, hop.basis)
-                == (condition, subject, State::Holds, Basis::Probe)
-        })
+    pub(super) fn probe_passed(&self, condition: Condition, subject: &Subject) -> bool {
+        self.hops
+            .iter()
+            .filter(|hop| hop.condition == condition && hop.subject == *subject)
+            .any(|hop| hop.basis == Basis::Probe && hop.state == State::Holds)
     }
 
     /// Whether it is a published port that does not answer on a node that was not examined.
@@ -223,12 +222,12 @@ impl Vital {
         matches!(self.part, Part::Port { .. })
             && !self.is_unused
             && !self.elsewhere.is_empty()
-            && self.failed_hops().next().is_some()
+            && self.has_failed_hop()
     }
 
-    /// Whether a gate waits for it.
+    /// Whether a deployment gate waits for this vital.
     pub fn is_awaited(&self) -> bool {
-        self.health == Health::Starting && !self.is_unused || self.gap().is_some()
+        (self.health == Health::Starting && !self.is_unused) || self.gap().is_some()
     }
 
     /// Whether it is about a service, about one of its ports or members, or about a connection from it or to it.
@@ -240,12 +239,12 @@ impl Vital {
         }
     }
 
-    /// Why a run cannot pass yet, if that is so.
+    /// The gap with which this vital keeps a run from passing, if it does.
     pub fn gap(&self) -> Option<Gap> {
         (self.is_open && self.health != Health::Broken).then(|| self.as_gap())
     }
 
-    /// The same for a gate, which also waits for what still serves.
+    /// The vital as a gap, even if it is not open. A deployment gate also waits for such vitals.
     pub fn as_gap(&self) -> Gap {
         let what = self.evidence.clone();
         let why = match self.health {
@@ -265,26 +264,17 @@ impl Vital {
         }
     }
 
-    /// Of several results for one part, the greatest counts.
+    /// Orders several results for one part: the worst trouble wins, then a result that is in use, then one that holds.
     pub(super) fn rank(&self) -> impl Ord + use<> {
-        let has_failed = self.failed_hops().next().is_some();
-        let is_trouble = self.health > Health::NotTried || has_failed;
-        (
-            is_trouble,
-            is_trouble.then_some(self.health),
-            !self.is_unused,
-            self.health == Health::Holds,
-        )
+        let is_trouble = self.health > Health::NotTried || self.has_failed_hop();
+        let trouble = is_trouble.then_some(self.health);
+        (trouble, !self.is_unused, self.health == Health::Holds)
     }
 
     pub(super) fn withhold(&mut self, withheld: &Withheld) {
-        for text in self
-            .hops
-            .iter_mut()
-            .map(|hop| &mut hop.evidence)
-            .chain([&mut self.evidence])
-        {
-            *text = withheld.mask(text);
+        self.evidence = withheld.mask(&self.evidence);
+        for hop in &mut self.hops {
+            hop.evidence = withheld.mask(&hop.evidence);
         }
     }
 }
@@ -297,7 +287,6 @@ impl Part {
         }
     }
 
-    /// The word for its kind.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Node(_) => "node",
@@ -311,7 +300,7 @@ impl Part {
         }
     }
 
-    /// What findings about it have as their subject.
+    /// The subject of findings about this part.
     pub fn subject(&self) -> Subject {
         match self {
             Self::Node(node) => Subject::Node(node.clone()),
@@ -330,23 +319,16 @@ impl Part {
         }
     }
 
-    /// The conditions that are broken with it. The first one is its own.
+    /// The conditions that break with this part, the main one first.
     pub fn conditions(&self) -> &'static [Condition] {
         match self {
             Self::Node(_) => &[Condition::Ready],
             Self::Control => &[Condition::Quorum],
-            Self::Link {
-                channel: Channel::Manager,
-                ..
-            } => &[Condition::ManagerPort],
-            Self::Link {
-                channel: Channel::GossipTcp | Channel::GossipUdp,
-                ..
-            } => &[Condition::GossipPort],
-            Self::Link {
-                channel: Channel::Overlay,
-                ..
-            } => &[Condition::Overlay],
+            Self::Link { channel, .. } => match channel {
+                Channel::Manager => &[Condition::ManagerPort],
+                Channel::GossipTcp | Channel::GossipUdp => &[Condition::GossipPort],
+                Channel::Overlay => &[Condition::Overlay],
+            },
             Self::Service(_) => &[Condition::Replicas],
             Self::Port { .. } => &[Condition::Entrance, Condition::Mesh],
             Self::Route(_) | Self::Dependency(_) => &[Condition::Reach],
@@ -359,7 +341,7 @@ impl Part {
         self.conditions()[0]
     }
 
-    /// What is true where it holds, as a sentence.
+    /// The sentence to show if this part works.
     pub fn success(&self) -> String {
         match self {
             Self::Node(node) => format!("{node} takes part in the swarm"),
@@ -375,7 +357,7 @@ impl Part {
         }
     }
 
-    /// What is wrong where it is broken, as a sentence.
+    /// The sentence to show if this part is broken.
     pub fn failure(&self) -> String {
         match self {
             Self::Node(node) => format!("{node} does not take part in the swarm"),

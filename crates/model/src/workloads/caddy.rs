@@ -5,37 +5,40 @@ use crate::Confidence;
 use crate::apps::workload::base_name;
 use crate::remedy::shell_quote;
 
-/// A route in the labels of a service that shares no network with Caddy.
-pub fn flaws(service: &Workload<'_>, all: &[Workload<'_>]) -> Vec<Flaw> {
-    flaw(service, all).into_iter().collect()
+/// Finds a Caddy route in the labels of a service that shares no network with Caddy.
+pub fn flaws(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Vec<Flaw> {
+    find_unreachable_route(service, workloads)
+        .into_iter()
+        .collect()
 }
 
-fn flaw(service: &Workload<'_>, all: &[Workload<'_>]) -> Option<Flaw> {
-    let (label, route) = service.labels.iter().find(|(name, value)| {
-        let of_caddy = name
-            .split('.')
-            .next()
-            .is_some_and(|first| first == "caddy" || first.starts_with("caddy_"));
-        of_caddy && name.ends_with("reverse_proxy") && value.value.contains("upstreams")
-    })?;
-    let is_caddy = |workload: &&Workload<'_>| base_name(workload.image) == "caddy-docker-proxy";
-    let mut proxies = all.iter().filter(is_caddy).peekable();
-    let caddy = *proxies.peek()?;
-    if is_caddy(&service)
-        || proxies.any(|proxy| {
-            proxy
-                .networks
-                .iter()
-                .any(|network| service.networks.contains(network))
-        })
-    {
+fn is_caddy(workload: &Workload<'_>) -> bool {
+    base_name(workload.image) == "caddy-docker-proxy"
+}
+
+fn is_reverse_proxy_label(name: &str) -> bool {
+    let prefix = name.split('.').next().unwrap_or_default();
+    (prefix == "caddy" || prefix.starts_with("caddy_")) && name.ends_with("reverse_proxy")
+}
+
+fn find_unreachable_route(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Option<Flaw> {
+    let (label, route) = service
+        .labels
+        .iter()
+        .find(|(name, route)| is_reverse_proxy_label(name) && route.value.contains("upstreams"))?;
+    let proxies: Vec<_> = workloads.iter().filter(|other| is_caddy(other)).collect();
+    let shares_network = proxies
+        .iter()
+        .flat_map(|proxy| &proxy.networks)
+        .any(|network| service.networks.contains(network));
+    if is_caddy(service) || shares_network {
         return None;
     }
-    let (name, proxy, theirs) = (
-        service.name.value,
-        caddy.name.value,
-        caddy.networks.join(", "),
-    );
+
+    let caddy = proxies.first()?;
+    let name = service.name.value;
+    let proxy = caddy.name.value;
+    let theirs = caddy.networks.join(", ");
     let network = caddy.networks.first()?;
     Some(Flaw {
         summary: format!(

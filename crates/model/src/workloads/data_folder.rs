@@ -1,5 +1,6 @@
-//! The official images of databases store their data in one folder.
+//! The official image of a database stores its data in one folder, so a volume at any other path keeps nothing.
 
+use super::view::Mount;
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
 use crate::remedy::shell_quote;
@@ -7,7 +8,7 @@ use swarm_catalogue::programs::PROGRAMS;
 use swarm_facts::app::version;
 
 /// Variables and options that name another folder.
-const ELSEWHERE: &[&str] = &[
+const FOLDER_OVERRIDES: &[&str] = &[
     "PGDATA",
     "--datadir",
     "--dbpath",
@@ -15,45 +16,34 @@ const ELSEWHERE: &[&str] = &[
     "RABBITMQ_MNESIA_BASE",
 ];
 
-/// A volume that is mounted above or below that folder.
+/// PostgreSQL's data folder before version 18.
+const OLD_POSTGRES_FOLDER: &str = "/var/lib/postgresql/data";
+
+/// Finds a volume that is mounted just above or below the data folder.
 pub fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
-    flaw(service).into_iter().collect()
+    find_misplaced_volume(service).into_iter().collect()
 }
 
-fn flaw(service: &Workload<'_>) -> Option<Flaw> {
-    let folder = folder(service)?;
-    let targets = || {
-        service
-            .mounts
-            .iter()
-            .map(|mount| (mount, mount.value.target.trim_end_matches('/')))
-    };
-    if targets().any(|(_, target)| target == folder) {
+fn find_misplaced_volume(service: &Workload<'_>) -> Option<Flaw> {
+    let folder = data_folder_of(service)?;
+    let mut mounts = service.mounts.iter();
+    if mounts
+        .clone()
+        .any(|mount| target_of(&mount.value) == folder)
+    {
         return None;
     }
-    // A folder above or below it was meant; of PostgreSQL 18 the folders below have the data of one version each.
-    let old = "/var/lib/postgresql/data";
-    let meant = |target: &str| match folder {
-        "/var/lib/postgresql" => target == old,
-        // The folder of version 1.
-        "/var/lib/influxdb2" => target == "/var/lib/influxdb",
-        _ => is_below(folder, target) || is_below(target, folder),
-    };
-    let (Setting { line, value: mount }, target) = targets().find(|(_, target)| meant(target))?;
+    let Setting { line, value: mount } =
+        mounts.find(|mount| is_meant_for(target_of(&mount.value), folder))?;
+
     let name = service.name.value;
-    let effect = if target == old {
+    let target = target_of(mount);
+    let effect = if target == OLD_POSTGRES_FOLDER {
         "its image expects the data in another folder and refuses to start"
     } else {
         "its image stores the data in another folder, so each new task starts empty"
     };
-    let kind = if mount.bind { "bind" } else { "volume" };
-    // What was mounted above has the mount point of the data in it, and a database wants an empty folder.
-    let source = match (folder.strip_prefix(target), mount.bind) {
-        (Some(below), true) => format!("{}{below}", mount.source.trim_end_matches('/')),
-        (Some(_), false) => format!("{}-data", mount.source),
-        (None, _) => mount.source.to_owned(),
-    };
-    let added = shell_quote(&format!("type={kind},src={source},dst={folder}"));
+    let added = corrected_mount(mount, folder);
     Some(Flaw {
         summary: format!("{name} mounts a volume at {target}, but {effect}"),
         settings: vec![Setting {
@@ -82,6 +72,33 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
     })
 }
 
+fn target_of<'a>(mount: &Mount<'a>) -> &'a str {
+    mount.target.trim_end_matches('/')
+}
+
+/// Whether a mount at `target` was probably meant to hold the data `folder`.
+fn is_meant_for(target: &str, folder: &str) -> bool {
+    match folder {
+        // PostgreSQL 18 has a subfolder for each version, so of the paths below, only the old folder is wrong.
+        "/var/lib/postgresql" => target == OLD_POSTGRES_FOLDER,
+        // InfluxDB 1 used the folder without the 2.
+        "/var/lib/influxdb2" => target == "/var/lib/influxdb",
+        _ => is_below(folder, target) || is_below(target, folder),
+    }
+}
+
+/// The value of `--mount-add` that mounts the data folder itself.
+fn corrected_mount(mount: &Mount<'_>, folder: &str) -> String {
+    let kind = if mount.bind { "bind" } else { "volume" };
+    // A source that was mounted above the folder contains its mount point. A database wants an empty folder, so pick another source.
+    let source = match folder.strip_prefix(target_of(mount)) {
+        Some(below) if mount.bind => format!("{}{below}", mount.source.trim_end_matches('/')),
+        Some(_) => format!("{}-data", mount.source),
+        None => mount.source.to_owned(),
+    };
+    shell_quote(&format!("type={kind},src={source},dst={folder}"))
+}
+
 fn is_below(path: &str, folder: &str) -> bool {
     folder.len() > 1
         && path
@@ -90,26 +107,28 @@ fn is_below(path: &str, folder: &str) -> bool {
 }
 
 /// Where the image of a service stores its data.
-fn folder(service: &Workload<'_>) -> Option<&'static str> {
+fn data_folder_of(service: &Workload<'_>) -> Option<&'static str> {
     let image = service.image;
-    let elsewhere = |text: &str| ELSEWHERE.iter().any(|words| text.starts_with(words));
-    if service.env.keys().copied().any(elsewhere)
-        || service.command.iter().any(|word| elsewhere(word))
+    let is_override = |text: &str| FOLDER_OVERRIDES.iter().any(|words| text.starts_with(words));
+    if service.env.keys().copied().any(is_override)
+        || service.command.iter().any(|word| is_override(word))
     {
         return None;
     }
+
     let path = image
         .trim_start_matches("docker.io/")
         .trim_start_matches("library/");
-    // The tag of `postgres:` comes from a variable that is not set.
     let (name, tag) = path.split_once([':', '@']).unwrap_or((path, "latest"));
+    // An empty tag, as in `postgres:`, comes from an unset variable, so the version is unknown.
     if tag.is_empty() {
         return None;
     }
-    let major = version(image).map_or(u32::MAX, |version| version.0);
+
+    let major = version(image).map_or(u32::MAX, |(major, _)| major);
     let known = PROGRAMS
         .data_folders
         .iter()
-        .rfind(|it| it.image == name && major >= it.since)?;
+        .rfind(|entry| entry.image == name && major >= entry.since)?;
     Some(&known.folder)
 }

@@ -9,14 +9,14 @@ const SOCKET: &str = "/var/run/docker.sock";
 /// The variable with the name by which the agents of Portainer find each other.
 const CLUSTER: &str = "AGENT_CLUSTER_ADDR";
 
-/// What a service needs of the engine.
+/// A program that needs the Docker socket.
 pub struct Access {
     pub title: &'static str,
     /// Whether it has to run on a manager.
     pub manager: bool,
 }
 
-/// `None` for other programs, and for a Traefik with a TCP endpoint.
+/// Recognises Portainer's agent, and a Traefik that uses the socket rather than a TCP endpoint.
 pub fn access(service: &Workload<'_>) -> Option<Access> {
     let (name, _) = swarm_facts::service::name_and_tag(service.image);
     if name == "portainer/agent" || name.ends_with("/portainer/agent") {
@@ -25,9 +25,10 @@ pub fn access(service: &Workload<'_>) -> Option<Access> {
             manager: false,
         });
     }
+
     let env = service.env.iter().map(|(name, value)| (*name, value.value));
-    let provider =
-        provider(service.image, service.command.iter().copied(), env).filter(|it| !it.remote)?;
+    let provider = provider(service.image, service.command.iter().copied(), env)
+        .filter(|provider| !provider.remote)?;
     let title = if provider.swarm {
         "Traefik with the swarm provider"
     } else {
@@ -39,79 +40,85 @@ pub fn access(service: &Workload<'_>) -> Option<Access> {
     })
 }
 
-/// A socket that is not mounted, and agents that look for each other at a VIP.
-pub fn flaws(service: &Workload<'_>, all: &[Workload<'_>]) -> Vec<Flaw> {
+/// Finds a socket that is not mounted, and Portainer agents that look for each other at a VIP.
+pub fn flaws(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Vec<Flaw> {
     let Some(access) = access(service) else {
         return Vec::new();
     };
-    [socket(service, &access, all), cluster(service, all)]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        find_missing_socket(service, &access, workloads),
+        find_wrong_cluster_address(service, workloads),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// Whether a mount can bring the socket of an engine into the container.
-fn brings_socket(mount: &Mount<'_>, service: &Workload<'_>, all: &[Workload<'_>]) -> bool {
-    let (source, target) = (
-        mount.source.trim_end_matches('/'),
-        mount.target.trim_end_matches('/'),
-    );
-    let texts = service
-        .command
-        .iter()
-        .map(|word| word.as_str())
-        .chain(service.env.values().map(|it| it.value));
-    let mut endpoints = texts
-        .filter_map(|text| Some(text.split_once("unix://")?.1))
-        .chain([SOCKET, "/run/docker.sock"]);
-    let is_used = endpoints.any(|path| {
-        path.strip_prefix(target)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    });
+fn brings_socket(mount: &Mount<'_>, service: &Workload<'_>, workloads: &[Workload<'_>]) -> bool {
+    let source = mount.source.trim_end_matches('/');
+    let is_at_socket_path = covers_socket_path(mount, service);
     if mount.bind {
-        // A configuration file may name an engine's socket at another path.
-        let is_engine = ["docker.sock", "podman.sock"]
-            .iter()
-            .any(|name| source.ends_with(name));
-        return is_engine || is_used;
+        // A configuration file may name another path, so an engine's socket counts wherever it is mounted.
+        return is_at_socket_path
+            || source.ends_with("docker.sock")
+            || source.ends_with("podman.sock");
     }
+
     // A volume has a socket only if another service, such as a socket proxy, puts it there.
-    let mut others = all
+    let mut other_mounts = workloads
         .iter()
-        .filter(|other| other.name.value != service.name.value);
-    is_used
+        .filter(|other| other.name.value != service.name.value)
+        .flat_map(|other| &other.mounts);
+    is_at_socket_path
         && !source.is_empty()
-        && others.any(|other| {
-            other
-                .mounts
-                .iter()
-                .any(|it| it.value.source == mount.source)
-        })
+        && other_mounts.any(|other| other.value.source == mount.source)
 }
 
-fn socket(service: &Workload<'_>, access: &Access, all: &[Workload<'_>]) -> Option<Flaw> {
+/// Whether the mount covers a default path of the socket, or a `unix://` endpoint in the service's settings.
+fn covers_socket_path(mount: &Mount<'_>, service: &Workload<'_>) -> bool {
+    let target = mount.target.trim_end_matches('/');
+    let arguments = service.command.iter().map(|word| word.as_str());
+    let variables = service.env.values().map(|setting| setting.value);
+    let endpoints = arguments
+        .chain(variables)
+        .filter_map(|text| text.split_once("unix://"))
+        .map(|(_, path)| path);
+
+    endpoints
+        .chain([SOCKET, "/run/docker.sock"])
+        .filter_map(|path| path.strip_prefix(target))
+        .any(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+fn find_missing_socket(
+    service: &Workload<'_>,
+    access: &Access,
+    workloads: &[Workload<'_>],
+) -> Option<Flaw> {
     if service
         .mounts
         .iter()
-        .any(|mount| brings_socket(&mount.value, service, all))
+        .any(|mount| brings_socket(&mount.value, service, workloads))
     {
         return None;
     }
+
     let name = service.name.value;
-    let misplaced = service
-        .env
-        .iter()
-        .find(|(key, it)| key.contains("docker.sock") || it.value.contains("docker.sock"));
-    let misplaced = misplaced.map(|(key, it)| Setting {
-        line: it.line,
-        value: format!("{key} names the socket"),
+    let misplaced = service.env.iter().find(|(key, setting)| {
+        key.contains("docker.sock") || setting.value.contains("docker.sock")
     });
+    let mut settings = vec![service.shown(format!("no mount of {SOCKET}"))];
+    if let Some((key, setting)) = misplaced {
+        settings.push(Setting {
+            line: setting.line,
+            value: format!("{key} names the socket"),
+        });
+    }
+
     Some(Flaw {
         summary: format!("{name} runs {} but does not mount {SOCKET}", access.title),
-        settings: [service.shown(format!("no mount of {SOCKET}"))]
-            .into_iter()
-            .chain(misplaced)
-            .collect(),
+        settings,
         confidence: Confidence::High,
         title: format!("Mount the Docker socket in {name}"),
         edit: format!("add `- {SOCKET}:{SOCKET}` under volumes"),
@@ -122,14 +129,19 @@ fn socket(service: &Workload<'_>, access: &Access, all: &[Workload<'_>]) -> Opti
     })
 }
 
-fn cluster(service: &Workload<'_>, all: &[Workload<'_>]) -> Option<Flaw> {
+fn find_wrong_cluster_address(service: &Workload<'_>, workloads: &[Workload<'_>]) -> Option<Flaw> {
     let Setting { line, value } = *service.env.get(CLUSTER)?;
     let host = value.trim_start_matches("tasks.");
-    let is_right = host != value && service.is_called(host);
-    if is_right || !service.has_several_tasks || !all.iter().any(|it| it.is_called(host)) {
+    let is_right = value.starts_with("tasks.") && service.is_called(host);
+    if is_right
+        || !service.has_several_tasks
+        || !workloads.iter().any(|other| other.is_called(host))
+    {
         return None;
     }
-    let (name, wanted) = (service.name.value, format!("tasks.{}", service.name.value));
+
+    let name = service.name.value;
+    let wanted = format!("tasks.{name}");
     Some(Flaw {
         summary: format!(
             "{name} looks for the other agents at {value} ({CLUSTER}), but its tasks answer at {wanted}"

@@ -1,7 +1,7 @@
-//! One view of a service, whether a stack file describes it or it runs, and the rules about its settings.
+//! Rules about the settings of a service, which apply both to stack files and to running services.
 //!
-//! A rule gives [`Flaw`]s. A check of `stack` shows them at lines of the file; `service/setting-wrong` shows those of running
-//! services, with the command that corrects each.
+//! A rule reads a [`Workload`] and returns [`Flaw`]s. The `stack` checks show those at lines of the file, and `service/setting-wrong`
+//! shows them for running services, with the command that corrects each.
 
 pub mod caddy;
 pub mod data_folder;
@@ -17,7 +17,7 @@ use crate::{Confidence, Severity};
 /// Judges one service; the slice has all services of its file or swarm.
 pub type Rule = fn(&Workload<'_>, &[Workload<'_>]) -> Vec<Flaw>;
 
-/// All rules, each with its severity for a running service: an error where the setting cannot be unused.
+/// All rules, each with its severity for a running service. It is only a warning if the setting may be unused.
 pub const RULES: [(Rule, Severity); 4] = [
     (caddy::flaws, Severity::Error),
     (data_folder::flaws, Severity::Warning),

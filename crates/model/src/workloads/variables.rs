@@ -17,17 +17,7 @@ pub enum Mistake {
 impl Mistake {
     /// The mistake in one entry of a service with this image.
     pub fn in_entry(variable: &str, value: &str, image: &str) -> Option<Self> {
-        let is_name = |name: &str| {
-            !name.is_empty()
-                && name
-                    .chars()
-                    .all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
-        };
-        if value.is_empty()
-            && variable
-                .split_once(':')
-                .is_some_and(|(name, rest)| is_name(name) && !rest.is_empty())
-        {
+        if value.is_empty() && looks_like_yaml_pair(variable) {
             return Some(Self::Colon);
         }
         if variable.ends_with([' ', '\t']) {
@@ -36,6 +26,7 @@ impl Mistake {
         if !value.starts_with("/run/secrets/") {
             return None;
         }
+
         let repository = image
             .trim_start_matches("docker.io/")
             .trim_start_matches("library/")
@@ -43,6 +34,14 @@ impl Mistake {
             .next()?;
         reads_file_variables(repository, variable).then_some(Self::PathAsValue)
     }
+}
+
+fn looks_like_yaml_pair(entry: &str) -> bool {
+    let Some((name, value)) = entry.split_once(':') else {
+        return false;
+    };
+    let is_name_char = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
+    !name.is_empty() && name.chars().all(is_name_char) && !value.is_empty()
 }
 
 impl<'a> Workload<'a> {

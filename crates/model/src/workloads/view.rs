@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use swarm_facts::service::Service;
 use swarm_facts::stack::{StackService, WithLine};
 
-/// A value, with its line in the stack file; 0 for a running service.
+/// A value with its line in the stack file. The line is 0 for a running service.
 pub type Setting<T> = WithLine<T>;
 
-/// A service.
+/// A service, either planned in a stack file or running in the swarm.
 pub struct Workload<'a> {
     /// Its key in the file, or its name in the swarm.
     pub name: Setting<&'a str>,
@@ -37,15 +37,6 @@ pub struct Mount<'a> {
 impl<'a> Workload<'a> {
     /// A service of a stack file.
     pub fn planned(service: &'a StackService) -> Self {
-        let text = |it: &'a WithLine<String>| WithLine {
-            line: it.line,
-            value: it.value.as_str(),
-        };
-        let map = |map: &'a BTreeMap<String, WithLine<String>>| {
-            map.iter()
-                .map(|(key, it)| (key.as_str(), text(it)))
-                .collect::<BTreeMap<_, _>>()
-        };
         let mounts = service
             .mounts
             .iter()
@@ -61,13 +52,14 @@ impl<'a> Workload<'a> {
         if networks.is_empty() {
             networks.push("default".to_owned());
         }
+
         Self {
-            name: text(&service.name),
+            name: from_file(&service.name),
             aliases: service.aliases.iter().map(String::as_str).collect(),
             image: service.image.as_ref().map_or("", |image| &image.value),
             command: service.command.iter().collect(),
-            env: map(&service.env),
-            labels: map(&service.labels),
+            env: borrow_map(&service.env, from_file),
+            labels: borrow_map(&service.labels, from_file),
             mounts: mounts.collect(),
             networks,
             secret_files: &service.secret_files,
@@ -77,15 +69,6 @@ impl<'a> Workload<'a> {
 
     /// A service of the swarm.
     pub fn running(service: &'a Service, ctx: &CheckContext<'_>) -> Self {
-        let text = |value: &'a String| WithLine {
-            line: 0,
-            value: value.as_str(),
-        };
-        let map = |map: &'a BTreeMap<String, String>| {
-            map.iter()
-                .map(|(key, it)| (key.as_str(), text(it)))
-                .collect::<BTreeMap<_, _>>()
-        };
         let mounts = service.mounts.iter().map(|mount| WithLine {
             line: 0,
             value: Mount {
@@ -94,13 +77,14 @@ impl<'a> Workload<'a> {
                 target: &mount.target,
             },
         });
+
         Self {
-            name: text(&service.name),
+            name: without_line(&service.name),
             aliases: service.names().collect(),
             image: &service.image,
             command: service.command.iter().chain(&service.args).collect(),
-            env: map(&service.env),
-            labels: map(&service.labels),
+            env: borrow_map(&service.env, |value| without_line(value)),
+            labels: borrow_map(&service.labels, |value| without_line(value)),
             mounts: mounts.collect(),
             networks: service
                 .networks
@@ -124,4 +108,24 @@ impl<'a> Workload<'a> {
             value: text,
         }
     }
+}
+
+fn from_file(setting: &WithLine<String>) -> Setting<&str> {
+    WithLine {
+        line: setting.line,
+        value: &setting.value,
+    }
+}
+
+fn without_line(value: &str) -> Setting<&str> {
+    WithLine { line: 0, value }
+}
+
+fn borrow_map<T>(
+    map: &BTreeMap<String, T>,
+    to_setting: fn(&T) -> Setting<&str>,
+) -> BTreeMap<&str, Setting<&str>> {
+    map.iter()
+        .map(|(key, value)| (key.as_str(), to_setting(value)))
+        .collect()
 }

@@ -1,47 +1,63 @@
-//! What the settings show about a port that no workload publishes, and about a URL for which no request was sent.
+//! Observations from settings alone, for a port that no workload publishes or a URL that was not requested.
 
 use super::Observer;
-use super::workload::{reads, unseen};
+use super::workload::{observe_workload, unseen};
 use crate::conditions::{Observation, State};
 use crate::paths::listening::{owner, sockets};
 use crate::paths::{ClientService, place_of};
 use crate::{CheckContext, Condition, Subject};
-use swarm_facts::connection::Origin;
+use swarm_facts::Host;
 use swarm_facts::connection::request::Url;
 use swarm_facts::connection::router::Router;
+use swarm_facts::connection::routes::RouteTable;
+use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::service::{Service, base_name};
 
 /// A port that no service or container has. It holds if a program outside the swarm listens there.
 pub fn unpublished_port(number: u16, ctx: &CheckContext<'_>) -> Observation {
-    let outside = ctx.snapshot.hosts.iter().find_map(|host| {
-        let listeners = host.listeners.items();
-        sockets(listeners).find(|socket| socket.port == number && !socket.addr.is_loopback())?;
-        let program = Some(owner(listeners, number))
-            .filter(|name| !name.is_empty())
-            .unwrap_or("a program");
-        Some(format!(
-            "{program} listens on {}, outside the swarm",
-            host.name
-        ))
-    });
+    let outside = ctx
+        .snapshot
+        .hosts
+        .iter()
+        .find_map(|host| describe_listener(host, number));
     let reading = match (ctx.snapshot.services.get(), outside) {
         (Err(gap), _) => (State::Unknown, format!("the list of services: {}", gap.why)),
         (_, Some(outside)) => (State::Holds, outside),
         (Ok(services), None) => {
-            let moved = services.iter().find_map(|service| {
-                let port = service.ports.iter().find(|port| port.target == number)?;
-                Some(format!(
-                    "; {} publishes its port {number} as {}",
-                    service.name, port.published
-                ))
-            });
-            (
-                State::Broken,
-                format!("no service publishes it{}", moved.unwrap_or_default()),
-            )
+            let hint = describe_other_port(services, number).unwrap_or_default();
+            (State::Broken, format!("no service publishes it{hint}"))
         }
     };
     Observer::of_swarm(ctx.snapshot).reads(Condition::Published, Subject::Cluster, Ok(reading))
+}
+
+fn describe_listener(host: &Host, number: u16) -> Option<String> {
+    let listeners = host.listeners.items();
+    let is_listening =
+        sockets(listeners).any(|socket| socket.port == number && !socket.addr.is_loopback());
+    if !is_listening {
+        return None;
+    }
+
+    let program = match owner(listeners, number) {
+        "" => "a program",
+        name => name,
+    };
+    Some(format!(
+        "{program} listens on {}, outside the swarm",
+        host.name
+    ))
+}
+
+/// Names a service that has this port inside its container, but publishes it under another number.
+fn describe_other_port(services: &[Service], number: u16) -> Option<String> {
+    services.iter().find_map(|service| {
+        let port = service.ports.iter().find(|port| port.target == number)?;
+        Some(format!(
+            "; {} publishes its port {number} as {}",
+            service.name, port.published
+        ))
+    })
 }
 
 /// A route that the settings of a proxy have for a URL, or the reason why none is known.
@@ -49,115 +65,150 @@ pub struct DeclaredRoute<'a> {
     pub seen: Observation,
     /// The host and port of each backend.
     pub backends: Vec<(String, Option<u16>)>,
-    /// The service whose labels declare it, where the routes of Traefik were not read.
+    /// The service whose labels declare the route, if Traefik's own routes were not read.
     pub labelled: Option<&'a Service>,
 }
+
+/// The routes that match a URL, or the reason why none is known.
+type RouteLookup<'a> = Result<Vec<DeclaredRoute<'a>>, &'static str>;
 
 pub fn declared_routes<'a>(
     proxy: &ClientService<'a>,
     url: &Url,
     ctx: &CheckContext<'a>,
 ) -> Vec<DeclaredRoute<'a>> {
-    let found = |state, evidence, backends| DeclaredRoute {
-        seen: reads(Condition::Settings, proxy.name, state, evidence, ctx),
-        backends,
-        labelled: None,
-    };
-    let unknown = |reason: &str| {
-        vec![DeclaredRoute {
+    match find_routes(proxy, url, ctx) {
+        Ok(routes) => routes,
+        Err(reason) => vec![DeclaredRoute {
             seen: unseen(Condition::Settings, proxy.name, reason, ctx),
             backends: Vec::new(),
             labelled: None,
-        }]
-    };
+        }],
+    }
+}
+
+fn find_routes<'a>(
+    proxy: &ClientService<'a>,
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> RouteLookup<'a> {
     if let Some(table) = proxy.routing().filter(|table| !table.routes.is_empty()) {
-        let mut published = proxy.published().into_iter();
-        let port = published
-            .find(|(outside, _)| *outside == url.port)
-            .map_or(url.port, |(_, inside)| inside);
-        let mut routes = Vec::new();
-        for route in table.taking(&Url {
-            port,
-            ..url.clone()
-        }) {
-            let state = if route.is_loaded == Some(false) {
-                State::Unknown
-            } else {
-                State::Holds
-            };
-            let backends = route
-                .backends
-                .iter()
-                .map(|backend| (backend.host.clone(), Some(backend.port)));
-            routes.push(found(
-                state,
-                format!("in {}", place_of(route)),
-                backends.collect(),
-            ));
-        }
-        return if routes.is_empty() {
-            unknown("none of the routes that were read matches")
-        } else {
-            routes
-        };
+        return find_in_table(table, proxy, url, ctx);
     }
 
     // A bundle of an earlier release has only the labels and the servers in the files.
-    let Some(service) = proxy.service else {
-        return unknown("its routes were not read");
-    };
+    let service = proxy.service.ok_or("its routes were not read")?;
     if base_name(&service.image) == "traefik" {
-        let Some(Router { service, .. }) = Router::taking(url, ctx.snapshot.services.items())
-        else {
-            return unknown("no rule in a label is known to match; a file of Traefik may have one");
-        };
-        let backend = (
-            service.name.clone(),
-            service.traefik_port().map(|(_, port)| port),
-        );
-        let route = found(
-            State::Holds,
-            format!("a label of {} has a rule for it", service.name),
-            vec![backend],
-        );
-        return vec![DeclaredRoute {
-            labelled: Some(service),
-            ..route
-        }];
+        find_in_labels(proxy, url, ctx)
+    } else {
+        find_in_files(proxy, url, ctx)
     }
-    let upstreams = proxy
-        .dependencies
-        .iter()
-        .filter_map(|known| match &known.origin {
-            Origin::File {
-                proxy: Some(_),
-                sites,
-                ..
-            } => Some((known, sites)),
-            _ => None,
-        });
-    let mut chosen: Vec<_> = upstreams
-        .clone()
-        .filter(|(_, sites)| sites.iter().any(|site| url.is_for(site)))
-        .collect();
-    if chosen.is_empty() {
-        chosen = upstreams
-            .clone()
-            .filter(|(_, sites)| sites.is_empty())
-            .collect();
-    }
-    if chosen.is_empty() && proxy.container.is_none() {
-        return unknown("its tasks are on nodes that were not examined");
-    }
-    if chosen.is_empty() && upstreams.clone().next().is_some() {
-        return unknown("none of the routes that were understood has this host");
-    }
-    let route = |(upstream, _): (&swarm_facts::connection::Dependency, _)| {
-        found(
-            State::Holds,
-            format!("to {upstream}"),
-            vec![(upstream.host.clone(), upstream.port)],
-        )
+}
+
+fn find_in_table<'a>(
+    table: &RouteTable,
+    proxy: &ClientService<'a>,
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> RouteLookup<'a> {
+    let container_port = proxy
+        .published()
+        .into_iter()
+        .find(|(outside, _)| *outside == url.port)
+        .map_or(url.port, |(_, inside)| inside);
+    let url = Url {
+        port: container_port,
+        ..url.clone()
     };
-    chosen.into_iter().map(route).collect()
+
+    let mut routes = Vec::new();
+    for route in table.taking(&url) {
+        let state = if route.is_loaded == Some(false) {
+            State::Unknown
+        } else {
+            State::Holds
+        };
+        let evidence = format!("in {}", place_of(route));
+        routes.push(DeclaredRoute {
+            seen: observe_workload(Condition::Settings, proxy.name, state, evidence, ctx),
+            backends: route
+                .backends
+                .iter()
+                .map(|backend| (backend.host.clone(), Some(backend.port)))
+                .collect(),
+            labelled: None,
+        });
+    }
+
+    if routes.is_empty() {
+        return Err("none of the routes that were read matches");
+    }
+    Ok(routes)
+}
+
+fn find_in_labels<'a>(
+    proxy: &ClientService<'a>,
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> RouteLookup<'a> {
+    let Some(Router { service, .. }) = Router::taking(url, ctx.snapshot.services.items()) else {
+        return Err("no rule in a label is known to match; a file of Traefik may have one");
+    };
+
+    let port = service.traefik_port().map(|(_, port)| port);
+    let evidence = format!("a label of {} has a rule for it", service.name);
+    Ok(vec![DeclaredRoute {
+        seen: observe_workload(Condition::Settings, proxy.name, State::Holds, evidence, ctx),
+        backends: vec![(service.name.clone(), port)],
+        labelled: Some(service),
+    }])
+}
+
+fn find_in_files<'a>(
+    proxy: &ClientService<'a>,
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> RouteLookup<'a> {
+    let mut for_this_site: Vec<&Dependency> = Vec::new();
+    let mut for_any_site: Vec<&Dependency> = Vec::new();
+    let mut has_other_sites = false;
+    for upstream in &proxy.dependencies {
+        if let Origin::File {
+            proxy: Some(_),
+            sites,
+            ..
+        } = &upstream.origin
+        {
+            if sites.is_empty() {
+                for_any_site.push(upstream);
+            } else if sites.iter().any(|site| url.is_for(site)) {
+                for_this_site.push(upstream);
+            } else {
+                has_other_sites = true;
+            }
+        }
+    }
+
+    let upstreams = if for_this_site.is_empty() {
+        for_any_site
+    } else {
+        for_this_site
+    };
+    if upstreams.is_empty() && proxy.container.is_none() {
+        return Err("its tasks are on nodes that were not examined");
+    }
+    if upstreams.is_empty() && has_other_sites {
+        return Err("none of the routes that were understood has this host");
+    }
+
+    let mut routes = Vec::new();
+    for upstream in upstreams {
+        let evidence = format!("to {upstream}");
+        routes.push(DeclaredRoute {
+            seen: observe_workload(Condition::Settings, proxy.name, State::Holds, evidence, ctx),
+            backends: vec![(upstream.host.clone(), upstream.port)],
+            labelled: None,
+        });
+    }
+    Ok(routes)
 }

@@ -1,82 +1,83 @@
-//! What a panel needs besides its connections.
+//! Observes what a management panel needs besides its connections: the Docker socket, and a volume for its data.
 
-use super::workload::reads;
+use super::workload::observe_workload;
 use crate::conditions::{Observation, State};
 use crate::paths::ClientService;
 use crate::{CheckContext, Condition};
 use swarm_facts::panel::Panel;
 use swarm_facts::service::Service;
 
-/// Whether its container has the socket of a manager that answers. `None` if it may use agents instead.
+/// Observes whether the panel has a working socket of a manager. Returns `None` if it may use agents instead.
 pub fn engine(service: &Service, panel: &Panel, ctx: &CheckContext<'_>) -> Option<Observation> {
-    let observed = |state, evidence: String| {
-        Some(reads(
-            Condition::Working,
-            &service.name,
-            state,
-            evidence,
-            ctx,
-        ))
-    };
-    let Some(socket) = service
+    let socket = service
         .mounts
         .iter()
-        .find(|mount| mount.source.ends_with("docker.sock"))
-    else {
-        return if panel.needs_socket {
-            observed(
-                State::Unknown,
-                "it does not mount /var/run/docker.sock".to_owned(),
-            )
-        } else {
-            None
-        };
+        .find(|mount| mount.source.ends_with("docker.sock"));
+    let (state, evidence) = match socket {
+        Some(socket) => assess_socket(service, &socket.target, ctx),
+        None if panel.needs_socket => (
+            State::Unknown,
+            "it does not mount /var/run/docker.sock".to_owned(),
+        ),
+        None => return None,
     };
-    let Some((client, node)) =
-        ClientService::called(&service.name, ctx).and_then(|panel| panel.container)
-    else {
-        return observed(
+    Some(observe_workload(
+        Condition::Working,
+        &service.name,
+        state,
+        evidence,
+        ctx,
+    ))
+}
+
+fn assess_socket(service: &Service, socket_path: &str, ctx: &CheckContext<'_>) -> (State, String) {
+    let container = ClientService::called(&service.name, ctx).and_then(|panel| panel.container);
+    let Some((container, node)) = container else {
+        return (
             State::Unknown,
             "none of its containers was examined".to_owned(),
         );
     };
+
     let is_manager = ctx
         .snapshot
         .hosts
         .iter()
         .any(|host| host.name == *node && host.is_manager() == Ok(true));
-    if client
+    let is_socket_stale = container
         .replaced_mounts
         .iter()
-        .any(|path| socket.target.ends_with(path))
-    {
-        observed(
+        .any(|path| socket_path.ends_with(path));
+
+    if is_socket_stale {
+        (
             State::Broken,
             format!(
                 "dockerd on {node} has made a new socket since the task started; restart the service"
             ),
         )
     } else if is_manager {
-        observed(
+        (
             State::Holds,
             format!("it mounts the present socket of the manager {node}"),
         )
     } else {
-        observed(
+        (
             State::Broken,
             format!("it runs on the worker {node}; add the constraint node.role==manager"),
         )
     }
 }
 
-/// Whether a database that is a file outlasts the task.
+/// Observes whether the panel's database file survives the end of its task.
 pub fn data(service: &Service, panel: &Panel, ctx: &CheckContext<'_>) -> Option<Observation> {
     let folder = panel.data_folder?;
-    let (state, evidence) = match service
+    let mount = service
         .mounts
         .iter()
-        .find(|mount| mount.target.trim_end_matches('/') == folder)
-    {
+        .find(|mount| mount.target.trim_end_matches('/') == folder);
+
+    let (state, evidence) = match mount {
         Some(mount) if mount.read_only => (State::Broken, format!("{folder} is mounted read-only")),
         Some(mount) => (
             State::Holds,
@@ -87,5 +88,11 @@ pub fn data(service: &Service, panel: &Panel, ctx: &CheckContext<'_>) -> Option<
             format!("nothing is mounted at {folder}, so a new task starts without its data"),
         ),
     };
-    Some(reads(Condition::Data, &service.name, state, evidence, ctx))
+    Some(observe_workload(
+        Condition::Data,
+        &service.name,
+        state,
+        evidence,
+        ctx,
+    ))
 }

@@ -1,4 +1,4 @@
-//! What the facts show about one service or container, besides its vitals.
+//! Observations about one service or container, in addition to its vitals.
 
 use super::Observer;
 use crate::conditions::{Observation, State};
@@ -15,10 +15,11 @@ use swarm_facts::detail::Unmounted;
 use swarm_facts::host::Listener;
 use swarm_facts::service::Service;
 
-/// The age up to which a failure in an access log shows the present.
+/// A failure in an access log counts as current up to this age.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(20);
 
-pub(super) fn reads(
+/// Makes an observation from the viewpoint of the host that runs the workload, if that host was examined.
+pub(super) fn observe_workload(
     condition: Condition,
     name: &str,
     state: State,
@@ -36,20 +37,20 @@ pub(super) fn reads(
     observer.reads(condition, Subject::workload(name), Ok((state, evidence)))
 }
 
-/// Something about a workload that was not seen, for this reason.
+/// Records that a condition of a workload is unknown, and why.
 pub fn unseen(
     condition: Condition,
     name: &str,
     reason: impl Into<String>,
     ctx: &CheckContext<'_>,
 ) -> Observation {
-    reads(condition, name, State::Unknown, reason.into(), ctx)
+    observe_workload(condition, name, State::Unknown, reason.into(), ctx)
 }
 
-/// Whether a container runs whose service is not listed.
+/// Observes whether a container runs, for a workload that is not in the service list.
 pub fn container_runs(client_service: &ClientService<'_>, ctx: &CheckContext<'_>) -> Observation {
     match client_service.container {
-        Some((_, node)) => reads(
+        Some((_, node)) => observe_workload(
             Condition::Running,
             client_service.name,
             State::Holds,
@@ -65,7 +66,7 @@ pub fn container_runs(client_service: &ClientService<'_>, ctx: &CheckContext<'_>
     }
 }
 
-/// A plain container that has stopped. That may have been meant.
+/// Observes a stopped plain container. The state is unknown, because it may have been stopped on purpose.
 pub fn container_stopped(name: &str, ctx: &CheckContext<'_>) -> Option<Observation> {
     let (host, stopped) = stopped_container(name, ctx)?;
     let evidence = format!(
@@ -75,100 +76,107 @@ pub fn container_stopped(name: &str, ctx: &CheckContext<'_>) -> Option<Observati
     Some(unseen(Condition::Running, name, evidence, ctx))
 }
 
-/// Where a program listens. One without a socket may be no server.
+/// Observes where a program listens. Returns `None` if it has no socket, because it may not be a server.
 pub fn listening(
     name: &str,
     listeners: &[Listener],
     ctx: &CheckContext<'_>,
 ) -> Option<Observation> {
     sockets(listeners).next()?;
-    Some(
-        if sockets(listeners).any(|socket| !socket.addr.is_loopback()) {
-            reads(
-                Condition::Listening,
-                name,
-                State::Holds,
-                shown(listeners),
-                ctx,
-            )
-        } else {
-            let evidence = format!(
-                "only {}, which no other container reaches",
-                shown(listeners)
-            );
-            unseen(Condition::Listening, name, evidence, ctx)
-        },
-    )
-}
 
-/// An update that swarm has taken back. The service works, and its deployment has failed.
-pub fn rolled_back<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Observation> {
-    (ctx.state_of(service).version == Version::RolledBack).then(|| {
-        let evidence = format!("swarm rolled back the update{}", last_error(service, ctx));
-        reads(
-            Condition::Update,
-            &service.name,
-            State::Broken,
-            evidence,
-            ctx,
+    let is_reachable = sockets(listeners).any(|socket| !socket.addr.is_loopback());
+    let addresses = shown(listeners);
+    let (state, evidence) = if is_reachable {
+        (State::Holds, addresses)
+    } else {
+        (
+            State::Unknown,
+            format!("only {addresses}, which no other container reaches"),
         )
-    })
+    };
+    Some(observe_workload(
+        Condition::Listening,
+        name,
+        state,
+        evidence,
+        ctx,
+    ))
 }
 
-/// A volume that hides a newer file of the image. Only its owner knows whether files matter.
+/// Observes a rolled-back update: the service works, but its deployment has failed.
+pub fn rolled_back<'a>(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Observation> {
+    if ctx.state_of(service).version != Version::RolledBack {
+        return None;
+    }
+
+    let evidence = format!("swarm rolled back the update{}", last_error(service, ctx));
+    Some(observe_workload(
+        Condition::Update,
+        &service.name,
+        State::Broken,
+        evidence,
+        ctx,
+    ))
+}
+
+/// Observes volumes that hide a newer file of the image. The state is unknown, because only the user knows whether the file matters.
 pub fn covered_files(service: &str, ctx: &CheckContext<'_>) -> Vec<Observation> {
-    let on_host = |host: &swarm_facts::Host| {
-        let path = host
-            .details
-            .items()
-            .iter()
-            .find(|detail| detail.service == service)?
-            .covered
-            .first()?;
-        let evidence = format!(
-            "a volume on {} covers a newer {path} of the image",
-            host.name
-        );
-        Some(unseen(Condition::Data, service, evidence, ctx))
-    };
-    ctx.snapshot.hosts.iter().filter_map(on_host).collect()
+    let mut observations = Vec::new();
+    for host in &ctx.snapshot.hosts {
+        let details = host.details.items();
+        if let Some(detail) = details.iter().find(|detail| detail.service == service)
+            && let Some(path) = detail.covered.first()
+        {
+            let evidence = format!(
+                "a volume on {} covers a newer {path} of the image",
+                host.name
+            );
+            observations.push(unseen(Condition::Data, service, evidence, ctx));
+        }
+    }
+    observations
 }
 
-/// Files that the previous task wrote outside any volume.
+/// Observes files that the previous task wrote outside any volume.
 pub fn lost_files(service: &str, ctx: &CheckContext<'_>) -> Vec<Observation> {
-    let on_host = |host: &swarm_facts::Host| {
-        let detail = host
-            .details
-            .items()
-            .iter()
-            .find(|detail| detail.service == service)?;
-        let Unmounted { folder, files, .. } =
-            detail.unmounted.iter().find(|written| written.is_lost)?;
-        let evidence = format!(
-            "its previous task left {} in {folder}",
-            counted(*files, "file")
-        );
-        Some(unseen(Condition::Data, service, evidence, ctx))
-    };
-    ctx.snapshot.hosts.iter().filter_map(on_host).collect()
+    let mut observations = Vec::new();
+    for host in &ctx.snapshot.hosts {
+        let details = host.details.items();
+        if let Some(detail) = details.iter().find(|detail| detail.service == service)
+            && let Some(Unmounted { folder, files, .. }) =
+                detail.unmounted.iter().find(|written| written.is_lost)
+        {
+            let evidence = format!(
+                "its previous task left {} in {folder}",
+                counted(*files, "file")
+            );
+            observations.push(unseen(Condition::Data, service, evidence, ctx));
+        }
+    }
+    observations
 }
 
-/// Other requests on the route of a URL that keep failing between those that succeed, by the access log of the proxy.
+/// Every site has an occasional error, so require at least two failures, a tenth of all requests, and a recent one.
+fn is_unsteady(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
+    let fails_often = requests.failed >= 2 && requests.failed * 10 >= requests.total;
+    let is_recent = requests.lapsed.is_some() && ctx.age_of(requests.lapsed) <= MAX_FAILURE_AGE;
+    fails_often && is_recent
+}
+
+/// Observes from the proxy's access log that some of the requests on the URL's route fail.
 pub fn intermittent_failures(
     proxy: &ClientService<'_>,
     url: &Url,
     ctx: &CheckContext<'_>,
 ) -> Option<Observation> {
-    let (route, name) = (route(&url.path), proxy.name);
-    // Every site has an occasional error.
-    let is_unsteady = |requests: &&Requests| {
-        requests.route == route
-            && requests.failed >= 2
-            && requests.failed * 10 >= requests.total
-            && requests.lapsed.is_some()
-            && ctx.age_of(requests.lapsed) <= MAX_FAILURE_AGE
-    };
-    let Requests { failed, total, .. } = proxy.log_source?.0.requests.iter().find(is_unsteady)?;
+    let route = route(&url.path);
+    let (container, _) = proxy.log_source?;
+    let Requests { failed, total, .. } = container
+        .requests
+        .iter()
+        .find(|requests| requests.route == route && is_unsteady(requests, ctx))?;
+
+    let name = proxy.name;
     let evidence =
         format!("{failed} of the last {total} for {route} failed, says the log of {name}");
     Some(unseen(Condition::Serving, name, evidence, ctx))

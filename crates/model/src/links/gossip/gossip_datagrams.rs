@@ -15,13 +15,13 @@ use swarm_facts::log::{Line, Log};
 use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
 use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
 
-/// memberlist probes one node each second, so that it repeats its complaint every 1 to 5 seconds in a small swarm, and
-/// less often in a large one. Complaints of the last three rounds count, and of this much time at least.
+/// memberlist probes one node each second, so it repeats a complaint every 1 to 5 seconds in a small swarm, and less often in a
+/// large one. Complaints count for [`ROUNDS`] rounds of probes, but at least for this long.
 const MIN_COUNTING_WINDOW: SignedDuration = SignedDuration::from_secs(20);
 const ROUNDS: i64 = 3;
-/// How many of the last statistics are read: there is one for each network, and each network has fewer nodes than the swarm.
-const STATISTICS: usize = 50;
-/// Complaints that stopped for longer than this many of their own longest intervals are over.
+/// How many lines of NetworkDB statistics to read. Each covers one network, which may have fewer nodes than the swarm.
+const MAX_STATISTICS_LINES: usize = 50;
+/// Complaints are over once they have paused for this many times their longest interval.
 const MISSED_INTERVALS: i64 = 2;
 /// How long a complaint may be late on a busy node.
 const COMPLAINT_TOLERANCE: SignedDuration = SignedDuration::from_secs(2);
@@ -32,16 +32,20 @@ struct Cut<'a> {
     /// The complaints of the log, oldest first.
     lines: Vec<&'a Line>,
     /// The captured datagrams, and the verdict on them.
-    heard: Option<(&'a PeerCapture, Gossip)>,
+    captured: Option<(&'a PeerCapture, Gossip)>,
 }
 
 impl Cut<'_> {
+    fn is_single_complaint(&self) -> bool {
+        self.captured.is_none() && self.lines.len() == 1
+    }
+
     fn evidence(&self, host: &Host) -> Vec<Evidence> {
         let mut evidence = Vec::new();
-        if let (Ok(capture), Some((heard, _))) = (host.gossip_capture.get(), self.heard) {
+        if let (Ok(capture), Some((captured, _))) = (host.gossip_capture.get(), self.captured) {
             evidence.push(Evidence::value(
                 capture,
-                describe(heard, capture.listened_ms),
+                describe_capture(captured, capture.listened_ms),
             ));
         }
         if let (Ok(log), Some(line)) = (host.log.get(), self.lines.last()) {
@@ -62,31 +66,29 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     {
         return;
     }
-    let reaches = by_peer(host.probes.items());
-    let logged = log.and_then(|log| members_by_log(log)).unwrap_or_default();
-    let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
-    let recent = MIN_COUNTING_WINDOW
-        .as_secs()
-        .max(members.saturating_mul(ROUNDS));
-    let cuts = cuts(host, &reaches, recent, ctx);
-    let (once, cuts): (Vec<_>, Vec<_>) = cuts
-        .iter()
-        .partition(|(_, cut)| cut.heard.is_none() && cut.lines.len() == 1);
-    // The gap leaves the question open, so that `--wait` runs again.
-    for (to, cut) in once {
-        let Some(log) = log else { break };
-        let what = "memberlist complained once, which a busy host may cause; run again";
-        out.inconclusive(
-            Subject::link(host, to.clone()),
-            log.undecidable(format!("{what}: {}", cut.lines[0].message)),
-        );
-    }
-    let all = cuts.len() > 1 && cuts.len() >= reaches.len();
 
-    for (&(to, cut), group) in grouped(&cuts, all) {
-        let (subject, peers) = ends(host, to, all);
-        let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
-        let (summary, remedy) = if all {
+    let reaches = by_peer(host.probes.items());
+    let logged_members = log.and_then(|log| members_by_log(log)).unwrap_or_default();
+    let recent = counting_window_secs(logged_members.max(reaches.len() + 1));
+    let cuts = find_cuts(host, &reaches, recent, ctx);
+
+    // A single complaint proves nothing. Report it as a gap, so that `--wait` runs again.
+    let (uncertain, cuts): (Vec<_>, Vec<_>) =
+        cuts.iter().partition(|(_, cut)| cut.is_single_complaint());
+    if let Some(log) = log {
+        for (to, cut) in uncertain {
+            let reason = "memberlist complained once, which a busy host may cause; run again";
+            let gap = log.undecidable(format!("{reason}: {}", cut.lines[0].message));
+            out.inconclusive(Subject::link(host, to.clone()), gap);
+        }
+    }
+
+    let here = &host.name;
+    let port = Flow::udp(GOSSIP_PORT);
+    let affects_all_peers = cuts.len() > 1 && cuts.len() >= reaches.len();
+    for (&(to, cut), group) in grouped(&cuts, affects_all_peers) {
+        let (subject, peers) = ends(host, to, affects_all_peers);
+        let (summary, remedy) = if affects_all_peers {
             (
                 format!(
                     "{port} is blocked between {here} and {peers}, while {GOSSIP_PORT}/tcp is open"
@@ -94,26 +96,37 @@ pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
                 open_port(here.clone(), port, Direction::In, host),
             )
         } else {
-            of_one_path(host, to, cut, recent)
+            (
+                summarize_cut(here, to, cut, recent),
+                open_path(host, to, cut),
+            )
         };
         let evidence = group.iter().flat_map(|(_, cut)| cut.evidence(host));
         let Some(finding) = out.report_all(subject, summary, evidence) else {
             continue;
         };
-        let confidence = if cut.heard.is_some() {
+
+        let confidence = if cut.captured.is_some() {
             Confidence::High
         } else {
             Confidence::Medium
         };
         finding.about(port).confidence(confidence).remedy(remedy);
-        if all {
+        if affects_all_peers {
             finding.suspect(format!("the firewall of {here} is the first suspect"));
         }
     }
 }
 
-/// The peers whose datagrams are lost, by the capture or by the log of the last `recent` seconds.
-fn cuts<'a>(
+fn counting_window_secs(members: usize) -> i64 {
+    let round_secs = i64::try_from(members).unwrap_or(i64::MAX);
+    round_secs
+        .saturating_mul(ROUNDS)
+        .max(MIN_COUNTING_WINDOW.as_secs())
+}
+
+/// Finds the peers whose datagrams are lost, according to the capture or the last `recent` seconds of the log.
+fn find_cuts<'a>(
     host: &'a Host,
     reaches: &[Reach<'_>],
     recent: i64,
@@ -121,32 +134,35 @@ fn cuts<'a>(
 ) -> BTreeMap<NodeName, Cut<'a>> {
     let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
     if let Ok(log) = host.log.get() {
-        for (member, lines) in complaints(log, ctx, recent) {
+        for (member, lines) in ongoing_complaints(log, ctx, recent) {
             let peer = match addr_of(log, &member) {
-                Some(addr) if is_cleared(addr, host, reaches) => continue,
+                Some(addr) if is_ruled_out(addr, host, reaches) => continue,
                 Some(addr) => ctx.name_of(addr),
                 None => member.as_str().into(),
             };
             cuts.entry(peer).or_default().lines.extend(lines);
         }
     }
+
     if let Ok(capture) = host.gossip_capture.get() {
-        for heard in capture
+        for captured in capture
             .peers
             .iter()
             .filter_map(|peer| capture.with(peer.addr))
         {
-            let verdict = capture.gossip(heard);
-            if verdict != Gossip::NoProof && !is_cleared(heard.addr, host, reaches) {
-                cuts.entry(ctx.name_of(heard.addr)).or_default().heard = Some((heard, verdict));
+            let verdict = capture.gossip(captured);
+            if verdict != Gossip::NoProof && !is_ruled_out(captured.addr, host, reaches) {
+                cuts.entry(ctx.name_of(captured.addr)).or_default().captured =
+                    Some((captured, verdict));
             }
         }
     }
     cuts
 }
 
-/// Where TCP is blocked as well, the fault is not limited to UDP. A capture that shows gossip is newer than the log.
-fn is_cleared(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
+/// Whether other facts rule out that only UDP is blocked to this peer.
+fn is_ruled_out(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
+    // If TCP is blocked as well, the fault is not limited to UDP.
     let tcp = reaches
         .iter()
         .find(|reach| reach.peer.addr == addr)
@@ -154,22 +170,23 @@ fn is_cleared(addr: IpAddr, host: &Host, reaches: &[Reach<'_>]) -> bool {
     if tcp.is_some_and(|outcome| *outcome != Outcome::Open) {
         return true;
     }
+
+    // The capture is newer than the log, so gossip in the capture overrules earlier complaints.
     let Ok(capture) = host.gossip_capture.get() else {
         return false;
     };
     capture
         .with(addr)
-        .is_some_and(|heard| capture.gossip(heard) == Gossip::Proven)
+        .is_some_and(|captured| capture.gossip(captured) == Gossip::Proven)
 }
 
-/// The summary and the remedy for the path to one node.
-fn of_one_path(host: &Host, to: &NodeName, cut: &Cut<'_>, recent: i64) -> (String, Remedy) {
-    let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
+fn summarize_cut(here: &NodeName, to: &NodeName, cut: &Cut<'_>, recent: i64) -> String {
+    let port = Flow::udp(GOSSIP_PORT);
     let while_tcp = format!("while {GOSSIP_PORT}/tcp is open");
     let blocked = format!("{port} between {here} and {to} is blocked {while_tcp}");
     let unanswered = format!("datagrams from {here} get no reply");
-    let verdict = cut.heard.map(|(_, verdict)| verdict);
-    let summary = match verdict {
+
+    match cut.captured.map(|(_, verdict)| verdict) {
         None => format!(
             "{blocked} (memberlist logged it {} times in the last {recent} s)",
             cut.lines.len()
@@ -182,24 +199,30 @@ fn of_one_path(host: &Host, to: &NodeName, cut: &Cut<'_>, recent: i64) -> (Strin
         }
         Some(Gossip::Deaf) => format!("{blocked} (datagrams from {to} arrive, but {unanswered})"),
         Some(_) => format!("{blocked} (no datagram from {to} arrives, and {unanswered})"),
-    };
-    let own = open_port(here.clone(), port, Direction::In, host);
-    let theirs = open_port(to.clone(), port, Direction::InOnPeer, host);
-    let remedy = match verdict {
-        _ if to == here => own,
-        Some(Gossip::DeafHere) => own,
-        None => theirs,
+    }
+}
+
+fn open_path(host: &Host, to: &NodeName, cut: &Cut<'_>) -> Remedy {
+    let here = &host.name;
+    let port = Flow::udp(GOSSIP_PORT);
+    let open_here = open_port(here.clone(), port, Direction::In, host);
+    if to == here {
+        return open_here;
+    }
+
+    let open_on_peer = open_port(to.clone(), port, Direction::InOnPeer, host);
+    match cut.captured {
+        Some((_, Gossip::DeafHere)) => open_here,
+        None => open_on_peer,
         // A capture on one end does not show which end drops the packets.
         Some(_) => Remedy {
             title: format!("Open {port} between {here} and {to}").into(),
-            ..theirs.then(own.steps)
+            ..open_on_peer.then(open_here.steps)
         },
-    };
-    (summary, remedy)
+    }
 }
 
-/// The captured datagrams, on one line.
-fn describe(heard: &PeerCapture, listened_ms: u64) -> String {
+fn describe_capture(captured: &PeerCapture, listened_ms: u64) -> String {
     let PeerCapture {
         addr,
         received,
@@ -210,7 +233,7 @@ fn describe(heard: &PeerCapture, listened_ms: u64) -> String {
         ignored,
         refused,
         ..
-    } = heard;
+    } = captured;
     let refused = if *refused {
         ", ICMP port unreachable received"
     } else {
@@ -227,48 +250,48 @@ fn describe(heard: &PeerCapture, listened_ms: u64) -> String {
 /// How many nodes gossip knew when it last logged its statistics, which it does every five minutes: `NetworkDB stats
 /// node1(3a5f0c2b7d11) - netID:... leaving:false netPeers:30 entries:212 ...`.
 fn members_by_log(log: &Log) -> Option<usize> {
-    let peers = |line: &Line| {
-        let rest = line
-            .message
-            .strip_prefix("NetworkDB stats ")?
-            .split_once("netPeers:")?
-            .1;
-        rest.split(' ').next()?.parse().ok()
-    };
     since_gossip_start(log)
         .iter()
         .rev()
-        .filter_map(peers)
-        .take(STATISTICS)
+        .filter_map(parse_net_peers)
+        .take(MAX_STATISTICS_LINES)
         .max()
 }
 
-/// memberlist's complaints that TCP passes and UDP does not, by member, where they go on.
-fn complaints<'a>(
+fn parse_net_peers(line: &Line) -> Option<usize> {
+    let statistics = line.message.strip_prefix("NetworkDB stats ")?;
+    let (_, rest) = statistics.split_once("netPeers:")?;
+    rest.split(' ').next()?.parse().ok()
+}
+
+/// memberlist's ongoing complaints that TCP passes and UDP does not, by member.
+fn ongoing_complaints<'a>(
     log: &'a Sourced<Log>,
     ctx: &CheckContext<'_>,
     recent: i64,
 ) -> BTreeMap<String, Vec<&'a Line>> {
     let now = log.now(ctx.snapshot.taken).as_second();
     let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= recent);
+
     let mut complaints: BTreeMap<String, Vec<&Line>> = BTreeMap::new();
     for line in since_gossip_start(log).iter().filter(fresh) {
         if let Some(member) = member_without_udp(&line.message) {
             complaints.entry(member).or_default().push(line);
         }
     }
+
     complaints.retain(|_, lines| {
         let times: Vec<i64> = lines
             .iter()
             .filter_map(|line| Some(line.at?.as_second()))
             .collect();
-        goes_on(&times, now)
+        is_ongoing(&times, now)
     });
     complaints
 }
 
-/// Whether the next complaint is not overdue: a fault that was fixed leaves its lines in the log.
-fn goes_on(times: &[i64], now: i64) -> bool {
+/// Whether the complaints are still coming. A fault that was fixed leaves its lines in the log, so their timing has to decide.
+fn is_ongoing(times: &[i64], now: i64) -> bool {
     let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
     match (longest, times.last()) {
         (Some(longest), Some(last)) => {
@@ -323,8 +346,8 @@ mod tests {
 
     #[test]
     fn complaints_that_stopped_are_over() {
-        assert!(goes_on(&[100, 102, 105], 107) && goes_on(&[100, 102, 105], 113));
-        assert!(!goes_on(&[100, 102, 105], 114));
-        assert!(goes_on(&[100], 119), "one line has no interval");
+        assert!(is_ongoing(&[100, 102, 105], 107) && is_ongoing(&[100, 102, 105], 113));
+        assert!(!is_ongoing(&[100, 102, 105], 114));
+        assert!(is_ongoing(&[100], 119), "one line has no interval");
     }
 }

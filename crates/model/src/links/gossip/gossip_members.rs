@@ -13,13 +13,14 @@ pub struct Event<'a> {
     pub joined: bool,
 }
 
-/// The event that a message of the engine reports.
+/// Parses a log message about a node that joined or left gossip.
 pub fn event(message: &str) -> Option<Event<'_>> {
-    let (node, what) = message.strip_prefix("Node ")?.split_once(", ")?;
-    let joined = what.starts_with("joined gossip cluster");
-    if !joined && !what.starts_with("left gossip cluster") {
+    let (node, action) = message.strip_prefix("Node ")?.split_once(", ")?;
+    let joined = action.starts_with("joined gossip cluster");
+    if !joined && !action.starts_with("left gossip cluster") {
         return None;
     }
+
     let (member, addr) = node.split_once('/')?;
     Some(Event {
         member,
@@ -30,7 +31,9 @@ pub fn event(message: &str) -> Option<Event<'_>> {
 
 /// The address of the node, if the message reports that it joined.
 pub fn joined_addr(message: &str) -> Option<IpAddr> {
-    event(message).filter(|it| it.joined).map(|it| it.addr)
+    event(message)
+        .filter(|change| change.joined)
+        .map(|change| change.addr)
 }
 
 /// The name in gossip of the node that did not answer, if the message reports one.
@@ -46,8 +49,8 @@ pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpA
     let joined = lines
         .iter()
         .filter_map(|line| event(&line.message))
-        .filter(|it| it.joined)
-        .map(|it| (it.member, it.addr));
+        .filter(|change| change.joined)
+        .map(|change| (change.member, change.addr));
     let networks = host.networks.items();
     let peers = networks
         .iter()

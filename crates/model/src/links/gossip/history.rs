@@ -1,6 +1,6 @@
-//! When the other nodes came and went, by the log of one node.
+//! When the other nodes joined and left gossip, according to one node's log.
 
-use super::gossip_members;
+use super::gossip_members::{self, Event};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use swarm_facts::log::{Level, Log};
@@ -10,28 +10,52 @@ use swarm_facts::{SignedDuration, Timestamp};
 /// The longest pause between two lines about the same silence.
 const MAX_PAUSE: SignedDuration = SignedDuration::from_secs(90);
 
-/// What the log of one node says about an address in gossip. An engine takes a new name there at each start.
+/// The history of the peer at one address. An engine takes a new gossip name at each start.
 #[derive(Default)]
 pub(crate) struct GossipHistory<'a> {
     name: &'a str,
-    /// When it joined under its present name.
+    /// When the peer joined under its present name.
     pub(crate) joined: Option<Timestamp>,
     pub(crate) had_other_name: bool,
-    /// When it first left under that name, unless it is in gossip now. A path that comes and goes does not renew it.
+    /// When the peer left, if it has left exactly once under this name and has not returned. A flapping path does not count.
     pub(crate) left: Option<Timestamp>,
     departures: u32,
     /// When a connection to its manager port last failed.
     pub(crate) last_failed_dial: Option<Timestamp>,
-    /// The first and the last line of the latest stretch in which it did not answer.
+    /// The start and the end of the latest period in which the peer did not answer.
     silent: Option<(Timestamp, Timestamp)>,
 }
 
-impl GossipHistory<'_> {
+impl<'a> GossipHistory<'a> {
+    fn new(name: &'a str, joined: Timestamp) -> Self {
+        Self {
+            name,
+            joined: Some(joined),
+            ..Self::default()
+        }
+    }
+
     fn note_silence(&mut self, at: Timestamp) {
-        let ongoing = self
-            .silent
-            .filter(|(_, last)| at.duration_since(*last) < MAX_PAUSE);
-        self.silent = Some((ongoing.map_or(at, |(first, _)| first), at));
+        let start = match self.silent {
+            Some((start, end)) if at.duration_since(end) < MAX_PAUSE => start,
+            _ => at,
+        };
+        self.silent = Some((start, at));
+    }
+
+    fn note_event(&mut self, event: &Event<'a>, at: Timestamp) {
+        if event.member != self.name {
+            // A join under another name is a restart. A departure is only the old name of a node that has already returned.
+            if event.joined {
+                *self = Self::new(event.member, at);
+                self.had_other_name = true;
+            }
+        } else if event.joined {
+            self.left = None;
+        } else {
+            self.departures += 1;
+            self.left = (self.departures == 1).then_some(at);
+        }
     }
 
     pub(crate) fn gone_since(&self) -> Option<Timestamp> {
@@ -46,14 +70,17 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
         .iter()
         .rposition(|line| line.is_engine_start())
         .unwrap_or(0);
+
     let mut by_address: BTreeMap<IpAddr, GossipHistory<'_>> = BTreeMap::new();
     for line in log.lines.iter().skip(start) {
         let Some(at) = line.at else { continue };
+
         if let Some(name) = gossip_members::suspect(&line.message)
             && let Some(history) = by_address.values_mut().find(|history| history.name == name)
         {
             history.note_silence(at);
         }
+
         if line.level >= Level::Error
             && let Some((manager, _)) = line.dialled().filter(|(to, _)| to.port() != GOSSIP_PORT)
             && let Some(history) = by_address.get_mut(&manager.ip())
@@ -61,36 +88,12 @@ pub(crate) fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_
             history.note_silence(at);
             history.last_failed_dial = Some(at);
         }
-        let Some(event) = gossip_members::event(&line.message) else {
-            continue;
-        };
-        let history = by_address
-            .entry(event.addr)
-            .or_insert_with(|| GossipHistory {
-                name: event.member,
-                joined: line.at,
-                ..GossipHistory::default()
-            });
-        match (event.member == history.name, event.joined) {
-            (true, true) => history.left = None,
-            (true, false) => {
-                history.departures += 1;
-                history.left = if history.departures == 1 {
-                    line.at
-                } else {
-                    None
-                };
-            }
-            (false, true) => {
-                *history = GossipHistory {
-                    name: event.member,
-                    joined: line.at,
-                    had_other_name: true,
-                    ..GossipHistory::default()
-                };
-            }
-            // The old name of a node that has already returned.
-            (false, false) => {}
+
+        if let Some(event) = gossip_members::event(&line.message) {
+            by_address
+                .entry(event.addr)
+                .or_insert_with(|| GossipHistory::new(event.member, at))
+                .note_event(&event, at);
         }
     }
     by_address

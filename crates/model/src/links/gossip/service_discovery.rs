@@ -1,4 +1,4 @@
-//! The endpoints that the managers expect on a network, and the records of them in NetworkDB of one node.
+//! Compares the endpoints that the managers expect on a network with the records in one node's NetworkDB.
 
 use crate::{CheckContext, Findings};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -10,8 +10,8 @@ use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::{Node, NodeState};
 use swarm_facts::{Host, NodeId, SignedDuration, Sourced, TaskId, TaskState, Timestamp};
 
-/// How long a state must have lasted until every node has to know it. Gossip sends a change within seconds;
-/// what it loses is repaired by the bulk sync, which each node does with one other node every 30 s.
+/// After this long, every node must know of a change. Gossip spreads it within seconds, and lost messages are repaired by the
+/// bulk sync, which each node does with one other node every 30 s.
 pub const PROPAGATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 /// How far apart the manager and a node may have been examined to compare the node with the task list.
@@ -23,18 +23,18 @@ pub fn taken_at_once(host: &Host, ctx: &CheckContext<'_>) -> bool {
     apart.abs() <= MAX_EXAMINATION_SPREAD.as_secs()
 }
 
-/// What the managers know.
+/// The tasks, services and nodes according to the managers.
 pub struct Expected<'a> {
     pub tasks: &'a Sourced<Vec<Task>>,
     pub services: &'a Sourced<Vec<Service>>,
     taken: Timestamp,
-    /// Where to find an entry, because each of many hosts is compared with all lists.
+    // These indexes exist because each of many hosts is compared with the same lists.
     services_by_id: HashMap<&'a swarm_facts::ServiceId, &'a Service>,
     ready: BTreeMap<&'a NodeId, &'a Node>,
     node_addresses: BTreeSet<IpAddr>,
 }
 
-/// The containers whose namespace was examined, with their node; the others are unknown.
+/// The containers whose network namespace was examined, with their host. Reports a gap for each of the others.
 pub fn examined_containers<'a>(
     ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
@@ -45,10 +45,9 @@ pub fn examined_containers<'a>(
             continue;
         };
         for container in &containers.value {
-            examined.extend(
-                out.known(container, container.netns.get())
-                    .map(|netns| (host, container, netns)),
-            );
+            if let Some(netns) = out.known(container, container.netns.get()) {
+                examined.push((host, container, netns));
+            }
         }
     }
     examined
@@ -57,8 +56,10 @@ pub fn examined_containers<'a>(
 impl<'a> Expected<'a> {
     pub fn of(ctx: &CheckContext<'a>) -> Result<Self, swarm_facts::Gap> {
         let snapshot = ctx.snapshot;
-        let (tasks, services) = (snapshot.tasks.get()?, snapshot.services.get()?);
+        let tasks = snapshot.tasks.get()?;
+        let services = snapshot.services.get()?;
         let nodes = snapshot.nodes.get()?;
+
         let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);
         Ok(Self {
             tasks,
@@ -73,14 +74,14 @@ impl<'a> Expected<'a> {
         })
     }
 
-    /// Whether the task list may be newer or as old as what was collected on the node, but not older.
+    /// Whether the task list is at least as recent as the facts of this host.
     pub fn covers(&self, host: &Host) -> bool {
         host.taken.as_second() - self.taken.as_second() <= MAX_EXAMINATION_SPREAD.as_secs()
     }
 
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
-        self.tasks
-            .get(self.tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
+        let index = self.tasks.binary_search_by(|task| task.id.cmp(id)).ok()?;
+        self.tasks.get(index)
     }
 
     pub fn service_of(&self, task: &Task) -> Option<&'a Service> {
@@ -97,18 +98,17 @@ impl<'a> Expected<'a> {
         self.ready
             .values()
             .copied()
-            .find(|node| addresses(node).any(|it| it == addr))
+            .find(|node| addresses(node).any(|listed| listed == addr))
     }
 
     /// Whether a service and all its tasks have been unchanged for long enough when `host` was examined.
     pub fn is_settled(&self, service: &Service, host: &Host) -> bool {
-        let since = |at: Option<Timestamp>| lasted(at, host) >= PROPAGATION_GRACE.as_secs();
         let mut tasks = self
             .tasks
             .value
             .iter()
             .filter(|task| task.service == service.id);
-        since(service.updated) && tasks.all(|task| since(task.since))
+        has_propagated(service.updated, host) && tasks.all(|task| has_propagated(task.since, host))
     }
 
     /// The running tasks that every node has to know when `host` was examined.
@@ -119,7 +119,7 @@ impl<'a> Expected<'a> {
             .filter(|task| self.has_settled(task, host))
     }
 
-    /// Those with an address on the network.
+    /// The [settled](Self::settled) tasks that have an address on the network.
     pub fn running_on(&self, network: &Network, host: &Host) -> impl Iterator<Item = &'a Task> {
         self.tasks.value.iter().filter(|task| {
             let is_attached = task.attachments.iter().any(|attachment| {
@@ -132,7 +132,7 @@ impl<'a> Expected<'a> {
     fn has_settled(&self, task: &Task, host: &Host) -> bool {
         task.state == TaskState::Running
             && task.desired == TaskState::Running
-            && lasted(task.since, host) >= PROPAGATION_GRACE.as_secs()
+            && has_propagated(task.since, host)
             && self.ready_node(task.node.as_ref()).is_some()
     }
 
@@ -143,11 +143,14 @@ impl<'a> Expected<'a> {
 
     /// The data path addresses in records of live tasks. The node list may have others.
     pub fn data_path_addresses(&self, records: &[EndpointRecord]) -> BTreeSet<IpAddr> {
-        let of_live = records.iter().filter_map(|record| {
-            self.task(&record.task()?).filter(|task| is_live(task))?;
-            record.host
-        });
-        of_live.collect()
+        let mut addresses = BTreeSet::new();
+        for record in records {
+            let task = record.task().and_then(|id| self.task(&id));
+            if task.is_some_and(is_live) {
+                addresses.extend(record.host);
+            }
+        }
+        addresses
     }
 }
 
@@ -177,7 +180,12 @@ pub fn is_live(task: &Task) -> bool {
     )
 }
 
-/// How long a state had lasted when `host` was examined, in seconds; 0 where its begin is not known.
+/// Whether a change was old enough to have reached `host` when that was examined.
+fn has_propagated(changed: Option<Timestamp>, host: &Host) -> bool {
+    lasted(changed, host) >= PROPAGATION_GRACE.as_secs()
+}
+
+/// How many seconds a state had lasted when `host` was examined, or 0 if its start is unknown.
 pub fn lasted(since: Option<Timestamp>, host: &Host) -> i64 {
     since.map_or(0, |since| host.taken.as_second() - since.as_second())
 }
@@ -187,14 +195,12 @@ pub fn settled_overlays<'a>(
     host: &Host,
     networks: &'a [Network],
 ) -> impl Iterator<Item = (&'a Network, &'a [EndpointRecord])> {
-    // Before that version, the details of a network have no field `Services`.
+    // Before 17.04, the details of a network have no field `Services`.
     let lists_records = !crate::engine::tested::predates(host, EngineVersion(17, 4, 0));
     networks
         .iter()
         .filter(move |network| {
-            lists_records
-                && network.driver == "overlay"
-                && lasted(network.created, host) >= PROPAGATION_GRACE.as_secs()
+            lists_records && network.driver == "overlay" && has_propagated(network.created, host)
         })
         .filter_map(|network| Some((network, network.records.as_deref()?)))
 }

@@ -3,45 +3,46 @@
 use crate::CheckContext;
 use crate::apps::app_member::Member;
 use crate::apps::host_scope::{HostScope, scope_inside, scope_of_literal};
-use crate::remedies::app_naming::{known_name, name, name_like_sibling};
+use crate::remedies::app_naming::{has_single_task, known_name, name, name_like_sibling};
 use std::net::IpAddr;
 use swarm_facts::app::{Endpoint, HostSetting, WEB_SERVER};
 
-/// What has to change. All of it takes effect with the same new task.
+/// The changes to a NiFi node's names and addresses. They all take effect with the same new task.
 pub(super) struct Identity<'m> {
-    /// The value of its hosts. It may be a template of swarm.
+    /// The new value of the host settings. It may be a swarm template.
     pub(super) hostname: String,
     pub(super) is_new_hostname: bool,
     /// The settings that get the hostname as their value.
     pub(super) hosts: Vec<&'m HostSetting>,
     /// The interfaces that the web server has to list, so that it listens on more than the address of its hostname.
     pub(super) interfaces: Vec<String>,
-    /// Whether NiFi works today behind a published port that does not reach it.
+    /// Whether the change exposes a running NiFi on a published port that does not reach it today.
     pub(super) opens_port: bool,
     /// Whether the user's own certificate cannot be expected to list the hostname.
     pub(super) needs_certificate: bool,
 }
 
 impl<'m> Identity<'m> {
-    /// Outside a cluster it advertises nothing, and over HTTP it checks no name. So a published NiFi can bind all addresses.
+    /// A published NiFi can simply bind all addresses if it advertises nothing (no cluster) and checks no name (no TLS).
     pub(super) fn on_all_addresses(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Option<Self> {
         let web = web_server(member)?;
         let host = web.bind.as_ref()?;
-        if member.config.clustered || member.config.tls || !publishes(web, member) {
+        if member.config.clustered || member.config.tls || !is_port_published(web, member) {
             return None;
         }
 
-        let present = scope_inside(&host.host, member, ctx);
+        let current = scope_inside(&host.host, member, ctx);
         Some(Self {
             hostname: "0.0.0.0".into(),
             is_new_hostname: false,
             hosts: vec![host],
             interfaces: Vec::new(),
-            opens_port: matches!(present, HostScope::Own | HostScope::Loopback),
+            opens_port: matches!(current, HostScope::Own | HostScope::Loopback),
             needs_certificate: false,
         })
     }
 
+    /// Chooses a hostname for the `wrong` settings, and for any others that would then stop working.
     pub(super) fn plan(
         member: &'m Member<'_>,
         wrong: &[&'m HostSetting],
@@ -79,19 +80,19 @@ impl<'m> Identity<'m> {
         identity
     }
 
-    /// A named web host is bound at the task's overlay address alone. The mesh delivers to another one, and a health check
-    /// may ask localhost.
+    /// With a name as its web host, NiFi binds only the task's overlay address. The routing mesh delivers to another address, and a
+    /// health check may use localhost, so those need a list of interfaces.
     fn keep_web_server_reachable(&mut self, member: &Member<'_>, ctx: &CheckContext<'_>) {
         let Some(web) = web_server(member) else {
             return;
         };
-        // It has no host to bind if it lists its interfaces already.
+        // A web server that only advertises a host already lists its interfaces.
         if web.bind.is_none() && web.advertise.is_some() {
             return;
         }
 
         // Without a setting, the image binds the hostname.
-        let present = web
+        let current = web
             .bind
             .as_ref()
             .map_or(HostScope::Own, |host| scope_inside(&host.host, member, ctx));
@@ -99,16 +100,16 @@ impl<'m> Identity<'m> {
             .bind
             .as_ref()
             .is_some_and(|web| self.hosts.iter().any(|host| host.setting == web.setting));
-        if present == HostScope::AnyAddress && !gets_name {
+        if current == HostScope::AnyAddress && !gets_name {
             return;
         }
 
-        let is_published = publishes(web, member);
-        let serves_localhost = matches!(present, HostScope::AnyAddress | HostScope::Loopback);
-        if is_published || serves_localhost && checks_health_at_localhost(member) {
+        let is_published = is_port_published(web, member);
+        let serves_localhost = matches!(current, HostScope::AnyAddress | HostScope::Loopback);
+        if is_published || (serves_localhost && checks_health_at_localhost(member)) {
             self.interfaces = interface_names(member, ctx);
             self.opens_port =
-                is_published && matches!(present, HostScope::Own | HostScope::Loopback);
+                is_published && matches!(current, HostScope::Own | HostScope::Loopback);
         }
     }
 }
@@ -121,27 +122,24 @@ pub fn web_server<'m>(member: &'m Member<'_>) -> Option<&'m Endpoint> {
 
 /// A name that peers, proxies and certificates may know already. The present hostname comes first.
 fn known_hostname(member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<String> {
-    // Java takes no `_` in the host of a URL.
+    // Java accepts no `_` in the host of a URL.
     let is_usable = |name: &&str| !name.contains('_') && scope_of_literal(name).is_none();
-    let is_single = member
-        .spec
-        .map_or(!member.has_twins(), |spec| spec.replicas == Some(1));
-    let Some(spec) = member.spec.filter(|_| is_single) else {
+    let Some(spec) = member.spec.filter(|_| has_single_task(member)) else {
         return known_name(member);
     };
 
-    // Inside its only task, the name of the service leads to that task once it is the hostname.
+    // An alias of the service works too: as the hostname of the only task, it resolves to that task from inside.
     let mut configured = member
         .bound()
         .chain(member.advertised())
         .map(|(_, host)| host.host.as_str());
     let own_alias = configured.find(|host| member.goes_by(host) && is_usable(host));
 
-    let present = spec
+    let current = spec
         .hostname
         .as_deref()
         .filter(|name| is_usable(name) && !name.contains("{{"));
-    present
+    current
         .map(str::to_owned)
         .or_else(|| known_name(member))
         .or_else(|| name_like_sibling(spec, ctx))
@@ -165,12 +163,13 @@ fn has_to_change(
 
     match scope_inside(&host.host, member, ctx) {
         HostScope::AnyAddress => is_advertised,
-        HostScope::Loopback => is_advertised || is_bound && member.is_published(),
+        HostScope::Loopback => is_advertised || (is_bound && member.is_published()),
         HostScope::Vip { .. } | HostScope::Foreign { .. } => is_bound,
         HostScope::Unknown => is_bound && member.is_behind_vip(&host.host),
         HostScope::Own => {
             let is_task_address = host.host.parse::<IpAddr>().is_ok() && !uses_host_network(member);
-            is_task_address || is_new_hostname && member.hostname() == Some(&host.host)
+            let is_old_hostname = is_new_hostname && member.hostname() == Some(&host.host);
+            is_task_address || is_old_hostname
         }
     }
 }
@@ -188,7 +187,7 @@ fn has_own_keystore(member: &Member<'_>) -> bool {
     in_container.is_some() || member.written("KEYSTORE_PATH").is_some()
 }
 
-fn publishes(web: &Endpoint, member: &Member<'_>) -> bool {
+fn is_port_published(web: &Endpoint, member: &Member<'_>) -> bool {
     match (member.spec, member.app) {
         (Some(spec), _) => spec.ports.iter().any(|port| Some(port.target) == web.port),
         (None, Some(app)) => !app.published.is_empty(),
@@ -201,7 +200,7 @@ fn checks_health_at_localhost(member: &Member<'_>) -> bool {
     words.any(|word| word.contains("localhost") || word.contains("127.0.0.1"))
 }
 
-/// Loopback, and an interface for each network of a task. NiFi passes over a name that it does not find.
+/// Loopback, and an interface for each network of a task. NiFi ignores a name that it does not find, so guessing is safe.
 fn interface_names(member: &Member<'_>, ctx: &CheckContext<'_>) -> Vec<String> {
     let container = member.host(ctx).zip(member.app).and_then(|(host, app)| {
         host.containers

@@ -22,7 +22,9 @@ pub fn working_identity(
     let on_all_addresses = Identity::on_all_addresses(member, ctx);
     let binds_all = on_all_addresses.is_some();
     let identity = on_all_addresses.unwrap_or_else(|| Identity::plan(member, wrong, ctx));
-    let (service, program, name) = (member.service, member.program.title, &identity.hostname);
+    let service = member.service;
+    let program = member.program.title;
+    let name = &identity.hostname;
 
     let remedy = if binds_all {
         let title = format!("Let {service} listen on all addresses");
@@ -51,7 +53,7 @@ pub fn working_identity(
         )
     };
 
-    let mut remedy = remedy.then(steps::to_reach(&identity, member, ctx));
+    let mut remedy = remedy.then(steps::apply_identity(&identity, member, ctx));
     if identity.opens_port {
         remedy.warn("Everyone who reaches the published port can then reach NiFi.");
     }

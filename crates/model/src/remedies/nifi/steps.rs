@@ -1,4 +1,4 @@
-//! Writes an identity to where a NiFi node reads its settings.
+//! Turns a NiFi node's new identity into steps, depending on where the node gets its settings from.
 
 use super::identity::Identity;
 use crate::apps::app_member::Member;
@@ -11,15 +11,17 @@ use swarm_facts::NodeName;
 use swarm_facts::app::{HostSetting, Origin, nifi_property, nifi_variable};
 use swarm_facts::service::{ConfigFile, Service};
 
-/// Where a change of nifi.properties lasts.
+/// Where nifi.properties comes from, and so where a lasting change has to be made.
 enum Source<'a> {
     /// A file of this node. The start script of the official image cannot replace a file that is mounted by itself.
-    File { node: NodeName, path: String },
+    File {
+        node: NodeName,
+        path: String,
+    },
     /// A config of the swarm.
     Config(&'a ConfigFile),
     /// The start script writes the hosts from variables.
     Variables,
-    /// Only a person knows.
     Unknown,
 }
 
@@ -33,7 +35,7 @@ struct Changes {
 }
 
 /// The steps in order. Only the last one replaces the task.
-pub(super) fn to_reach(
+pub(super) fn apply_identity(
     identity: &Identity<'_>,
     member: &Member<'_>,
     ctx: &CheckContext<'_>,
@@ -74,41 +76,51 @@ impl Changes {
         member: &Member<'_>,
     ) {
         let setting = &host.setting;
-        let as_variable = |name: &str| ServiceChange::Environment {
-            name: name.to_owned(),
-            value: hostname.to_owned(),
-        };
-        let follows_hostname =
-            member.hostname() == Some(&setting.value) && scope_of_literal(hostname).is_none();
-        // Swarm fills in a template only in the specification of a service.
-        let fits_in_file = !hostname.contains("{{");
+        let name = &setting.name;
+        // Swarm expands a template only in the specification of a service.
+        let is_template = hostname.contains("{{");
+        let can_edit_file =
+            matches!(source, Source::File { .. } | Source::Config(_)) && !is_template;
 
-        match (&setting.origin, source, nifi_variable(&setting.name)) {
-            (Origin::Environment, Source::File { .. } | Source::Config(_), _) if fits_in_file => {
-                // The file had the same value as the variable, and it is the file that NiFi reads.
-                self.of_service.push(as_variable(&setting.name));
-                self.of_file.changed.extend(
-                    nifi_property(&setting.name).map(|name| (name.to_owned(), hostname.to_owned())),
-                );
+        if setting.origin == Origin::Environment {
+            self.set_variable(name, hostname);
+            // The file had the same value as the variable, and it is the file that NiFi reads.
+            if can_edit_file && let Some(property) = nifi_property(name) {
+                self.set_property(property, hostname);
             }
-            (Origin::Environment, ..) => self.of_service.push(as_variable(&setting.name)),
-            // Without its variable, the start script writes the hostname there.
-            (_, Source::Variables, Some(_)) if follows_hostname => {}
-            (_, Source::Variables, Some(variable)) => self.of_service.push(as_variable(variable)),
-            (_, Source::File { .. } | Source::Config(_), _) if fits_in_file => {
-                self.of_file
-                    .changed
-                    .push((setting.name.clone(), hostname.to_owned()));
+        } else if let Source::Variables = source
+            && let Some(variable) = nifi_variable(name)
+        {
+            // Without the variable, the start script fills in the container's hostname.
+            let follows_hostname =
+                member.hostname() == Some(&setting.value) && scope_of_literal(hostname).is_none();
+            if !follows_hostname {
+                self.set_variable(variable, hostname);
             }
-            _ if !fits_in_file => self.by_hand.push(format!(
-                "first set {} to {hostname} in a config with template_driver: golang, because swarm fills in no other file",
-                setting.name
-            )),
-            _ => self.by_hand.push(format!(
-                "set {} in nifi.properties to {hostname}",
-                setting.name
-            )),
+        } else if can_edit_file {
+            self.set_property(name, hostname);
+        } else if is_template {
+            let instruction = format!(
+                "first set {name} to {hostname} in a config with template_driver: golang, because swarm fills in no other file"
+            );
+            self.by_hand.push(instruction);
+        } else {
+            self.by_hand
+                .push(format!("set {name} in nifi.properties to {hostname}"));
         }
+    }
+
+    fn set_variable(&mut self, name: &str, value: &str) {
+        self.of_service.push(ServiceChange::Environment {
+            name: name.to_owned(),
+            value: value.to_owned(),
+        });
+    }
+
+    fn set_property(&mut self, name: &str, value: &str) {
+        self.of_file
+            .changed
+            .push((name.to_owned(), value.to_owned()));
     }
 
     fn add_interfaces(
@@ -121,6 +133,7 @@ impl Changes {
         if interfaces.is_empty() {
             return;
         }
+
         let scheme = if member.config.tls { "https" } else { "http" };
         let prefix = format!("nifi.web.{scheme}.network.interface");
         let line = |name: &String| (format!("{prefix}.{name}"), name.clone());
@@ -149,31 +162,16 @@ impl Changes {
     }
 
     fn into_steps(self, source: &Source<'_>, member: &Member<'_>) -> Vec<Step> {
-        let service = member.service;
-        let mut imperatives = Vec::from_iter(self.of_service.iter().map(imperative));
-
-        // A part of it alone would leave NiFi between two names.
+        // Applying only the automatic part would leave NiFi between two names, so then everything is manual.
         if !self.by_hand.is_empty() {
-            imperatives.extend(
-                (!self.of_file.is_empty()).then(|| format!("in nifi.properties, {}", self.of_file)),
-            );
-            let text = [self.by_hand, imperatives].concat().join("; ");
-            return vec![if self.of_service.is_empty() || member.spec.is_none() {
-                Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None)
-            } else {
-                let flags = Vec::from_iter(self.of_service.iter().map(ServiceChange::flag));
-                Step::manual(
-                    Target::AnyManager,
-                    Effect::RestartsTasks,
-                    text,
-                    [update_command(flags.join(" "), service)],
-                )
-            }];
+            return vec![self.into_manual_step(member)];
         }
 
+        let service = member.service;
         let update = if self.of_service.is_empty() {
             crate::remedies::app_address::restart(service)
         } else {
+            let imperatives = Vec::from_iter(self.of_service.iter().map(describe_change));
             Step::update(service, imperatives.join("; "), self.of_service.clone())
         };
         match source {
@@ -195,6 +193,24 @@ impl Changes {
             Source::Config(config) => vec![self.into_new_config(config, member)],
             Source::Variables | Source::Unknown => vec![update],
         }
+    }
+
+    fn into_manual_step(self, member: &Member<'_>) -> Step {
+        let mut instructions = self.by_hand;
+        instructions.extend(self.of_service.iter().map(describe_change));
+        if !self.of_file.is_empty() {
+            instructions.push(format!("in nifi.properties, {}", self.of_file));
+        }
+
+        let flags = Vec::from_iter(self.of_service.iter().map(ServiceChange::flag));
+        let has_command = !flags.is_empty() && member.spec.is_some();
+        let command = has_command.then(|| update_command(flags.join(" "), member.service));
+        Step::manual(
+            Target::AnyManager,
+            Effect::RestartsTasks,
+            instructions.join("; "),
+            command,
+        )
     }
 
     /// A config cannot change, so the service gets an edited copy, in the same update as its other changes.
@@ -222,7 +238,7 @@ impl Changes {
     }
 }
 
-fn imperative(change: &ServiceChange) -> String {
+fn describe_change(change: &ServiceChange) -> String {
     match change {
         ServiceChange::Hostname(name) => format!("set the hostname {name}"),
         ServiceChange::Environment { name, value } => format!("set {name}={value}"),
@@ -237,16 +253,20 @@ fn properties_path<'m>(member: &'m Member<'_>) -> &'m str {
         Origin::File { path, .. } => Some(path.as_str()),
         _ => None,
     });
+    if let Some(path) = read {
+        return path;
+    }
 
-    let is_given = |path: &&str| {
-        member.spec.is_some_and(|spec| {
-            spec.configs.iter().any(|config| config.path == *path)
-                || spec.mounts.iter().any(|mount| mount.target == *path)
-        })
-    };
-    let known = member.program.files;
-    read.or_else(|| known.iter().copied().find(is_given))
-        .unwrap_or(known[0])
+    let usual_paths = member.program.files;
+    let mounted = usual_paths
+        .iter()
+        .find(|path| member.spec.is_some_and(|spec| mounts_file(spec, path)));
+    mounted.unwrap_or(&usual_paths[0])
+}
+
+fn mounts_file(spec: &Service, path: &str) -> bool {
+    spec.configs.iter().any(|config| config.path == path)
+        || spec.mounts.iter().any(|mount| mount.target == path)
 }
 
 fn source_of<'a>(path: &str, member: &Member<'a>, ctx: &CheckContext<'_>) -> Source<'a> {
@@ -291,7 +311,10 @@ fn is_shared(on_node: &str, path: &str, member: &Member<'_>, ctx: &CheckContext<
     ctx.known_services().iter().any(|other| {
         other.name != member.service
             && path_on_node(path, other).as_deref() == Some(on_node)
-            && containers
-                .is_none_or(|all| all.iter().any(|container| container.service == other.id))
+            && containers.is_none_or(|containers| {
+                containers
+                    .iter()
+                    .any(|container| container.service == other.id)
+            })
     })
 }

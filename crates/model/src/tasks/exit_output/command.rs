@@ -1,7 +1,7 @@
-//! The command that removes a known cause, with the values of the service.
+//! Builds the remedy for a known error in a program's output, with the values of its service.
 //!
-//! The line only selects among the things that the specification has. A command may make usable what the specification already gives
-//! to a program that exits without it. Any other access is advice without a command.
+//! A log line is not trusted, so it only selects among the things that the specification already has. If a program exits because it
+//! cannot use one of those, a command may make it usable. Any further access is only advised, without a command.
 
 use super::Explained;
 use crate::KnownRemedy as _;
@@ -9,7 +9,9 @@ use crate::apps::traefik_provider::with_swarm_provider;
 use crate::data_root::root;
 use crate::phrase::join_names;
 use crate::service_edit::edit_config;
-use crate::tasks::mounted_files::{Extent, chown, is_own_data, make_private, neighbours};
+use crate::tasks::mounted_files::{
+    Extent, chown_command, is_own_data, make_private, services_sharing,
+};
 use crate::{CheckContext, Effect, Remedy, Step, Target, shell_quote};
 use std::path::Path;
 use swarm_catalogue::Kind;
@@ -18,7 +20,7 @@ use swarm_catalogue::quote::field;
 use swarm_facts::service::{Mount, Service, name_and_tag};
 
 impl Explained<'_> {
-    /// What to do for the service with this name; `node` ran the task. A worker does not have the specification.
+    /// The remedy for the service called `name`, whose task ran on `node`. On a worker, `service` is `None`.
     pub fn remedy(
         &self,
         title: String,
@@ -27,32 +29,35 @@ impl Explained<'_> {
         node: Target,
         ctx: &CheckContext<'_>,
     ) -> Remedy {
-        if let Some(cure) = service.and_then(|service| self.cure(&title, service, &node, ctx)) {
-            return cure;
+        if let Some(remedy) =
+            service.and_then(|service| self.exact_remedy(&title, service, &node, ctx))
+        {
+            return remedy;
         }
+
         let mut error = self.error.clone().with("service", name);
         if let Some(service) = service
             && self.writer == Writer::Exited
         {
             error = error.confirmed_by(service);
         }
+
         let logs = format!("docker service logs --tail 50 {}", shell_quote(name));
-        let step = match error.target(node) {
-            _ if self.is_general() && !error.row.is_own => {
-                self.advice(name, Target::AnyManager, logs)
-            }
-            // That node may be a worker, which refuses commands about services.
-            node if node != Target::AnyManager && !error.row.commands.is_empty() => {
-                error.step(node)
-            }
-            _ => error.step(Target::AnyManager).running([logs]),
+        let target = error.target(node);
+        let step = if self.is_general() && !error.row.is_own {
+            self.advice(name, Target::AnyManager, logs)
+        } else if target != Target::AnyManager && !error.row.commands.is_empty() {
+            // That node may be a worker, where `docker service logs` does not work.
+            error.step(target)
+        } else {
+            error.step(Target::AnyManager).running([logs])
         };
         remedy!("shared/follow-known-error", Target::AnyManager, title)
             .then([step])
             .on_claim()
     }
 
-    /// What to do for a plain container on this node.
+    /// The remedy for a plain container on this node.
     pub fn container_remedy(&self, title: String, name: &str, node: Target) -> Remedy {
         let step = self.advice(
             name,
@@ -62,7 +67,7 @@ impl Explained<'_> {
         remedy!("shared/follow-known-error", node, title).then([step])
     }
 
-    /// The words of the row, for a case in which its commands do not fit.
+    /// The text of the catalogue row without its commands, for cases that those do not fit.
     fn advice(&self, name: &str, node: Target, read_log: String) -> Step {
         let error = self.error.clone().with("service", name);
         let mut text = error
@@ -73,12 +78,8 @@ impl Explained<'_> {
         if text.is_empty() {
             text += "find out which of these applies.";
             for (number, meaning) in (1..).zip(error.meanings()) {
-                text += format!(
-                    " ({number}) {} {}",
-                    meaning.cause,
-                    meaning.remedy.unwrap_or_default()
-                )
-                .trim_end();
+                let remedy = meaning.remedy.unwrap_or_default();
+                text += format!(" ({number}) {} {remedy}", meaning.cause).trim_end();
             }
         }
         Step::manual(node, Effect::Varies, text, [read_log])
@@ -89,8 +90,8 @@ impl Explained<'_> {
         self.error.claim("name").unwrap_or_default()
     }
 
-    /// The remedy for which the specification has all that it takes.
-    fn cure(
+    /// A remedy with ready commands, if the specification has all the values that they need.
+    fn exact_remedy(
         &self,
         title: &str,
         service: &Service,
@@ -108,14 +109,16 @@ impl Explained<'_> {
             );
             return Some(restarting.then([step]));
         }
+
         let data_roots: Vec<String> = ctx.snapshot.hosts.iter().map(root).collect();
-        let all = ctx.snapshot.services.items();
+        let services = ctx.snapshot.services.items();
         let has_exited = self.writer == Writer::Exited;
+
         let steps = match self.error.row.kind? {
-            Kind::EarlierImage if has_exited => vec![self.earlier_image(service)?],
-            Kind::ReadableSecret if has_exited => vec![self.readable_secret(service)?],
+            Kind::EarlierImage if has_exited => vec![self.return_to_earlier_image(service)?],
+            Kind::ReadableSecret if has_exited => vec![self.make_secret_readable(service)?],
             Kind::OwnMount if has_exited => {
-                return self.own_mount(title, service, all, node, &data_roots);
+                return self.change_mount_owner(title, service, services, node, &data_roots);
             }
             Kind::SocketDenied if has_exited && service.mounts_engine_socket() => {
                 vec![
@@ -126,10 +129,14 @@ impl Explained<'_> {
                 ]
             }
             Kind::SwarmProvider => vec![self.update(service, with_swarm_provider(service)?)],
-            Kind::NoSpace => vec![self.update(service, self.larger_tmpfs(service)?)],
-            Kind::PrivateFile => self.private(service, all, node, &data_roots)?,
+            Kind::NoSpace => vec![self.update(service, self.larger_tmpfs_option(service)?)],
+            Kind::PrivateFile => self.make_file_private(service, services, node, &data_roots)?,
             Kind::ReadOnly => {
-                return Some(restarting.then([self.writable(service)?]).on_claim());
+                return Some(
+                    restarting
+                        .then([self.advise_writable_mount(service)?])
+                        .on_claim(),
+                );
             }
             _ => return None,
         };
@@ -140,7 +147,7 @@ impl Explained<'_> {
         Step::update_by_hand(&service.name, self.error.remedy(), options)
     }
 
-    fn earlier_image(&self, service: &Service) -> Option<Step> {
+    fn return_to_earlier_image(&self, service: &Service) -> Option<Step> {
         let with_image =
             |image: &str| self.update(service, format!("--image {}", shell_quote(image)));
         if let Some(previous) = service
@@ -150,6 +157,7 @@ impl Explained<'_> {
         {
             return Some(with_image(previous));
         }
+
         let version = self.claim().at_exit(self.writer)?;
         if !version
             .as_str()
@@ -157,6 +165,7 @@ impl Explained<'_> {
         {
             return None;
         }
+
         let (repository, tag) = name_and_tag(&service.image);
         // Alpine and Debian sort text differently, so the variant stays.
         let variant = if tag.is_some_and(|tag| tag.contains("alpine")) {
@@ -167,13 +176,14 @@ impl Explained<'_> {
         Some(with_image(&format!("{repository}:{}{variant}", version.as_str())).using([version]))
     }
 
-    fn readable_secret(&self, service: &Service) -> Option<Step> {
+    fn make_secret_readable(&self, service: &Service) -> Option<Step> {
         let named = self.claim().unconfirmed();
         let (secret, file) = service
             .secrets
             .iter()
             .find(|(_, file)| file.rsplit('/').next() == Some(named))?;
-        let rights = uid(service).map_or_else(
+
+        let rights = known_uid(service).map_or_else(
             || "mode=0444".to_owned(),
             |uid| format!("uid={uid},mode=0400"),
         );
@@ -188,11 +198,11 @@ impl Explained<'_> {
         )
     }
 
-    /// Takes the file in the line away from others: on the node, or in the reference to its secret.
-    fn private(
+    /// Makes the file that the line names readable only by its owner.
+    fn make_file_private(
         &self,
         service: &Service,
-        all: &[Service],
+        services: &[Service],
         node: &Target,
         data_roots: &[String],
     ) -> Option<Vec<Step>> {
@@ -202,28 +212,23 @@ impl Explained<'_> {
             .iter()
             .find(|(_, file)| Path::new("/run/secrets").join(file) == named);
         if let Some((secret, file)) = secret {
-            // The secret gets a new owner, too.
-            if self.writer == Writer::Running {
-                return None;
-            }
-            let owner = uid(service).map_or_else(|| asked_uid(service), |uid| uid.to_string());
-            let added = shell_quote(&format!(
-                "source={secret},{},mode=0400",
-                field("target", file)
-            ));
-            let options = format!(
-                "--secret-rm {} --secret-add {added},uid={owner}",
-                shell_quote(secret)
-            );
-            return Some(vec![self.update(service, options)]);
+            // The secret also gets a new owner, which grants access. So a program that still runs does not get this.
+            return match self.writer {
+                Writer::Running => None,
+                Writer::Exited => Some(vec![self.make_secret_private(service, secret, file)]),
+            };
         }
+
         let file = self.claim().in_mount(service)?;
-        // In a folder that the program may only read, or that it shares, it does not get to choose a file to change.
-        let is_shared = !neighbours(file.mount, service, all).is_empty();
-        let is_chosen = (file.mount.read_only || is_shared) && !file.below().as_os_str().is_empty();
-        if file.mount.kind != "bind" || is_chosen || !is_own_data(file.mount, data_roots) {
+        // A program must not get to pick the file to change in a folder that it may only read, or that it shares.
+        let is_shared = !services_sharing(file.mount, service, services).is_empty();
+        let is_picked_by_program =
+            (file.mount.read_only || is_shared) && !file.below().as_os_str().is_empty();
+        if file.mount.kind != "bind" || is_picked_by_program || !is_own_data(file.mount, data_roots)
+        {
             return None;
         }
+
         let restrict = step!(
             "shared/make-file-private",
             node.clone(),
@@ -235,8 +240,22 @@ impl Explained<'_> {
         Some(vec![restrict.using([file.path]), restart])
     }
 
+    fn make_secret_private(&self, service: &Service, secret: &str, file: &str) -> Step {
+        let owner =
+            known_uid(service).map_or_else(|| uid_lookup_command(service), |uid| uid.to_string());
+        let added = shell_quote(&format!(
+            "source={secret},{},mode=0400",
+            field("target", file)
+        ));
+        let options = format!(
+            "--secret-rm {} --secret-add {added},uid={owner}",
+            shell_quote(secret)
+        );
+        self.update(service, options)
+    }
+
     /// Names the setting that makes the path read-only.
-    fn writable(&self, service: &Service) -> Option<Step> {
+    fn advise_writable_mount(&self, service: &Service) -> Option<Step> {
         let named = self.claim().unconfirmed();
         // A config or a secret is always read-only.
         if named.starts_with("/run/secrets")
@@ -244,6 +263,7 @@ impl Explained<'_> {
         {
             return None;
         }
+
         let change = match self.claim().in_mount(service).map(|path| path.mount) {
             Some(Mount {
                 source,
@@ -266,7 +286,7 @@ impl Explained<'_> {
         ))
     }
 
-    fn larger_tmpfs(&self, service: &Service) -> Option<String> {
+    fn larger_tmpfs_option(&self, service: &Service) -> Option<String> {
         let limited: Vec<&Mount> = service
             .mounts
             .iter()
@@ -280,6 +300,7 @@ impl Explained<'_> {
                 .map(|path| path.mount)
                 .filter(|mount| mount.size_bytes > 0)?,
         };
+
         let mib = (mount.size_bytes >> 20).saturating_mul(4).max(256);
         let value = format!(
             "type=tmpfs,{},tmpfs-size={mib}m",
@@ -288,27 +309,26 @@ impl Explained<'_> {
         Some(format!("--mount-add {}", shell_quote(&value)))
     }
 
-    /// Gives the user of the service a folder that the specification mounts for writing.
-    fn own_mount(
+    /// Makes the service's user the owner of a folder that the specification mounts for writing.
+    fn change_mount_owner(
         &self,
         title: &str,
         service: &Service,
-        all: &[Service],
+        services: &[Service],
         node: &Target,
         data_roots: &[String],
     ) -> Option<Remedy> {
-        let (mount, path) = match &service.mounts[..] {
-            _ if self.claim().unconfirmed().starts_with('/') => {
-                let path = self.claim().in_mount(service)?;
-                (path.mount, Some(path))
-            }
-            // A line without an absolute path can only mean this one.
-            [only] => (only, None),
-            _ => return None,
+        let (mount, path) = if self.claim().unconfirmed().starts_with('/') {
+            let path = self.claim().in_mount(service)?;
+            (path.mount, Some(path))
+        } else {
+            // Without an absolute path in the line, the mount is known only if there is just one.
+            (swarm_facts::only(service.mounts.iter())?, None)
         };
         if mount.read_only || !is_own_data(mount, data_roots) {
             return None;
         }
+
         // A volume belongs to the service as a whole. On the node, only the folder of the denied file changes.
         let path = if mount.kind == "bind" { path } else { None };
         let folder = path
@@ -317,14 +337,15 @@ impl Explained<'_> {
             .unwrap_or(Path::new(""));
         let changed = Path::new(&mount.source).join(folder).display().to_string();
         let changed = changed.trim_end_matches('/');
-        let neighbours = neighbours(mount, service, all);
+
+        let neighbours = services_sharing(mount, service, services);
         let mut names: Vec<&str> = neighbours.iter().map(|(name, _)| *name).collect();
         names.dedup();
         let others = join_names(&names);
-        if neighbours
+        let is_inside_their_data = neighbours
             .iter()
-            .any(|(_, source)| Path::new(changed).starts_with(source))
-        {
+            .any(|(_, source)| Path::new(changed).starts_with(source));
+        if is_inside_their_data {
             return Some(remedy!(
                 "shared/share-folder",
                 Target::AnyManager,
@@ -334,24 +355,25 @@ impl Explained<'_> {
                 service = service.name
             ));
         }
-        let (extent, remedy) = if neighbours.is_empty() {
-            (
-                Extent::WithContents,
-                remedy!("shared/change-mount-owner", node.clone(), title, changed),
-            )
+
+        let extent = if neighbours.is_empty() {
+            Extent::WithContents
         } else {
-            (
-                Extent::FolderAlone,
-                remedy!(
-                    "shared/change-folder-owner",
-                    node.clone(),
-                    title,
-                    changed,
-                    others
-                ),
-            )
+            Extent::FolderAlone
         };
-        let command = chown(mount, folder, extent, service);
+        let remedy = match extent {
+            Extent::WithContents => {
+                remedy!("shared/change-mount-owner", node.clone(), title, changed)
+            }
+            Extent::FolderAlone => remedy!(
+                "shared/change-folder-owner",
+                node.clone(),
+                title,
+                changed,
+                others
+            ),
+        };
+        let command = chown_command(mount, folder, extent, service);
         let step = Step::manual(
             node.clone(),
             Effect::GrantsAccess,
@@ -362,22 +384,20 @@ impl Explained<'_> {
     }
 }
 
-/// The user of the program: that of the service, else the one to which the official image of a database changes.
-fn uid(service: &Service) -> Option<u32> {
-    let is_999 = ["mariadb", "mongo", "mysql", "postgres", "rabbitmq", "redis"]
-        .contains(&name_and_tag(&service.image).0);
-    let of_image =
-        (is_999 && service.user.is_empty() && !service.image.contains("alpine")).then_some(999);
-    service
-        .user
-        .split(':')
-        .next()
-        .and_then(|uid| uid.parse().ok())
-        .or(of_image)
+/// The numeric user of the service, or else the one that the official image of a database switches to.
+fn known_uid(service: &Service) -> Option<u32> {
+    const IMAGES_WITH_UID_999: [&str; 6] =
+        ["mariadb", "mongo", "mysql", "postgres", "rabbitmq", "redis"];
+
+    if !service.user.is_empty() {
+        return service.user.split(':').next()?.parse().ok();
+    }
+    let (name, _) = name_and_tag(&service.image);
+    (IMAGES_WITH_UID_999.contains(&name) && !service.image.contains("alpine")).then_some(999)
 }
 
-/// The same as a word of the shell that asks the image.
-fn asked_uid(service: &Service) -> String {
+/// A command substitution that asks the image for the numeric user.
+fn uid_lookup_command(service: &Service) -> String {
     let user = if service.user.is_empty() {
         String::new()
     } else {

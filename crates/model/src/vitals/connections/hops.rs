@@ -1,17 +1,17 @@
-//! What a trace shows at each hop, up to the first that fails.
+//! Records the state of each hop of a connection in its vital, up to the first hop that fails.
 
 use crate::conditions::{Basis, State};
 use crate::networks::network_names::network_name;
 use crate::paths::listening::deaf;
 use crate::paths::{ClientService, PathFailure, Server, Trace, summary};
-use crate::phrase::{counted, join_names};
+use crate::phrase::{counted, format_millis, join_names};
 use crate::vitals::Vital;
 use crate::vitals::balancers::Balancer;
 use crate::{CheckContext, Condition, Subject};
 use swarm_facts::connection::Origin;
 use swarm_facts::link::Outcome;
 
-pub(super) fn note<'a>(
+pub(super) fn note_hops<'a>(
     vital: &mut Vital,
     trace: &Trace<'a, '_>,
     balancers: &[Balancer<'a>],
@@ -20,35 +20,23 @@ pub(super) fn note<'a>(
     if !note_name(vital, trace, ctx) {
         return;
     }
-    let client = Subject::workload(trace.client_service.name);
-    if let Some(server) = &trace.server {
-        let (state, evidence) = match server.instances.len() {
-            0 if server.are_tasks_known(ctx) => (State::Broken, "no task runs".to_owned()),
-            0 => (State::Unknown, "its tasks were not seen".to_owned()),
-            tasks => (State::Holds, counted(tasks, "task")),
-        };
-        vital.saw(
-            Condition::Replicas,
-            Subject::workload(server.name),
-            state,
-            evidence,
-        );
-        if state != State::Holds {
-            return;
-        }
+    if let Some(server) = &trace.server
+        && note_tasks(vital, server, ctx) != State::Holds
+    {
+        return;
     }
     let Some(port) = trace.dependency.port else {
         return;
     };
-    let fastest = trace.connects().map(|connect| connect.took_us).min();
-    let took = fastest.map(|micros| format!("{}.{} ms", micros / 1000, micros % 1000 / 100));
-    let (state, evidence) = match (&trace.fault, &trace.server, trace.connects().next(), took) {
-        (Some(_), None, Some(connect), _) => (State::Broken, connect.outcome.to_string()),
-        (Some(PathFailure::Unanswered(_)), Some(_), ..) => (State::Broken, "no answer".to_owned()),
-        (.., Some(took)) => (State::Holds, took),
-        (.., None) => (State::Unknown, unprobed(trace.client_service, vital, ctx)),
-    };
+
+    let (state, evidence) = assess_delivery(trace).unwrap_or_else(|| {
+        (
+            State::Unknown,
+            explain_unprobed(trace.client_service, vital, ctx),
+        )
+    });
     let Some(server) = &trace.server else {
+        let client = Subject::workload(trace.client_service.name);
         vital.saw(Condition::Reach, client, state, evidence);
         return;
     };
@@ -58,66 +46,105 @@ pub(super) fn note<'a>(
         state,
         evidence,
     );
+
     if state != State::Broken {
         note_listener(vital, trace, server, port, ctx);
         note_vip(vital, trace, server, balancers);
     }
 }
 
-/// Returns whether the path goes on behind the name.
+/// Returns whether the path can be followed past the name.
 fn note_name<'a>(vital: &mut Vital, trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> bool {
-    use PathFailure::{
-        DesktopName, GaveUp, Itself, NoRecord, NoSharedNetwork, NoSuchName, NoTask, OnlyInHosts,
-        Outside, Stray,
+    let client = Subject::workload(trace.client_service.name);
+    let resolution = describe_resolution(trace, ctx);
+    if let Some((condition, evidence)) = describe_early_fault(trace, ctx) {
+        vital.saw(condition, client, State::Broken, evidence);
+        return false;
+    }
+
+    // A service without tasks has no DNS record, so leave it to the next hop to say that none runs.
+    if matches!(trace.fault, Some(PathFailure::NoTask)) && trace.lookup_failed() {
+        return true;
+    }
+
+    let Some(resolution) = resolution else {
+        let evidence = explain_unprobed(trace.client_service, vital, ctx);
+        vital.saw(Condition::Name, client, State::Unknown, evidence);
+        return false;
     };
-    let on_network = trace.server.as_ref().and_then(|server| {
-        Some(format!(
+    if trace.lookup_failed() {
+        let evidence = "the lookup failed, and the tasks that would explain it were not seen";
+        vital.saw(Condition::Name, client, State::Unknown, evidence.to_owned());
+    } else {
+        vital.saw(Condition::Name, client, State::Holds, resolution);
+    }
+    true
+}
+
+fn describe_resolution(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<String> {
+    if let Some(server) = &trace.server
+        && let Some(network) = server.network
+    {
+        return Some(format!(
             "to {} on {}",
             server.name,
-            network_name(server.network?, ctx)
-        ))
-    });
-    let resolved = on_network.or_else(|| Some(format!("to {}", join_names(trace.resolved()?))));
-    let client = Subject::workload(trace.client_service.name);
-    let (condition, state, evidence) = match (&trace.fault, resolved) {
-        (Some(NoSharedNetwork), _) => (
+            network_name(network, ctx)
+        ));
+    }
+    Some(format!("to {}", join_names(trace.resolved()?)))
+}
+
+/// Describes a fault that stops the connection before it leaves for the right server.
+fn describe_early_fault(
+    trace: &Trace<'_, '_>,
+    ctx: &CheckContext<'_>,
+) -> Option<(Condition, String)> {
+    use PathFailure::{
+        DesktopName, GaveUp, Itself, NoRecord, NoSharedNetwork, NoSuchName, OnlyInHosts, Outside,
+        Stray,
+    };
+
+    let fault = trace.fault.as_ref()?;
+    Some(match fault {
+        NoSharedNetwork => (Condition::Name, "no shared network".to_owned()),
+        NoSuchName(_) | DesktopName | OnlyInHosts(_) | NoRecord | Outside(None) => (
             Condition::Name,
-            State::Broken,
-            "no shared network".to_owned(),
-        ),
-        (Some(NoSuchName(_) | DesktopName | OnlyInHosts(_) | NoRecord | Outside(None)), _) => (
-            Condition::Name,
-            State::Broken,
             format!("not in {}", trace.client_service.name),
         ),
-        (Some(GaveUp(_)), _) => (
-            Condition::Working,
-            State::Broken,
-            "it has given up".to_owned(),
-        ),
-        (Some(fault @ Stray(_)), _) => {
-            (Condition::Reach, State::Broken, summary(trace, fault, ctx))
-        }
-        (Some(Itself(_)), _) => (
-            Condition::Reach,
-            State::Broken,
-            "it is the container itself".to_owned(),
-        ),
-        // A service without tasks has no record. The next hop says that none runs.
-        (Some(NoTask), _) if trace.lookup_failed() => return true,
-        (_, Some(_)) if trace.lookup_failed() => {
-            let evidence = "the lookup failed, and the tasks that would explain it were not seen";
-            (Condition::Name, State::Unknown, evidence.to_owned())
-        }
-        (_, Some(resolved)) => (Condition::Name, State::Holds, resolved),
-        (_, None) => {
-            let evidence = unprobed(trace.client_service, vital, ctx);
-            vital.saw(Condition::Name, client, State::Unknown, evidence);
-            return false;
-        }
+        GaveUp(_) => (Condition::Working, "it has given up".to_owned()),
+        Stray(_) => (Condition::Reach, summary(trace, fault, ctx)),
+        Itself(_) => (Condition::Reach, "it is the container itself".to_owned()),
+        _ => return None,
+    })
+}
+
+fn note_tasks(vital: &mut Vital, server: &Server<'_>, ctx: &CheckContext<'_>) -> State {
+    let (state, evidence) = match server.instances.len() {
+        0 if server.are_tasks_known(ctx) => (State::Broken, "no task runs".to_owned()),
+        0 => (State::Unknown, "its tasks were not seen".to_owned()),
+        tasks => (State::Holds, counted(tasks, "task")),
     };
-    vital.saw(condition, client, state, evidence);
-    state != State::Broken
+    vital.saw(
+        Condition::Replicas,
+        Subject::workload(server.name),
+        state,
+        evidence,
+    );
+    state
+}
+
+/// Whether packets reach the server. Returns `None` if nothing was probed.
+fn assess_delivery(trace: &Trace<'_, '_>) -> Option<(State, String)> {
+    match (&trace.fault, &trace.server) {
+        (Some(_), None) => Some((State::Broken, trace.connects().next()?.outcome.to_string())),
+        (Some(PathFailure::Unanswered(_)), Some(_)) => {
+            Some((State::Broken, "no answer".to_owned()))
+        }
+        _ => {
+            let fastest = trace.connects().map(|connect| connect.took_us).min()?;
+            Some((State::Holds, format_millis(fastest)))
+        }
+    }
 }
 
 fn note_listener(
@@ -143,7 +170,7 @@ fn note_listener(
             (State::Holds, "its socket was seen".to_owned())
         }
         _ if trace.has_connected() => (State::Holds, "a probe connects".to_owned()),
-        _ => (State::Unknown, unexamined(server, vital, ctx)),
+        _ => (State::Unknown, note_unexamined_node(server, vital, ctx)),
     };
     vital.saw(
         Condition::Listening,
@@ -163,14 +190,16 @@ fn note_vip(
     if trace.dependency.origin == Origin::Label {
         return;
     }
+
     if let Some((network, (_, node))) = server.network.zip(trace.client_service.container) {
-        let own = balancers.iter().find(|balancer| {
+        let local_balancer = balancers.iter().find(|balancer| {
             balancer.network.id.as_str() == network && balancer.host.name == *node
         });
-        own.and_then(|balancer| balancer.backends(server.name))
-            .into_iter()
-            .for_each(|hop| _ = vital.add(hop));
+        if let Some(hop) = local_balancer.and_then(|balancer| balancer.backends(server.name)) {
+            vital.add(hop);
+        }
     }
+
     let mut vips = server.service.into_iter().flat_map(|service| &service.vips);
     let answering = vips.find(|(_, vip)| {
         trace
@@ -182,32 +211,31 @@ fn note_vip(
         (None, Some((_, vip))) => (State::Holds, format!("a probe connects to {vip}")),
         _ => return,
     };
-    vital
-        .saw(
-            Condition::Vip,
-            Subject::workload(server.name),
-            state,
-            evidence,
-        )
-        .basis = Basis::Probe;
+    let hop = vital.saw(
+        Condition::Vip,
+        Subject::workload(server.name),
+        state,
+        evidence,
+    );
+    hop.basis = Basis::Probe;
 }
 
 /// Says why no probe was sent from a container of the client.
-pub(super) fn unprobed<'a>(
+pub(super) fn explain_unprobed<'a>(
     client_service: &ClientService<'a>,
     vital: &mut Vital,
     ctx: &CheckContext<'a>,
 ) -> String {
     match client_service.service {
         Some(service) if client_service.container.is_none() => {
-            unexamined(&Server::of(service, &[], ctx), vital, ctx)
+            note_unexamined_node(&Server::of(service, &[], ctx), vital, ctx)
         }
         _ => "it was not probed".to_owned(),
     }
 }
 
-/// Says that only the nodes of these tasks show more, and notes one of them.
-pub(in crate::vitals) fn unexamined(
+/// Names a node that would have to be examined to learn more about these tasks, and adds that node to the vital.
+pub(in crate::vitals) fn note_unexamined_node(
     server: &Server<'_>,
     vital: &mut Vital,
     ctx: &CheckContext<'_>,

@@ -5,7 +5,7 @@ mod hops;
 mod routes;
 mod weight;
 
-pub(super) use hops::unexamined;
+pub(super) use hops::note_unexamined_node;
 
 use super::balancers::Balancer;
 use super::{Connection, Health, Part, Vital};
@@ -23,23 +23,21 @@ pub struct WeighedConnection {
     pub vital: Vital,
     /// `None` if it does not fail, if that may be normal, or if the failure shows better elsewhere.
     pub severity: Option<Severity>,
-    /// The positions of the client among [`client_services`], and of the dependency in that client.
-    position: (usize, usize),
+    /// The position of the client in [`client_services`].
+    client_index: usize,
+    dependency_index: usize,
 }
 
 impl WeighedConnection {
-    /// Its path in detail, for a finding.
+    /// Traces the connection again, to get the details for a finding.
     pub fn trace<'a, 'c>(
         &self,
         client_services: &'c [ClientService<'a>],
         ctx: &CheckContext<'a>,
     ) -> Option<Trace<'a, 'c>> {
-        let client_service = client_services.get(self.position.0)?;
-        Some(Trace::of(
-            client_service,
-            client_service.dependencies.get(self.position.1)?,
-            ctx,
-        ))
+        let client = client_services.get(self.client_index)?;
+        let dependency = client.dependencies.get(self.dependency_index)?;
+        Some(Trace::of(client, dependency, ctx))
     }
 }
 
@@ -55,11 +53,12 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
     let balancers = Balancer::all(ctx);
 
     let mut measured = Vec::new();
-    for (caller_at, client_service) in client_services.iter().enumerate() {
-        for (at, dependency) in client_service.dependencies.iter().enumerate() {
+    for (client_index, client_service) in client_services.iter().enumerate() {
+        for (dependency_index, dependency) in client_service.dependencies.iter().enumerate() {
             if !is_of_interest(client_service, dependency, ctx) {
                 continue;
             }
+
             let trace = Trace::of(client_service, dependency, ctx);
             let is_in_question =
                 trace.fault.is_some() && is_in_question(&trace, &failed_requests, ctx);
@@ -68,18 +67,22 @@ pub(super) fn measure(ctx: &CheckContext<'_>) -> Vec<WeighedConnection> {
                 .as_ref()
                 .map(|fault| weigh(&trace, fault, is_in_question, &client_services, ctx));
             let severity = weight.and_then(Weight::severity);
-            let vital = vital(&trace, weight, &balancers, ctx);
+            let vital = connection_vital(&trace, weight, &balancers, ctx);
+
+            // First come the connections that the user asks about, and then those that a client is seen to try.
             let order = (!is_in_question, !trace.is_tried(), client_service.name);
             measured.push((
                 order,
                 WeighedConnection {
                     vital,
                     severity,
-                    position: (caller_at, at),
+                    client_index,
+                    dependency_index,
                 },
             ));
         }
     }
+
     measured.sort_by_key(|(order, _)| *order);
     measured
         .into_iter()
@@ -93,22 +96,24 @@ fn is_of_interest(
     dependency: &Dependency,
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let is_service = || {
-        ctx.services_called(dependency.host.trim_start_matches("tasks."))
-            .next()
-            .is_some()
-    };
+    if is_asked(client_service, dependency) {
+        return true;
+    }
+    // The user's question is already covered by another dependency of this client.
+    if dependency.origin == Origin::Asked {
+        return false;
+    }
+
     let is_used =
         dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
-    is_asked(client_service, dependency)
-        || dependency.origin != Origin::Asked
-            && (is_used
-                || is_service()
-                || dependency.is_inner_database()
-                || client_service.routing().is_some())
+    let name = dependency.host.trim_start_matches("tasks.");
+    is_used
+        || ctx.services_called(name).next().is_some()
+        || dependency.is_inner_database()
+        || client_service.routing().is_some()
 }
 
-fn vital<'a>(
+fn connection_vital<'a>(
     trace: &Trace<'a, '_>,
     weight: Option<Weight>,
     balancers: &[Balancer<'a>],
@@ -131,62 +136,82 @@ fn vital<'a>(
     } else {
         Part::Dependency(connection)
     };
+
     let host = client_service
         .container
         .and_then(|(_, node)| ctx.snapshot.hosts.iter().find(|host| host.name == *node));
     let observer = host.map_or_else(|| Observer::of_swarm(ctx.snapshot), Observer::on);
     let mut vital = Vital::new(part, observer, client_service.source());
-    hops::note(&mut vital, trace, balancers, ctx);
+    hops::note_hops(&mut vital, trace, balancers, ctx);
 
-    let is_other_workload = trace
+    match (&trace.fault, weight) {
+        // Traefik connects to the tasks, so a broken VIP does not affect it.
+        (Some(PathFailure::Vip), _) if dependency.origin == Origin::Label => {
+            conclude_without_fault(vital, trace, ctx)
+        }
+        (Some(fault), Some(weight)) => conclude_with_fault(vital, trace, fault, weight, ctx),
+        _ => conclude_without_fault(vital, trace, ctx),
+    }
+}
+
+fn leads_to_other_workload(trace: &Trace<'_, '_>) -> bool {
+    trace
         .server
         .as_ref()
-        .is_some_and(|server| server.name != client_service.name);
-    // Traefik connects to the tasks, and not to their VIP.
-    let fault = trace.fault.as_ref().filter(|fault| {
-        !matches!(
-            (fault, &dependency.origin),
-            (PathFailure::Vip, Origin::Label)
+        .is_some_and(|server| server.name != trace.client_service.name)
+}
+
+fn conclude_without_fault<'a>(
+    mut vital: Vital,
+    trace: &Trace<'a, '_>,
+    ctx: &CheckContext<'a>,
+) -> Vital {
+    let has_result =
+        trace.has_connected() || (trace.dependency.port.is_none() && trace.resolved().is_some());
+    vital.is_unused = !leads_to_other_workload(trace) && !has_result;
+
+    if let Some(server) = &trace.server
+        && !server.are_tasks_known(ctx)
+    {
+        vital.with(
+            Health::NotTried,
+            format!("the tasks of {} were not seen", server.name),
         )
-    });
-    let (Some(fault), Some(weight)) = (fault, weight) else {
-        let has_result =
-            trace.has_connected() || dependency.port.is_none() && trace.resolved().is_some();
-        vital.is_unused = !is_other_workload && !has_result;
-        return if trace
-            .server
-            .as_ref()
-            .is_some_and(|server| !server.are_tasks_known(ctx))
-        {
-            vital.with(
-                Health::NotTried,
-                format!("the tasks of {} were not seen", trace.target()),
-            )
-        } else if trace.has_connected() {
-            vital.with(Health::Holds, "a probe connects")
-        } else {
-            let evidence = hops::unprobed(client_service, &mut vital, ctx);
-            vital.with(Health::NotTried, evidence)
-        };
-    };
+    } else if trace.has_connected() {
+        vital.with(Health::Holds, "a probe connects")
+    } else {
+        let evidence = hops::explain_unprobed(trace.client_service, &mut vital, ctx);
+        vital.with(Health::NotTried, evidence)
+    }
+}
+
+fn conclude_with_fault(
+    mut vital: Vital,
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    weight: Weight,
+    ctx: &CheckContext<'_>,
+) -> Vital {
     let evidence = summary(trace, fault, ctx);
-    let is_stopped = trace.is_forwarding()
-        && trace
-            .server
-            .as_ref()
-            .and_then(|server| server.service?.replicas)
-            == Some(0);
-    vital.is_unused = weight.severity() <= Some(Severity::Info)
-        && (is_stopped || !is_other_workload && !trace.is_tried());
+    let replicas = trace
+        .server
+        .as_ref()
+        .and_then(|server| server.service?.replicas);
+    let is_stopped_site = trace.is_forwarding() && replicas == Some(0);
+    let is_idle_setting = !leads_to_other_workload(trace) && !trace.is_tried();
+    vital.is_unused =
+        weight.severity() <= Some(Severity::Info) && (is_stopped_site || is_idle_setting);
     vital.fails_by_hosts_file = matches!(
         fault,
         PathFailure::Overridden(_) | PathFailure::OnlyInHosts(_) | PathFailure::OwnHostname
     );
     vital.may_recover = weight::may_recover(fault);
+
     match weight {
         Weight::Matters(Severity::Error) => vital.with(Health::Broken, evidence),
         Weight::Starting { is_needed } => {
-            let (server, client) = (trace.target(), client_service.name);
+            let server = trace.target();
+            let client = trace.client_service.name;
             let evidence = format!(
                 "{server} has just started, and does not accept connections from {client} yet"
             );

@@ -6,8 +6,8 @@ use crate::paths::startup::{SET_UP_TIME, start_time};
 use crate::paths::{PathFailure, Platform, StrayAddress, Trace, stopped_container};
 use crate::{CheckContext, Severity};
 use swarm_facts::SignedDuration;
+use swarm_facts::connection::Origin;
 use swarm_facts::connection::routes::Route;
-use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::link::Outcome;
 use swarm_facts::service::Service;
 
@@ -15,131 +15,137 @@ use swarm_facts::service::Service;
 const SWITCH_TIME: SignedDuration = SignedDuration::from_secs(30);
 
 pub(super) enum RouteVerdict {
-    /// No route needs the connection, or that adds nothing.
+    /// No route needs the connection, or the route says nothing about this fault.
     NoRoute,
-    /// `service/traefik-route` has better words for it.
-    OfLabels,
+    /// `service/traefik-route` explains this fault better.
+    LeftToLabelCheck,
     /// The backend may still open its port.
     Starting,
-    /// Visitors of an application that was stopped get errors too, so they do not make it an error.
+    /// The backend was stopped on purpose, so even errors for visitors do not raise the severity.
     StoppedOnPurpose(Severity),
     AtLeast(Severity),
 }
 
-pub(super) fn verdict(
+pub(super) fn route_verdict(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
 ) -> RouteVerdict {
-    let service = trace.server.as_ref().and_then(|server| server.service);
+    let service = trace.server_service();
     if trace.dependency.origin == Origin::Label && is_judged_by_labels(trace, fault, service) {
-        return RouteVerdict::OfLabels;
+        return RouteVerdict::LeftToLabelCheck;
     }
     if trace.routes().next().is_none() || trace.target() == trace.client_service.name {
         return RouteVerdict::NoRoute;
     }
-    let is_probed = trace.connects().next().is_some();
-    let proxy_age = trace
-        .client_service
-        .log_source
-        .map(|(client, _)| ctx.age_of(client.started).as_secs());
-    let is_younger =
-        |age: Option<i64>, time: SignedDuration| age.is_some_and(|age| age < time.as_secs());
-    let (is_new, is_seen) = match fault {
-        PathFailure::NoTask => {
-            return service.map_or(RouteVerdict::NoRoute, |service| {
-                without_task(trace, service)
-            });
-        }
-        PathFailure::Refused(task, Some(ListenerMismatch::Elsewhere(_))) => {
-            (false, is_probed || task.netns.is_some())
-        }
-        PathFailure::Refused(task, _) => {
-            (is_too_new(trace, fault), is_probed || task.netns.is_some())
-        }
-        PathFailure::Unanswered(_) => (is_too_new(trace, fault), is_probed),
-        // Traefik takes the address from the engine, and the container may have the network of its host.
-        PathFailure::NoSuchName(_) if trace.dependency.origin == Origin::Label => {
-            return RouteVerdict::NoRoute;
-        }
-        // Labels that the proxy has not confirmed may be meant for another one.
-        PathFailure::NoSharedNetwork
-            if trace
-                .routes()
-                .all(|route| route.owner.is_some() && route.is_loaded.is_none()) =>
-        {
-            return RouteVerdict::AtLeast(Severity::Warning);
-        }
-        // The proxy has yet to read the new addresses of the tasks.
-        PathFailure::Gone(..) if trace.dependency.origin == Origin::LoadedRoute => {
-            return RouteVerdict::Starting;
-        }
-        PathFailure::Stray(StrayAddress::JustVacated) => return RouteVerdict::Starting,
-        PathFailure::Stray(_) => (
-            is_younger(
-                service.map(|service| ctx.age_of(service.updated).as_secs()),
-                SWITCH_TIME,
-            ),
-            true,
-        ),
-        // A worker cannot tell a wrong name from a service that was scaled to 0.
-        PathFailure::NoSuchName(_) if ctx.snapshot.services.peek().is_none() => {
-            return RouteVerdict::AtLeast(Severity::Warning);
-        }
-        PathFailure::NoSuchName(_) if stopped_container(&trace.dependency.host, ctx).is_some() => {
-            return RouteVerdict::StoppedOnPurpose(Severity::Info);
-        }
-        // The services of a stack are created one after the other.
-        PathFailure::NoSuchName(_) => (is_younger(proxy_age, SET_UP_TIME), true),
-        PathFailure::Itself(meant) => {
-            let image = trace
-                .client_service
-                .service
-                .map_or("", |proxy| &proxy.image);
-            (
-                meant.is_none() && is_younger(proxy_age, start_time(image)),
-                is_probed,
-            )
-        }
-        PathFailure::NoRecord | PathFailure::Vip => {
-            let oldest = trace
-                .server
-                .iter()
-                .flat_map(|server| &server.instances)
-                .filter_map(|task| task.age)
-                .max();
-            (is_younger(oldest, SET_UP_TIME), true)
-        }
-        PathFailure::Outside(_) => return RouteVerdict::AtLeast(Severity::Warning),
-        PathFailure::GaveUp(_) | PathFailure::OnlyInHosts(_) => return RouteVerdict::NoRoute,
-        _ => (false, true),
-    };
-    let is_rolling = service.is_some_and(|service| service.update_state().is_in_progress());
-    // A task that is being replaced may end between the list of tasks and the probe.
-    let may_have_ended = is_rolling
-        && matches!(
-            fault,
-            PathFailure::Unanswered(_)
-                | PathFailure::NoRecord
-                | PathFailure::Vip
-                | PathFailure::Refused(_, None | Some(ListenerMismatch::Silent))
-        );
-    if may_have_ended || is_new {
+    if let Some(verdict) = verdict_by_kind(trace, fault, ctx) {
+        return verdict;
+    }
+
+    if may_still_be_starting(trace, fault, ctx) || may_have_just_ended(trace, fault) {
         return if trace.has_connected() {
             RouteVerdict::NoRoute
         } else {
             RouteVerdict::Starting
         };
     }
-    let is_down = trace.routes().any(|route| !has_other_backend(route, trace));
-    RouteVerdict::AtLeast(if is_seen && is_down {
-        Severity::Error
+
+    let is_route_down = trace.routes().any(|route| !has_other_backend(route, trace));
+    if is_route_down && is_directly_observed(trace, fault) {
+        RouteVerdict::AtLeast(Severity::Error)
     } else {
-        Severity::Warning
+        RouteVerdict::AtLeast(Severity::Warning)
+    }
+}
+
+/// The verdict for faults that depend neither on the age of the tasks nor on other backends.
+fn verdict_by_kind(
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    ctx: &CheckContext<'_>,
+) -> Option<RouteVerdict> {
+    const WARNING: RouteVerdict = RouteVerdict::AtLeast(Severity::Warning);
+
+    let origin = &trace.dependency.origin;
+    Some(match fault {
+        PathFailure::NoTask => verdict_without_task(trace),
+        // Traefik takes the address from the engine, so it needs no name. The container may also use the host network.
+        PathFailure::NoSuchName(_) if *origin == Origin::Label => RouteVerdict::NoRoute,
+        // A worker cannot tell a wrong name from a service that was scaled to 0.
+        PathFailure::NoSuchName(_) if ctx.snapshot.services.peek().is_none() => WARNING,
+        PathFailure::NoSuchName(_) if stopped_container(&trace.dependency.host, ctx).is_some() => {
+            RouteVerdict::StoppedOnPurpose(Severity::Info)
+        }
+        PathFailure::NoSharedNetwork if trace.routes().all(may_be_for_other_proxy) => WARNING,
+        // The proxy has yet to read the new addresses of the tasks.
+        PathFailure::Gone(..) if *origin == Origin::LoadedRoute => RouteVerdict::Starting,
+        PathFailure::Stray(StrayAddress::JustVacated) => RouteVerdict::Starting,
+        PathFailure::Outside(_) => WARNING,
+        PathFailure::GaveUp(_) | PathFailure::OnlyInHosts(_) => RouteVerdict::NoRoute,
+        _ => return None,
     })
 }
 
-/// Traefik connects to the tasks by their addresses, and drops the route of a service without any.
+/// Whether the route comes from labels, and this proxy has not confirmed that it loaded them.
+fn may_be_for_other_proxy(route: &Route) -> bool {
+    route.owner.is_some() && route.is_loaded.is_none()
+}
+
+fn may_still_be_starting(
+    trace: &Trace<'_, '_>,
+    fault: &PathFailure<'_>,
+    ctx: &CheckContext<'_>,
+) -> bool {
+    let proxy = trace.client_service;
+    let proxy_age = proxy
+        .log_source
+        .map(|(container, _)| ctx.age_of(container.started));
+
+    match fault {
+        PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => false,
+        PathFailure::Refused(..) | PathFailure::Unanswered(_) => is_too_new(trace, fault),
+        PathFailure::Stray(_) => trace
+            .server_service()
+            .is_some_and(|service| ctx.age_of(service.updated) < SWITCH_TIME),
+        // The services of a stack are created one after the other, so the backend may not exist yet.
+        PathFailure::NoSuchName(_) => proxy_age.is_some_and(|age| age < SET_UP_TIME),
+        PathFailure::Itself(None) => {
+            let image = proxy.service.map_or("", |service| &service.image);
+            proxy_age.is_some_and(|age| age < start_time(image))
+        }
+        PathFailure::NoRecord | PathFailure::Vip => {
+            let tasks = trace.server.iter().flat_map(|server| &server.instances);
+            let oldest = tasks.filter_map(|task| task.age).max();
+            oldest.is_some_and(|age| age < SET_UP_TIME.as_secs())
+        }
+        _ => false,
+    }
+}
+
+/// During an update, a task may end after the tasks were listed and before it is probed.
+fn may_have_just_ended(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
+    let is_updating = trace
+        .server_service()
+        .is_some_and(|service| service.update_state().is_in_progress());
+    is_updating
+        && matches!(
+            fault,
+            PathFailure::Unanswered(_)
+                | PathFailure::NoRecord
+                | PathFailure::Vip
+                | PathFailure::Refused(_, None | Some(ListenerMismatch::Silent))
+        )
+}
+
+fn is_directly_observed(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
+    let is_probed = trace.connects().next().is_some();
+    match fault {
+        PathFailure::Refused(task, _) => is_probed || task.netns.is_some(),
+        PathFailure::Unanswered(_) | PathFailure::Itself(_) => is_probed,
+        _ => true,
+    }
+}
+
 fn is_judged_by_labels(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
@@ -147,6 +153,7 @@ fn is_judged_by_labels(
 ) -> bool {
     let has_port_label = service.is_some_and(|service| service.traefik_port().is_some());
     match fault {
+        // Traefik connects to the tasks by their addresses, and drops the route of a service without any.
         PathFailure::Vip | PathFailure::NoTask | PathFailure::NoRecord => true,
         PathFailure::NoSharedNetwork => has_port_label,
         PathFailure::Refused(task, Some(ListenerMismatch::OtherPorts(_))) => {
@@ -156,9 +163,9 @@ fn is_judged_by_labels(
     }
 }
 
-/// Other checks say why a service that should run has no task.
-fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
-    if service.replicas != Some(0) {
+fn verdict_without_task(trace: &Trace<'_, '_>) -> RouteVerdict {
+    // Other checks say why a service that should run has no task.
+    if trace.server_service().and_then(|service| service.replicas) != Some(0) {
         return RouteVerdict::NoRoute;
     }
     if Platform::with_proxy(trace.client_service.name).is_some()
@@ -166,18 +173,21 @@ fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
     {
         return RouteVerdict::StoppedOnPurpose(Severity::Info);
     }
-    let others = trace
+
+    let all_routes = trace
         .client_service
         .routing()
         .into_iter()
         .flat_map(|table| &table.routes);
-    let mut working = others
+    let working: Vec<&Route> = all_routes
         .filter(|route| has_other_backend(route, trace))
-        .peekable();
-    // A site of its own can be stopped while the proxy serves others. A part of a site cannot.
-    if working.peek().is_some()
-        && working.all(|other| trace.routes().all(|route| route.hosts != other.hosts))
-    {
+        .collect();
+    let is_part_of_working_site = trace
+        .routes()
+        .any(|route| working.iter().any(|other| other.hosts == route.hosts));
+
+    // Stopping a whole site while the proxy serves others is probably intended, unlike stopping a part of one.
+    if !working.is_empty() && !is_part_of_working_site {
         let has_visitors = trace.is_tried();
         return RouteVerdict::StoppedOnPurpose(if has_visitors {
             Severity::Warning
@@ -190,22 +200,13 @@ fn without_task(trace: &Trace<'_, '_>, service: &Service) -> RouteVerdict {
 
 /// Whether the route has another backend that accepts connections.
 fn has_other_backend(route: &Route, trace: &Trace<'_, '_>) -> bool {
-    let is_open = |known: &Dependency| {
-        known
-            .probe
-            .iter()
-            .flat_map(|probe| &probe.connects)
-            .any(|connect| connect.outcome == Outcome::Open)
-    };
-    let others = route
+    let proxy = trace.client_service;
+    route
         .backends
         .iter()
-        .filter(|backend| !backend.is(trace.dependency));
-    others
-        .filter_map(|backend| {
-            trace
-                .client_service
-                .dependency(&backend.host, Some(backend.port))
-        })
-        .any(is_open)
+        .filter(|backend| !backend.is(trace.dependency))
+        .filter_map(|backend| proxy.dependency(&backend.host, Some(backend.port)))
+        .flat_map(|dependency| &dependency.probe)
+        .flat_map(|probe| &probe.connects)
+        .any(|connect| connect.outcome == Outcome::Open)
 }

@@ -1,7 +1,7 @@
-//! How much a connection that fails matters. A setting may be unused, and a server may be starting.
+//! Decides how much a failing connection matters. Its setting may be unused, or its server may still be starting.
 
-use super::database;
-use super::routes::{self, RouteVerdict};
+use super::database::database_severity;
+use super::routes::{RouteVerdict, route_verdict};
 use crate::paths::listening::ListenerMismatch;
 use crate::paths::startup::{SET_UP_TIME, time_to_open};
 use crate::paths::{ClientService, PathFailure, StrayAddress, Trace, is_internal};
@@ -14,7 +14,7 @@ use swarm_facts::service::Service;
 
 #[derive(Clone, Copy)]
 pub(super) enum Weight {
-    /// It may be normal, or a check that knows more has to say that it is not.
+    /// The failure may be normal, unless a more specific check says otherwise.
     Unclear,
     /// The server may yet open its port. `is_needed` says that a route or the client waits for that.
     Starting {
@@ -39,19 +39,19 @@ pub(super) fn weigh(
     client_services: &[ClientService<'_>],
     ctx: &CheckContext<'_>,
 ) -> Weight {
-    let severity = match (
-        routes::verdict(trace, fault, ctx),
-        severity(trace, fault, ctx),
-    ) {
-        (RouteVerdict::OfLabels, usual) => usual,
+    let verdict = route_verdict(trace, fault, ctx);
+    let usual = usual_severity(trace, fault, ctx);
+    let severity = match verdict {
+        RouteVerdict::LeftToLabelCheck => usual,
         _ if is_in_question => Some(Severity::Error),
-        (RouteVerdict::AtLeast(severity), usual) => usual.max(Some(severity)),
-        (RouteVerdict::StoppedOnPurpose(severity), _) => Some(severity),
-        (RouteVerdict::Starting, None) => return Weight::Starting { is_needed: true },
-        (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => {
-            usual.max(database::severity(trace, client_services, ctx))
+        RouteVerdict::AtLeast(severity) => usual.max(Some(severity)),
+        RouteVerdict::StoppedOnPurpose(severity) => Some(severity),
+        RouteVerdict::Starting if usual.is_none() => return Weight::Starting { is_needed: true },
+        RouteVerdict::Starting | RouteVerdict::NoRoute => {
+            usual.max(database_severity(trace, client_services, ctx))
         }
     };
+
     let is_own_port = trace.target() == trace.client_service.name;
     match severity {
         Some(severity) => Weight::Matters(severity),
@@ -64,17 +64,11 @@ pub(super) fn weigh(
 
 /// Whether the task at which the connection fails has not had the time to accept it.
 pub(super) fn is_too_new(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let service = trace.server.as_ref().and_then(|server| server.service);
     let (task, time) = match fault {
         PathFailure::Refused(task, mismatch) => {
-            let (image, port) = (
-                service.map_or("", |service| &service.image),
-                trace.dependency.port,
-            );
-            (
-                task,
-                time_to_open(image, port.unwrap_or_default(), mismatch.as_ref()),
-            )
+            let image = trace.server_service().map_or("", |service| &service.image);
+            let port = trace.dependency.port.unwrap_or_default();
+            (task, time_to_open(image, port, mismatch.as_ref()))
         }
         PathFailure::Unanswered(task) => (task, SET_UP_TIME),
         _ => return false,
@@ -82,7 +76,7 @@ pub(super) fn is_too_new(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool
     task.age.is_some_and(|age| age < time.as_secs())
 }
 
-/// Whether it ends by itself once the server opens its port, or once the client tries again.
+/// Whether the fault ends by itself once the server opens its port, or once the client tries again.
 pub(super) fn may_recover(fault: &PathFailure<'_>) -> bool {
     matches!(
         fault,
@@ -90,7 +84,7 @@ pub(super) fn may_recover(fault: &PathFailure<'_>) -> bool {
     )
 }
 
-/// Whether it is the dependency that stands for the connection in a question.
+/// Whether this dependency is the best match for the connection that the user asks about.
 pub(super) fn is_asked(client_service: &ClientService<'_>, dependency: &Dependency) -> bool {
     let asked = client_service
         .dependencies
@@ -107,7 +101,11 @@ pub(super) fn is_in_question(
     failed: &[SentRequest<'_>],
     ctx: &CheckContext<'_>,
 ) -> bool {
-    let (client_service, dependency) = (trace.client_service, trace.dependency);
+    let Trace {
+        client_service,
+        dependency,
+        ..
+    } = *trace;
     if matches!(
         trace.fault,
         Some(PathFailure::Stray(StrayAddress::JustVacated))
@@ -117,158 +115,183 @@ pub(super) fn is_in_question(
     if is_asked(client_service, dependency) {
         return true;
     }
-    // The probes come after the request. By then, a task that was killed has lost its name and its address.
+
+    // The probes come after the request. A task that a resource limit has killed since then has lost its name and its address,
+    // so that fault is not what failed the request.
     let is_gone = matches!(
         trace.fault,
         Some(PathFailure::NoRecord | PathFailure::Unanswered(_))
     );
-    if failed.is_empty() || is_gone && blocking_gauge(trace.target(), ctx).is_some() {
+    if failed.is_empty() || (is_gone && blocking_gauge(trace.target(), ctx).is_some()) {
         return false;
     }
+
     let is_logged_meanwhile = dependency
         .failure
         .as_ref()
         .is_some_and(|failure| failure.at >= Some(ctx.snapshot.taken));
-    let through_caller = failed
+    if is_logged_meanwhile && trace.is_tried() && !trace.is_forwarding() {
+        return true;
+    }
+
+    failed
         .iter()
-        .filter(|sent| sent.request.service.as_deref() == Some(client_service.name));
-    let mut backends = through_caller.flat_map(|sent| &sent.request.backends);
-    trace.is_tried() && is_logged_meanwhile && !trace.is_forwarding()
-        || backends
-            .any(|backend| backend.host == dependency.host && Some(backend.port) == dependency.port)
+        .filter(|sent| sent.request.service.as_deref() == Some(client_service.name))
+        .flat_map(|sent| &sent.request.backends)
+        .any(|backend| backend.host == dependency.host && Some(backend.port) == dependency.port)
 }
 
-/// The severity of a fault; `None` where it may be the normal state, or another check has better words for it.
-fn severity(
+/// The severity of a fault by itself. Returns `None` if it may be normal, or if another check explains it better.
+fn usual_severity(
     trace: &Trace<'_, '_>,
     fault: &PathFailure<'_>,
     ctx: &CheckContext<'_>,
 ) -> Option<Severity> {
-    // Nobody pins a name that is not used, so a probe that fails at a pinned address counts as the client's own attempt.
-    let is_pin_dead = matches!(fault, PathFailure::Overridden(_));
-    let (client_service, tried) = (trace.client_service, trace.is_tried() || is_pin_dead);
-    let is_route = trace.dependency.origin == Origin::Label;
-    // The members of a cluster name each other; the checks of applications know their rules.
-    if trace
-        .server
-        .as_ref()
-        .is_some_and(|server| server.name == client_service.name)
-    {
+    if is_between_cluster_members(trace, fault) || !is_worth_reporting(trace, fault) {
         return None;
     }
+
+    let is_traefik_route = match trace.dependency.origin {
+        Origin::Label => true,
+        // Traefik logs no failure, so a server that is seen to listen elsewhere has to be proof enough.
+        Origin::File {
+            proxy: Some(Proxy::Traefik),
+            ..
+        } => matches!(fault, PathFailure::Refused(_, Some(_))),
+        _ => false,
+    };
+    let is_needed = is_attempted(trace, fault) || is_traefik_route;
+    if is_certain(trace, fault, ctx) && is_needed {
+        Some(Severity::Error)
+    } else {
+        Some(Severity::Warning)
+    }
+}
+
+/// Whether the client really tries to connect. A name in `extra_hosts` counts, because no one pins a name that is not used.
+fn is_attempted(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
+    trace.is_tried() || matches!(fault, PathFailure::Overridden(_))
+}
+
+/// Faults between the members of a cluster are left to the checks that know that application.
+fn is_between_cluster_members(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
+    let Some(server) = &trace.server else {
+        return false;
+    };
+    if server.name == trace.client_service.name {
+        return true;
+    }
+
     // A member opens its ports one after the other, and some only while it is the leader.
-    let program =
-        |service: Option<&Service>| Some(Program::of_service(service?, &Default::default())?.name);
-    let is_peer = program(client_service.service).is_some_and(|own| {
-        program(trace.server.as_ref().and_then(|server| server.service)) == Some(own)
-    });
-    if is_peer
-        && matches!(
-            fault,
-            PathFailure::Refused(
-                _,
-                Some(ListenerMismatch::OtherPorts(_) | ListenerMismatch::Silent) | None
-            )
+    let is_port_closed = matches!(
+        fault,
+        PathFailure::Refused(
+            _,
+            Some(ListenerMismatch::OtherPorts(_) | ListenerMismatch::Silent) | None
         )
-    {
-        return None;
-    }
-    let counts = match fault {
+    );
+    is_port_closed
+        && program_name(trace.client_service.service)
+            .is_some_and(|program| program_name(server.service) == Some(program))
+}
+
+fn program_name(service: Option<&Service>) -> Option<&'static str> {
+    Some(Program::of_service(service?, &Default::default())?.name)
+}
+
+fn is_worth_reporting(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
+    let client = trace.client_service;
+    let is_attempted = is_attempted(trace, fault);
+    let is_service = !client.is_plain();
+    let is_from_label = trace.dependency.origin == Origin::Label;
+
+    match fault {
         PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
-            !is_route || tried || trace.connects().next().is_some()
+            !is_from_label || is_attempted || trace.connects().next().is_some()
         }
         // `service/traefik-route` compares the labels with what examined tasks listen on.
-        PathFailure::Refused(task, _) if is_route && task.netns.is_some() => false,
+        PathFailure::Refused(task, _) if is_from_label && task.netns.is_some() => false,
         PathFailure::Refused(_, Some(ListenerMismatch::Silent) | None)
-            if client_service.exits || !(tried || is_route) =>
+            if client.exits || !(is_attempted || is_from_label) =>
         {
             false
         }
         PathFailure::Refused(task, _) | PathFailure::Unanswered(task) => {
-            (tried || task.age.is_some()) && !is_too_new(trace, fault)
+            (is_attempted || task.age.is_some()) && !is_too_new(trace, fault)
         }
-        PathFailure::Itself(meant) => {
-            tried && (meant.is_some() || !client_service.exits && !client_service.is_plain())
-        }
+        PathFailure::Itself(Some(_)) => is_attempted,
+        PathFailure::Itself(None) => is_attempted && is_service && !client.exits,
+        PathFailure::Stray(_) => false,
+
+        _ if is_from_label => false,
         PathFailure::NoSuchName(Some(_))
         | PathFailure::DesktopName
         | PathFailure::Shadowed(..)
-        | PathFailure::OfNode(_)
-            if !is_route =>
-        {
-            tried && !client_service.is_plain()
-        }
-        PathFailure::Stray(_) => false,
-        // `service/crash-loop` reads the last lines of a program that exits.
-        _ if client_service.exits || is_route => false,
-        // `dns/no-common-network` reads the settings of services.
-        PathFailure::NoSharedNetwork if client_service.is_plain() => {
-            tried
+        | PathFailure::OfNode(_) => is_attempted && is_service,
+
+        // `service/crash-loop` finds the remaining faults in the last lines of a program that exits.
+        _ if client.exits => false,
+        PathFailure::NoSharedNetwork if client.is_plain() => {
+            is_attempted
                 || trace
                     .server
                     .as_ref()
                     .is_some_and(|server| server.name == trace.dependency.host)
         }
+        // `dns/no-common-network` already covers the other settings of services.
         PathFailure::NoSharedNetwork => {
-            tried || matches!(trace.dependency.origin, Origin::File { proxy: Some(_), .. })
+            is_attempted || matches!(trace.dependency.origin, Origin::File { proxy: Some(_), .. })
         }
-        PathFailure::NoSuchName(_)
-        | PathFailure::DesktopName
-        | PathFailure::Shadowed(..)
-        | PathFailure::Outside(_) => tried && !client_service.is_plain(),
+        PathFailure::NoSuchName(None) | PathFailure::Outside(_) => is_attempted && is_service,
         PathFailure::NoTask
         | PathFailure::NoRecord
         | PathFailure::OwnHostname
         | PathFailure::Overridden(_)
         | PathFailure::Gone(..)
         | PathFailure::Vip
-        | PathFailure::OfNode(_)
         | PathFailure::OnlyInHosts(_)
-        | PathFailure::GaveUp(_) => tried,
-    };
-    let is_certain = match fault {
-        _ if may_quote_a_visitor(trace, fault) => false,
+        | PathFailure::GaveUp(_) => is_attempted,
+    }
+}
+
+fn is_certain(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> bool {
+    if may_quote_a_visitor(trace, fault) {
+        return false;
+    }
+
+    match fault {
         PathFailure::Outside(_) => is_internal(trace, ctx),
         PathFailure::Itself(None) => false,
-        PathFailure::GaveUp(_) => client_service
+        PathFailure::GaveUp(_) => trace
+            .client_service
             .container
-            .is_some_and(|(client, _)| client.silent_since.is_some()),
-        // Only the output of the client shows these.
+            .is_some_and(|(container, _)| container.silent_since.is_some()),
+        // Without a probe, only the client's log shows these.
         PathFailure::Unanswered(_) | PathFailure::Refused(_, None) => {
             trace.connects().next().is_some()
         }
         PathFailure::NoSuchName(None) => trace.dependency.origin != Origin::Output,
         _ => true,
-    };
-    // Traefik logs no failure, and a server that listens elsewhere is a second fact.
-    let is_silent = matches!(
-        trace.dependency.origin,
-        Origin::File {
-            proxy: Some(Proxy::Traefik),
-            ..
-        }
-    );
-    let is_served = is_route || is_silent && matches!(fault, PathFailure::Refused(_, Some(_)));
-    counts.then_some(if is_certain && (tried || is_served) {
-        Severity::Error
-    } else {
-        Severity::Warning
-    })
+    }
 }
 
-/// Whether only a stray line names the host, in the output of a program that goes on and takes requests.
+/// A host that appears only once or twice in the log of a running server may just be quoted from a visitor's request.
 fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
-    let (client_service, dependency) = (trace.client_service, trace.dependency);
-    let is_stray = dependency
+    let Trace {
+        client_service,
+        dependency,
+        ..
+    } = *trace;
+    let is_rare = dependency
         .failure
         .as_ref()
         .is_some_and(|failure| failure.earlier < 2);
-    let is_closed = client_service.container.is_some_and(|(client, _)| {
+    let has_no_socket = client_service.container.is_some_and(|(client, _)| {
         client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
     });
     // A proxy logs the address that it has cached, and its settings have the name.
     let is_cached = client_service.is_proxy() && matches!(fault, PathFailure::Gone(..));
-    dependency.origin == Origin::Output
-        && is_stray
-        && !(client_service.exits || is_closed || is_cached)
+    let takes_requests = !client_service.exits && !has_no_socket;
+
+    dependency.origin == Origin::Output && is_rare && takes_requests && !is_cached
 }
